@@ -1,4 +1,4 @@
-"""The resource agents of the container and the ledger, and who gets them."""
+"""The resource agents of the container and the ledger application."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def seeded(service):
     return seed.files
 
 
-def test_who_gets_it():
+def test_only_container_services_get_the_container_files():
     files = seeded(OCFS2.services["guest-1"])
     assert {"/usr/lib/ocf/resource.d/fenceline/container", "/usr/lib/fenceline/container.sh",
             "/usr/lib/fenceline/ledger.py"} <= set(files)
@@ -41,13 +41,13 @@ AGENTS = {name: seeded(service)[f"/usr/lib/ocf/resource.d/fenceline/{name}"][0]
 
 @pytest.mark.parametrize("text", [
     AGENTS["container"], seeded(OCFS2.services["guest-1"])["/usr/lib/fenceline/container.sh"][0], AGENTS["ledger"]])
-def test_the_shell_takes_it(text):
+def test_scripts_are_valid_shell(text):
     assert_shell(text)
 
 
 @pytest.mark.parametrize("name", AGENTS)
 @pytest.mark.parametrize(("action", "code"), [("meta-data", 0), ("monitor", 7), ("stop", 0), ("nonsense", 3)])
-def test_what_the_agent_answers_where_nothing_runs(name, action, code):
+def test_exit_codes_of_a_stopped_resource(name, action, code):
     done = subprocess.run(["sh", "-s", action], input=AGENTS[name], capture_output=True, text=True, check=False,
                           env={"PATH": "/usr/bin:/bin", "OCF_RESOURCE_INSTANCE": "fenceline-test-of-nothing"})
     assert done.returncode == code
@@ -57,7 +57,7 @@ def test_what_the_agent_answers_where_nothing_runs(name, action, code):
         assert done.stdout == ""
 
 
-def test_the_ledger_s_agent_starts_and_stops_it(tmp_path):
+def test_ledger_agent_starts_and_stops_the_server(tmp_path):
     text = AGENTS["ledger"].replace("/run/", f"{tmp_path}/").replace("/var/log/", f"{tmp_path}/") \
         .replace(ledger.PROGRAM, str(ledger.PROGRAM_SOURCE))
     with socket.create_server(("127.0.0.1", 0)) as free:

@@ -1,4 +1,4 @@
-"""MariaDB as a service: its configuration, and what its agents are told."""
+"""MariaDB as an application: its configuration and its agent's parameters."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def topology(**daemon):
     return parse_topology(merged(base, {"services": {"mysql": {"group": group}}}), "x")
 
 
-def test_defaults_and_what_is_said_wins():
+def test_defaults_and_overrides():
     daemon = topology().services["mysql"].daemon
     assert (daemon.agent, daemon.port, daemon.process_name) == ("ocf:heartbeat:mysql", 3306, "mariadbd")
     other = topology(agent="systemd:mariadb", port=3307).services["mysql"]
@@ -25,7 +25,7 @@ def test_defaults_and_what_is_said_wins():
     assert load_topology("web-iscsi").services["web"].protocol == "http"
 
 
-def test_what_a_node_gets(web):
+def test_seeded_files(web):
     seed = Seed()
     seed_daemon(seed, "mysql", topology().services["mysql"])
     conf = seed.files["/etc/mysql/my.cnf"][0].splitlines()
@@ -38,19 +38,19 @@ def test_what_a_node_gets(web):
     assert "/etc/mysql/my.cnf" not in other.files and "/etc/nginx/fenceline-web.conf" in other.files
 
 
-def test_unsynced_holds_back_what_it_acknowledges():
+def test_sync_off_delays_the_log_flush():
     conf = mariadb.my_cnf(topology(sync=False).services["mysql"])
     assert "innodb_flush_log_at_trx_commit=0" in conf and "innodb_flush_log_at_timeout=600" in conf
     assert "timeout=600" not in mariadb.my_cnf(topology().services["mysql"])
 
 
-def test_pacemaker_starts_the_daemon_itself():
+def test_ocf_agent_runs_mariadbd_directly():
     def primitive(**daemon):
         return ET.fromstring(cib_xml(topology(**daemon), "pw")).find(".//primitive[@id='mysql-daemon']")
-    found = primitive()
-    assert (found.get("class"), found.get("provider"), found.get("type")) == ("ocf", "heartbeat", "mysql")
-    told = {pair.get("name"): pair.get("value") for pair in found.findall("instance_attributes/nvpair")}
-    assert told == agent_parameters("mysql", topology().services["mysql"])
-    assert told["binary"] == "/usr/sbin/mariadbd" and told["datadir"] == "/data/mysql"
+    resource = primitive()
+    assert (resource.get("class"), resource.get("provider"), resource.get("type")) == ("ocf", "heartbeat", "mysql")
+    parameters = {pair.get("name"): pair.get("value") for pair in resource.findall("instance_attributes/nvpair")}
+    assert parameters == agent_parameters("mysql", topology().services["mysql"])
+    assert parameters["binary"] == "/usr/sbin/mariadbd" and parameters["datadir"] == "/data/mysql"
     unit = primitive(agent="systemd:mariadb")
     assert unit.get("class") == "systemd" and unit.find("instance_attributes") is None

@@ -1,4 +1,4 @@
-"""The NFS server as a service: what the cluster is told of it, what its nodes and its client get."""
+"""The NFS server as an application: its resources in the CIB, and the seeds of its nodes and its client."""
 
 from xml.etree import ElementTree as ET
 
@@ -24,27 +24,27 @@ def changed(**changes):
 
 
 def primitives(topology):
-    """{id: (agent, {parameter: value})} of the group, in its order."""
+    """Return {id: (agent, parameters)} for the resources of the group, in order."""
     root = ET.fromstring(cib_xml(topology, "secret"))
     return {primitive.get("id"): (primitive.get("type"), {pair.get("name"): pair.get("value") for pair in
                                                          primitive.findall("instance_attributes/nvpair")})
             for primitive in root.findall("configuration/resources/group/primitive")}
 
 
-def test_the_parts_start_in_their_order_and_the_address_comes_last():
+def test_vip_starts_last():
     assert [(name, agent) for name, (agent, _) in primitives(TOPOLOGY).items()] == [
         ("nfs-filesystem", "Filesystem"), ("nfs-daemon", "nfsserver"), ("nfs-export", "exportfs"),
         ("nfs-vip", "IPaddr2")]
 
 
-def test_what_the_server_remembers_moves_with_it():
+def test_server_state_is_on_the_shared_disk():
     agent = primitives(TOPOLOGY)["nfs-daemon"][1]
     assert agent["nfs_shared_infodir"] == "/srv/nfs/nfsinfo"
-    assert agent["nfs_server_scope"] == "nfs"  # one for both nodes
+    assert agent["nfs_server_scope"] == "nfs"  # the same on both nodes
 
 
 @pytest.mark.parametrize(("sync", "word"), [(True, "sync"), (False, "async")])
-def test_the_export_is_the_same_wherever_it_is(sync, word):
+def test_export_parameters(sync, word):
     group = TOPOLOGY.model_dump(mode="json", exclude_unset=True)["services"]["nfs"]["group"]
     group[2] = {"kind": "export", "sync": sync, "fsid": 7}
     agent = primitives(changed(services={"nfs": {"group": group}}))["nfs-export"][1]
@@ -66,23 +66,23 @@ def test_the_client_mounts_the_address_and_keeps_a_ledger_there():
     soft = Seed()
     nfs_server.seed_client(changed(services={"nfs": {"client": {"hard": False}}}), "app-01", soft)
     assert ",soft," in soft.late[0]
-    nobody = Seed()
-    nfs_server.seed_client(TOPOLOGY, "san-01", nobody)
-    assert (nobody.late, nobody.files) == ([], {})
+    non_client = Seed()
+    nfs_server.seed_client(TOPOLOGY, "san-01", non_client)
+    assert (non_client.late, non_client.files) == ([], {})
 
 
-def test_the_client_is_asked_and_not_the_address():
+def test_probes_go_to_the_client_not_the_vip():
     assert [target.endpoint for target in all_targets(TOPOLOGY)["nfs"]] == [("192.168.72.71", 80)]
     assert TOPOLOGY.services["nfs"].daemon.port == 2049
     assert [target.endpoint for target in all_targets(load_topology("web-iscsi"))["web"]] == [("192.168.98.244", 80)]
     assert "client" in capabilities_of(TOPOLOGY) and "client" not in capabilities_of(load_topology("web-iscsi"))
 
 
-def test_without_its_client_nothing_can_be_told_of_it():
+def test_service_is_exempt_while_its_client_is_lost():
     assert exemption_reason(TOPOLOGY, "nfs", Impact(lost=frozenset({"app-01"}))) == "no client (app-01) is left"
 
 
-def test_no_signal_stops_a_thread_of_the_kernel():
+def test_service_stop_fault_rejects_kernel_threads():
     class Cluster:
         topology = TOPOLOGY
     with pytest.raises(FaultError, match="threads of the kernel"):

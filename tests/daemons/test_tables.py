@@ -1,4 +1,4 @@
-"""MariaDB's own tables, out of an image and onto a disk."""
+"""Copying the initial MariaDB data directory from the guest image to a disk."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def mysql():
 
 @pytest.fixture
 def rootfs(tmp_path):
-    """A small image with what matters of /var/lib/mysql."""
+    """Return a small image with the essential files of /var/lib/mysql."""
     tree = tmp_path / "tree" / "var" / "lib" / "mysql"
     (tree / "mysql").mkdir(parents=True)
     (tree / "ibdata1").write_bytes(b"tables")
@@ -36,14 +36,14 @@ def rootfs(tmp_path):
     return image
 
 
-def test_only_a_database_s_disk_gets_it(mysql, web, tmp_path):
+def test_only_the_database_disk_gets_the_tables(mysql, web, tmp_path):
     assert tables.has_database(mysql) and tables.has_database(mysql, "data")
     assert not tables.has_database(mysql, "other") and not tables.has_database(web)
     assert set(disks.initial_content(mysql, "data", tmp_path)) == {"index.html", "mysql"}
     assert set(disks.initial_content(mysql, "other", tmp_path)) == {"index.html"}
 
 
-def test_the_tables_travel_with_their_owner(mysql, rootfs, tmp_path):
+def test_tables_keep_their_owner(mysql, rootfs, tmp_path):
     folder = tmp_path / "run"
     folder.mkdir()
     tables.extract(rootfs, folder)
@@ -54,17 +54,17 @@ def test_the_tables_travel_with_their_owner(mysql, rootfs, tmp_path):
     shown = subprocess.run(["debugfs", "-R", "stat /mysql/ibdata1", str(disk)], capture_output=True, text=True,
                            check=True).stdout
     assert "User:   100   Group:   101" in shown
-    assert disk.stat().st_blocks * 512 < 32 << 20  # the empty log takes no room
+    assert disk.stat().st_blocks * 512 < 32 << 20  # the empty log stays sparse
 
 
-def test_an_image_without_them(tmp_path):
+def test_image_without_tables_is_an_error(tmp_path):
     image, folder = tmp_path / "rootfs.ext4", tmp_path / "run"
     folder.mkdir()
     make_disk(image, 8 << 20, "ext4", "root", {"index.html": "x"})
-    with pytest.raises(HostError, match="no MariaDB tables in /var/lib/mysql .*ibdata1.*; build it anew"):
+    with pytest.raises(HostError, match="no MariaDB tables in /var/lib/mysql .*ibdata1.*; rebuild it"):
         tables.extract(image, folder)
 
 
-def test_what_is_not_there_can_not_be_copied(mysql, tmp_path):
+def test_missing_tables_cannot_be_copied(mysql, tmp_path):
     with pytest.raises(HostError, match="the content of data can't be copied: cp: .*database/mysql"):
         iscsi.make_disks(mysql, tmp_path)

@@ -1,4 +1,4 @@
-"""Virtual machines as cluster resources: the program in them, run by the host's own QEMU; who is told what."""
+"""Virtual machine resources: the guest program under the host's QEMU, the seed, and the QMP watch."""
 
 from __future__ import annotations
 
@@ -26,20 +26,20 @@ TOPOLOGY = load_topology("kvm-machines")
 GUEST = TOPOLOGY.services["guest-1"]
 
 
-def ask(port: int, request: str, within: float = PATIENCE) -> str:
+def http_request(port: int, request: str, within: float = PATIENCE) -> str:
     with socket.create_connection(("127.0.0.1", port), within) as sock:
         sock.sendall(request.encode())
         return b"".join(iter(lambda: sock.recv(65536), b"")).decode()
 
 
 @contextlib.contextmanager
-def running(folder, port, *more):
-    """A machine whose image and host's name are in ``folder``; its port 80 is ``port`` here. ``more`` is for QEMU."""
-    disks = [f"file={folder / name},format=raw,if=virtio,readonly={told}" for name, told in (
+def running(folder, port, *qemu_options):
+    """Run a machine from the disks in ``folder``, with its port 80 forwarded to ``port``."""
+    disks = [f"file={folder / name},format=raw,if=virtio,readonly={readonly}" for name, readonly in (
         ("image", "off"), ("host", "on"))]
     qemu = subprocess.Popen(["qemu-system-x86_64", "-accel", "tcg", "-M", "pc", "-m", "32", "-nodefaults", "-display",
                              "none", "-netdev", f"user,id=n,hostfwd=tcp:127.0.0.1:{port}-:80", "-device",
-                             "virtio-net-pci,netdev=n,romfile=", "-drive", disks[0], "-drive", disks[1], *more])
+                             "virtio-net-pci,netdev=n,romfile=", "-drive", disks[0], "-drive", disks[1], *qemu_options])
     try:
         yield
     finally:
@@ -47,12 +47,12 @@ def running(folder, port, *more):
         qemu.wait()
 
 
-def until(look) -> None:
-    """``eventually``, of a QEMU that may not listen yet."""
-    def is_so():
+def wait_until(condition) -> None:
+    """Wait until ``condition`` holds, ignoring errors while QEMU does not listen yet."""
+    def holds():
         with contextlib.suppress(OSError):
-            return look()
-    eventually(is_so)
+            return condition()
+    eventually(holds)
 
 
 @pytest.fixture
@@ -67,55 +67,55 @@ def disks(tmp_path):
     return tmp_path
 
 
-def test_a_machine_keeps_what_it_acknowledged_and_says_who_runs_it(disks):
-    port, said = free_port(), []
+def test_machine_keeps_acknowledged_writes_and_names_its_host(disks):
+    port, records = free_port(), []
     for host in ("host-01", "host-02"):
         (disks / "host").write_bytes(f"{host}\n".encode().ljust(512, b"\0"))
         with running(disks, port):
-            until(lambda host=host: f"X-Node: {host}\r\n" in ask(port, "GET / HTTP/1.0\r\n\r\n"))
+            wait_until(lambda host=host: f"X-Node: {host}\r\n" in http_request(port, "GET / HTTP/1.0\r\n\r\n"))
             for _ in range(100):
-                number = len(said) + 1
-                assert ask(port, f"POST /append HTTP/1.0\r\nContent-Length: 3\r\n\r\n{number}").startswith(
+                number = len(records) + 1
+                assert http_request(port, f"POST /append HTTP/1.0\r\nContent-Length: 3\r\n\r\n{number}").startswith(
                     "HTTP/1.0 200 ")
-                said.append(f"{number} {host} {(number - 1) % 100 + 1}")
+                records.append(f"{number} {host} {(number - 1) % 100 + 1}")
             # more than one packet
-            assert ask(port, "GET /ledger HTTP/1.0\r\n\r\n").partition("\r\n\r\n")[2].splitlines() == said
+            assert http_request(port, "GET /ledger HTTP/1.0\r\n\r\n").partition("\r\n\r\n")[2].splitlines() == records
 
 
-def command(monitor, name: str, arguments=None):
-    """What QEMU answers at the socket ``monitor``; see its docs/interop/qmp-spec."""
+def qmp_command(monitor, name: str, arguments=None):
+    """Send a QMP command to the socket ``monitor`` and return the result (see QEMU's docs/interop/qmp-spec)."""
     with socket.socket(socket.AF_UNIX) as sock, sock.makefile() as lines:
         sock.settimeout(PATIENCE)
         sock.connect(str(monitor))
         sock.sendall(json.dumps({"execute": "qmp_capabilities"}).encode()
                      + json.dumps({"execute": name, "arguments": arguments or {}}).encode())
-        answers = (told for told in map(json.loads, lines) if told.keys() & {"return", "error"})
+        answers = (message for message in map(json.loads, lines) if message.keys() & {"return", "error"})
         return [next(answers), next(answers)][1]["return"]
 
 
-def test_all_that_a_machine_writes_while_it_is_migrated_arrives(disks):
-    """Seen: it came with an old stack, and QEMU ended. Eight pages were stale each time, without ``empty_tlb``."""
+def test_memory_written_during_a_migration_arrives(disks):
+    """Regression: without ``empty_tlb``, eight pages were stale after each migration, and QEMU exited."""
     port, old, new = free_port(), disks / "old", disks / "new"
     with (running(disks, port, "-qmp", f"unix:{old},server=on,wait=off"),
           running(disks, free_port(), "-qmp", f"unix:{new},server=on,wait=off", "-S", "-incoming", "defer")):
-        until(lambda: ask(port, "GET / HTTP/1.0\r\n\r\n") and command(new, "query-status"))
-        command(new, "migrate-incoming", {"uri": f"unix:{disks}/way"})
+        wait_until(lambda: http_request(port, "GET / HTTP/1.0\r\n\r\n") and qmp_command(new, "query-status"))
+        qmp_command(new, "migrate-incoming", {"uri": f"unix:{disks}/way"})
         # in several rounds
-        command(old, "migrate-set-parameters", {"max-bandwidth": 4_000_000, "downtime-limit": 15})
-        command(old, "migrate", {"uri": f"unix:{disks}/way"})
+        qmp_command(old, "migrate-set-parameters", {"max-bandwidth": 4_000_000, "downtime-limit": 15})
+        qmp_command(old, "migrate", {"uri": f"unix:{disks}/way"})
 
         def has_arrived() -> bool:
             with contextlib.suppress(TimeoutError):
-                ask(port, "POST /append HTTP/1.0\r\nContent-Length: 1\r\n\r\n1", 0.2)
-            return command(new, "query-status")["status"] == "paused"
-        until(has_arrived)
+                http_request(port, "POST /append HTTP/1.0\r\nContent-Length: 1\r\n\r\n1", 0.2)
+            return qmp_command(new, "query-status")["status"] == "paused"
+        wait_until(has_arrived)
         for monitor in old, new:
-            command(monitor, "pmemsave", {"val": 0, "size": 2 << 20, "filename": f"{monitor}.memory"})
-    left, came = (disks / "old.memory").read_bytes(), (disks / "new.memory").read_bytes()
-    assert [hex(at) for at in range(0, len(left), 4096) if left[at:at + 4096] != came[at:at + 4096]] == []
+            qmp_command(monitor, "pmemsave", {"val": 0, "size": 2 << 20, "filename": f"{monitor}.memory"})
+    source_memory, target_memory = (disks / "old.memory").read_bytes(), (disks / "new.memory").read_bytes()
+    assert [hex(at) for at in range(0, len(source_memory), 4096) if source_memory[at:at + 4096] != target_memory[at:at + 4096]] == []
 
 
-def test_who_gets_it():
+def test_only_machine_services_get_the_libvirt_files():
     seed, other = Seed(), Seed()
     for name, service in TOPOLOGY.services.items():
         seed_daemon(seed, name, service)
@@ -127,12 +127,12 @@ def test_who_gets_it():
         assert_shell(text)
 
 
-def test_each_machine_is_itself_wherever_it_runs():
-    one, two = (ET.fromstring(machine.domain(name, TOPOLOGY.services[name])) for name in ("guest-1", "guest-2"))
+def test_each_machine_has_its_own_identity():
+    first, second = (ET.fromstring(machine.domain(name, TOPOLOGY.services[name])) for name in ("guest-1", "guest-2"))
     for path in ("uuid", "name", "devices/interface/mac", "devices/disk/source"):
-        assert ET.tostring(one.find(path)) != ET.tostring(two.find(path))
-    assert one.find("devices/interface/mac").get("address") == "52:54:01:a8:57:c9"
-    assert one.find("devices/disk/source").get("file") == "/srv/images/guest-1.img"
+        assert ET.tostring(first.find(path)) != ET.tostring(second.find(path))
+    assert first.find("devices/interface/mac").get("address") == "52:54:01:a8:57:c9"
+    assert first.find("devices/disk/source").get("file") == "/srv/images/guest-1.img"
 
 
 @pytest.mark.parametrize(("service", "change", "words"), [
@@ -140,7 +140,7 @@ def test_each_machine_is_itself_wherever_it_runs():
     ("guest-1", {"group": [{"kind": "vip", "address": "192.168.87.201"},
                            {"kind": "daemon", "name": "ledger", "agent": "ocf:heartbeat:VirtualDomain"}]},
      "document_root is the folder of its disk image")])
-def test_what_is_no_machine_is_refused(service, change, words):
+def test_invalid_machine_service_is_rejected(service, change, words):
     raw = TOPOLOGY.model_dump(mode="json", exclude_unset=True)
     raw["services"][service] |= change
     with pytest.raises(TopologyError, match=re.escape(words)):
@@ -151,22 +151,22 @@ def test_what_is_no_machine_is_refused(service, change, words):
     ('{"QMP": {"version": {}}}', None), ('{"return": {}}', None), ('{"event": "RESUME", "timestamp": {}}', True),
     ('{"return": {"running": false, "status": "inmigrate"}}', False), ('{"event": "STOP"}', False),
     ('{"return": {"running": true, "status": "running"}}', True), ('{"event": "NIC_RX_FILTER_CHANGED"}', None)])
-def test_what_qemu_says(line, runs):
+def test_parse_qmp_messages(line, runs):
     assert parse(line) is runs
 
 
-def test_a_machine_on_its_way_runs_nowhere_until_its_processors_do(tmp_path):
-    """As QEMU's monitor speaks; and one that was killed runs no more."""
-    told: queue.Queue[bool] = queue.Queue()
+def test_incoming_machine_counts_as_running_only_after_resume(tmp_path):
+    """Also, a machine whose QEMU was killed stops counting as running."""
+    reports: queue.Queue[bool] = queue.Queue()
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(str(tmp_path / "guest-1"))
         server.listen()
-        MachineWatch("guest-1", told.put, str(tmp_path)).start()
+        MachineWatch("guest-1", reports.put, str(tmp_path)).start()
         monitor, _ = server.accept()
         with monitor:
             monitor.sendall(b'{"QMP": {}}\n{"return": {}}\n{"return": {"running": false, "status": "inmigrate"}}\n')
             with pytest.raises(queue.Empty):
-                told.get(timeout=0.2)
+                reports.get(timeout=0.2)
             monitor.sendall(b'{"event": "RESUME"}\n')
-            assert told.get(timeout=PATIENCE) is True
-        assert told.get(timeout=PATIENCE) is False
+            assert reports.get(timeout=PATIENCE) is True
+        assert reports.get(timeout=PATIENCE) is False

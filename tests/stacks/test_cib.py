@@ -1,4 +1,4 @@
-"""The CIB, parsed back. (The guest image's crm_verify 2.1.5 takes that of every shipped topology.)"""
+"""The generated CIB. The guest image's crm_verify 2.1.5 accepts the CIB of every shipped topology."""
 
 from __future__ import annotations
 
@@ -31,16 +31,16 @@ def primitive(root: ET.Element, name: str) -> ET.Element:
 
 
 def locations(root: ET.Element, resource: str) -> dict[str, str]:
-    return {one.get("node"): one.get("score") for one in root.iter("rsc_location") if one.get("rsc") == resource}
+    return {element.get("node"): element.get("score") for element in root.iter("rsc_location") if element.get("rsc") == resource}
 
 
 @pytest.mark.parametrize("name", PACEMAKER)
-def test_every_id_is_there_once_and_every_reference_leads_somewhere(name):
+def test_ids_are_unique_and_references_resolve(name):
     topology = load_topology(name)
     root = cib(topology)
     ids = [element.get("id") for element in root.iter() if element.get("id") and element.tag != "node"]
     assert len(ids) == len(set(ids))
-    resources = {one.get("id") for one in root.find("configuration/resources").iter()}
+    resources = {element.get("id") for element in root.find("configuration/resources").iter()}
     for place in root.iter("rsc_location"):
         assert place.get("rsc") in resources
         assert place.get("node") in topology.service_nodes or place.find("rule/expression") is not None
@@ -48,7 +48,7 @@ def test_every_id_is_there_once_and_every_reference_leads_somewhere(name):
         assert {constraint.get(key) for key in ("first", "then", "rsc", "with-rsc")} - {None} <= resources
 
 
-def test_a_header_that_pacemaker_2_1_5_takes(web):
+def test_header_suits_pacemaker_2_1_5(web):
     root = cib(web)
     assert root.get("validate-with") == "pacemaker-3.9" and root.get("crm_feature_set") == "3.16.1"
     assert [child.tag for child in root] == ["configuration", "status"]
@@ -58,51 +58,51 @@ def test_a_header_that_pacemaker_2_1_5_takes(web):
 
 
 def test_properties():
-    found = pairs(changed(stack={"kind": "pacemaker", "dc_deadtime": "500ms", "start_failure_is_fatal": False,
+    values = pairs(changed(stack={"kind": "pacemaker", "dc_deadtime": "500ms", "start_failure_is_fatal": False,
                                  "quorum": {"policy": "two_node", "without_quorum": "freeze"}},
                           fencing={"action": "off", "timeout": "90s"}).find("configuration/crm_config"))
     assert {"cluster-name": "web-iscsi", "dc-deadtime": "500ms", "stonith-enabled": "true", "stonith-action": "off",
             "stonith-timeout": "90s", "no-quorum-policy": "freeze", "start-failure-is-fatal": "false"
-            }.items() <= found.items()
+            }.items() <= values.items()
 
 
-def test_a_fencing_device_per_node_that_never_runs_on_its_own_node(web):
+def test_each_node_has_a_fence_device_that_is_banned_from_it(web):
     root = cib(web)
     for node, address, delay in (("rs-01", "10.71.4.111", None), ("rs-02", "10.71.4.112", "4s")):
         device = primitive(root, f"fence-{node}")
         assert (device.get("class"), device.get("type")) == ("stonith", "fence_ipmilan")
-        found = pairs(device.find("instance_attributes"))
-        assert found["ip"] == address and found["pcmk_host_list"] == node and found["password"] == "s3<&\"cret"
-        assert found["lanplus"] == "1" and found.get("pcmk_delay_base") == delay
+        values = pairs(device.find("instance_attributes"))
+        assert values["ip"] == address and values["pcmk_host_list"] == node and values["password"] == "s3<&\"cret"
+        assert values["lanplus"] == "1" and values.get("pcmk_delay_base") == delay
         assert locations(root, f"fence-{node}") == {node: "-INFINITY"}
         assert device.findall("operations/op") == []
 
 
 @pytest.mark.parametrize(("name", "unprobed"), [("web-iscsi-3", 0), ("web-16", 16)])
-def test_of_many_members_the_fencing_devices_alone_are_not_probed(name, unprobed):
+def test_large_clusters_do_not_probe_fence_devices(name, unprobed):
     never = cib(load_topology(name)).findall(".//rsc_location[@resource-discovery='never']")
-    assert [(one.get("rsc")[:6], one.find("rule").get("score")) for one in never] == [("fence-", "0")] * unprobed
+    assert [(element.get("rsc")[:6], element.find("rule").get("score")) for element in never] == [("fence-", "0")] * unprobed
 
 
-def test_a_watched_fencing_device():
+def test_fence_device_with_a_monitor():
     operation, = primitive(changed(fencing={"watch": "10s"}), "fence-rs-01").findall("operations/op")
     assert (operation.get("name"), operation.get("interval")) == ("monitor", "10s")
 
 
-def test_without_fencing_there_is_none():
+def test_no_fence_devices_without_fencing():
     root = changed(fencing={"method": "none"})
     assert pairs(root.find("configuration/crm_config"))["stonith-enabled"] == "false"
-    assert not [one for one in root.iter("primitive") if one.get("class") == "stonith"]
+    assert not [element for element in root.iter("primitive") if element.get("class") == "stonith"]
 
 
-def test_a_group_in_its_order(web):
+def test_group_keeps_its_order(web):
     root = cib(web)
-    assert [one.get("id") for one in root.find(".//group[@id='web']").findall("primitive")] == [
+    assert [element.get("id") for element in root.find(".//group[@id='web']").findall("primitive")] == [
         "web-filesystem", "web-vip", "web-daemon"]
     disk = primitive(root, "web-filesystem")
     assert (disk.get("class"), disk.get("provider"), disk.get("type")) == ("ocf", "heartbeat", "Filesystem")
-    found = pairs(disk.find("instance_attributes"))
-    assert (found["device"], found["directory"], found["fstype"]) == ("/dev/fenceline/www", "/srv/www", "ext4")
+    values = pairs(disk.find("instance_attributes"))
+    assert (values["device"], values["directory"], values["fstype"]) == ("/dev/fenceline/www", "/srv/www", "ext4")
     assert pairs(disk.find("operations/op[@name='monitor']")) == {"OCF_CHECK_LEVEL": "20"}
     assert pairs(primitive(root, "web-vip").find("instance_attributes")) == {
         "ip": "192.168.98.244", "cidr_netmask": "24"}
@@ -131,11 +131,11 @@ def test_a_failover_domain(domain, scores):
 
 
 @pytest.mark.parametrize(("failback", "sticks"), [(False, True), (True, False)])
-def test_fail_back_is_a_matter_of_stickiness(failback, sticks):
+def test_failback_sets_the_stickiness(failback, sticks):
     root = changed(services__web__domain={"nodes": ["rs-01", "rs-02"], "failback": failback})
     stickiness = int(pairs(root.find(".//group/meta_attributes"))["resource-stickiness"])
     best = max(int(score) for score in locations(root, "web").values())
-    assert (3 * stickiness > best) is sticks  # it counts for each of the group's three parts
+    assert (3 * stickiness > best) is sticks  # stickiness counts for each of the group's three resources
 
 
 def test_a_migration_threshold():
@@ -149,28 +149,28 @@ def test_a_migration_threshold():
     (["vip-first"], ["vip", "filesystem", "daemon"], {"resource-stickiness": "100000"}),
     (["not-sticky"], ["filesystem", "vip", "daemon"], {"resource-stickiness": "0"}),
     (["not-together"], ["filesystem", "vip", "daemon"], {"resource-stickiness": "100000", "collocated": "false"})])
-def test_planted_mistakes(mistakes, order, meta):
+def test_seeded_defects(mistakes, order, meta):
     group = changed(services__web__mistakes=mistakes).find(".//group")
-    assert [one.get("id") for one in group.findall("primitive")] == [f"web-{kind}" for kind in order]
+    assert [element.get("id") for element in group.findall("primitive")] == [f"web-{kind}" for kind in order]
     assert pairs(group.find("meta_attributes")) == meta
 
 
-def test_a_service_that_goes_back_but_for_a_mistake():
+def test_sticky_defect_prevents_failback():
     def stickiness(*mistakes):
         group = changed(services__web__domain__failback=True, services__web__mistakes=list(mistakes)).find(".//group")
         return pairs(group.find("meta_attributes"))["resource-stickiness"]
     assert (stickiness(), stickiness("sticky")) == ("0", "100000")
 
 
-def test_an_address_that_is_not_announced_is_one_that_ipaddr2_was_told_so_of():
-    def told(**fields):
+def test_not_announced_defect_sets_send_arp_opts():
+    def vip_parameters(**fields):
         return pairs(changed(**fields).find(".//primitive[@id='web-vip']/instance_attributes"))
-    assert told()["ip"] == told(services__web__mistakes=["not-announced"])["ip"]
-    assert "send_arp_opts" not in told()
-    assert told(services__web__mistakes=["not-announced"])["send_arp_opts"] == "-U"
+    assert vip_parameters()["ip"] == vip_parameters(services__web__mistakes=["not-announced"])["ip"]
+    assert "send_arp_opts" not in vip_parameters()
+    assert vip_parameters(services__web__mistakes=["not-announced"])["send_arp_opts"] == "-U"
 
 
-def bound(**services):
+def cib_with_services(**services):
     raw_services = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
     for name, fields in services.items():
         raw_services["services"][name] |= fields
@@ -178,12 +178,12 @@ def bound(**services):
 
 
 def test_services_that_depend_on_each_other():
-    root = bound(app={"after": ["web"], "colocated_with": ["web"]})
+    root = cib_with_services(app={"after": ["web"], "colocated_with": ["web"]})
     order, = root.iter("rsc_order")
     assert (order.get("first"), order.get("then"), order.get("kind")) == ("web", "app", "Mandatory")
-    beside, = root.iter("rsc_colocation")
-    assert (beside.get("rsc"), beside.get("with-rsc"), beside.get("score")) == ("app", "web", "INFINITY")
-    apart, = bound(app={"apart_from": ["web"]}).iter("rsc_colocation")
+    colocation, = root.iter("rsc_colocation")
+    assert (colocation.get("rsc"), colocation.get("with-rsc"), colocation.get("score")) == ("app", "web", "INFINITY")
+    apart, = cib_with_services(app={"apart_from": ["web"]}).iter("rsc_colocation")
     assert apart.get("score") == "-INFINITY"
 
 
@@ -191,16 +191,16 @@ def test_services_that_depend_on_each_other():
     ("restart", None, None, {}), ("relocate", None, None, {"migration-threshold": "1", "failure-timeout": "60s"}),
     ("restart-disable", "stop", None, {}), ("disable", "stop", "stop", {})])
 def test_recovery_policies(recovery, start, monitor, meta):
-    root = bound(web={"recovery": recovery})
-    for part in ("web-vip", "web-daemon"):
-        found = {op.get("name"): op.get("on-fail") for op in primitive(root, part).iter("op")}
-        assert found == {"monitor": monitor, "start": start, "stop": None}
+    root = cib_with_services(web={"recovery": recovery})
+    for resource_id in ("web-vip", "web-daemon"):
+        values = {op.get("name"): op.get("on-fail") for op in primitive(root, resource_id).iter("op")}
+        assert values == {"monitor": monitor, "start": start, "stop": None}
     group = root.find(".//group[@id='web']/meta_attributes")
     assert {name: value for name, value in pairs(group).items() if name != "resource-stickiness"} == meta
 
 
 class TestActiveOnAll:
-    """gfs2-iscsi: clones of the lock manager and of the group, in this order, on the same nodes."""
+    """gfs2-iscsi has a DLM clone and a cloned group, ordered and colocated."""
 
     @pytest.fixture
     def root(self):
@@ -215,9 +215,9 @@ class TestActiveOnAll:
     def test_the_group_follows_the_lock_manager(self, root):
         order, = root.iter("rsc_order")
         assert (order.get("first"), order.get("then")) == ("dlm-clone", "farm-clone")
-        place, = root.iter("rsc_colocation")
-        assert (place.get("rsc"), place.get("with-rsc"), place.get("score")) == ("farm-clone", "dlm-clone", "INFINITY")
-        assert not [one for one in root.iter("rsc_location") if one.get("rsc").startswith("farm")]
+        constraint, = root.iter("rsc_colocation")
+        assert (constraint.get("rsc"), constraint.get("with-rsc"), constraint.get("score")) == ("farm-clone", "dlm-clone", "INFINITY")
+        assert not [element for element in root.iter("rsc_location") if element.get("rsc").startswith("farm")]
 
     def test_the_parameters(self, root):
         assert {key: pairs(primitive(root, "farm-filesystem").find("instance_attributes"))[key]
@@ -226,45 +226,45 @@ class TestActiveOnAll:
         assert pairs(primitive(root, "farm-daemon"))["shared"] == "1"
         assert primitive(root, "dlm").find("instance_attributes") is None
 
-    def test_what_fails_is_fenced(self, root):
+    def test_failed_monitors_fence(self, root):
         fails = {op.get("id"): op.get("on-fail") for op in root.iter("op") if op.get("on-fail")}
         assert fails == {"farm-filesystem-monitor-5s": "fence", "dlm-monitor-10s": "fence"}
 
-    def test_without_fencing_the_agent_must_be_told_so(self):
-        made = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
-        root = cib(parse_topology(made | {"fencing": {"method": "none"}}, "x"))
+    def test_dlm_may_start_without_fencing(self):
+        document = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
+        root = cib(parse_topology(document | {"fencing": {"method": "none"}}, "x"))
         assert pairs(primitive(root, "dlm")) == {"allow_stonith_disabled": "true"}
 
     def test_clustered_lvm_is_between_the_lock_manager_and_the_mount(self):
-        made = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
-        made["storage"]["iscsi"]["luns"][0]["clustered_lvm"] = True
-        root = cib(parse_topology(made, "x"))
+        document = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
+        document["storage"]["iscsi"]["luns"][0]["clustered_lvm"] = True
+        root = cib(parse_topology(document, "x"))
         managers = root.findall(".//clone[@id='dlm-clone']/group/primitive")
-        assert [one.get("id") for one in managers] == ["dlm", "lvmlockd"]
-        assert [one.get("id") for one in root.findall(".//clone[@id='farm-clone']/group/primitive")] == [
+        assert [element.get("id") for element in managers] == ["dlm", "lvmlockd"]
+        assert [element.get("id") for element in root.findall(".//clone[@id='farm-clone']/group/primitive")] == [
             "farm-volume", "farm-filesystem", "farm-daemon"]
         assert pairs(primitive(root, "farm-volume")) == {
             "vgname": "vg-shared", "lvname": "shared", "vg_access_mode": "lvmlockd", "activation_mode": "shared"}
 
-    def test_what_is_bound_to_a_service_on_all_nodes_is_bound_to_its_clone(self):
+    def test_constraints_on_a_cloned_service_name_its_clone(self):
         root = cib(load_topology("kvm-ocfs2"))
-        assert {(one.get("first"), one.get("then")) for one in root.iter("rsc_order")} == {
+        assert {(element.get("first"), element.get("then")) for element in root.iter("rsc_order")} == {
             ("dlm-clone", "images-clone"), ("images-clone", "guest-1"), ("images-clone", "guest-2")}
-        assert {(one.get("with-rsc"), one.get("rsc")) for one in root.iter("rsc_colocation")} == {
+        assert {(element.get("with-rsc"), element.get("rsc")) for element in root.iter("rsc_colocation")} == {
             ("dlm-clone", "images-clone"), ("images-clone", "guest-1"), ("images-clone", "guest-2")}
         assert pairs(primitive(root, "guest-1-daemon")) == {
             "root": "/srv/images/guest-1", "port": "8081", "sync": "1"}
 
     def test_on_a_dual_primary_the_clone_follows_both_promotions(self):
         root = cib(load_topology("gfs2-drbd"))
-        order, = [one for one in root.iter("rsc_order") if one.get("first") == "drbd-shared-clone"]
+        order, = [element for element in root.iter("rsc_order") if element.get("first") == "drbd-shared-clone"]
         assert (order.get("then"), order.get("first-action")) == ("farm-clone", "promote")
-        place, = [one for one in root.iter("rsc_colocation") if one.get("with-rsc") == "drbd-shared-clone"]
-        assert (place.get("rsc"), place.get("with-rsc-role")) == ("farm-clone", "Promoted")
+        constraint, = [element for element in root.iter("rsc_colocation") if element.get("with-rsc") == "drbd-shared-clone"]
+        assert (constraint.get("rsc"), constraint.get("with-rsc-role")) == ("farm-clone", "Promoted")
         assert pairs(primitive(root, "farm-filesystem"))["device"] == "/dev/drbd0"
 
-def test_two_replicated_disks_of_a_group_are_both_promoted_where_it_runs():
-    """Data and log on disks of their own: a group that was bound to the first alone could start without the second."""
+def test_group_with_two_drbd_disks_needs_both_promoted():
+    """A group that depended only on the first disk could start without the second."""
     topology = load_with_overrides("ledger-drbd", (), {
         "storage": {"drbd": [{"name": name, "size": "64M", "filesystem": "ext4"} for name in ("r0", "r1")]},
         "services": {"ledger": {"group": [
@@ -274,8 +274,8 @@ def test_two_replicated_disks_of_a_group_are_both_promoted_where_it_runs():
             {"kind": "daemon", "name": "ledger", "agent": "ocf:fenceline:ledger"}]}}}, "the test")
     root = cib(topology)
     clones = ["drbd-r0-clone", "drbd-r1-clone"]
-    assert [one.get("with-rsc") for one in root.iter("rsc_colocation") if one.get("rsc") == "ledger"] == clones
-    assert [one.get("first") for one in root.iter("rsc_order") if one.get("then") == "ledger"] == clones
+    assert [element.get("with-rsc") for element in root.iter("rsc_colocation") if element.get("rsc") == "ledger"] == clones
+    assert [element.get("first") for element in root.iter("rsc_order") if element.get("then") == "ledger"] == clones
     assert pairs(primitive(root, "ledger-filesystem-2"))["device"] == "/dev/drbd1"
 
 
@@ -299,16 +299,16 @@ def test_drbd_is_promoted_where_its_group_runs():
 
 
 def test_a_dual_primary_is_promoted_on_both_nodes():
-    made = load_topology("ledger-drbd").model_dump(mode="json", exclude_unset=True)
-    made["storage"]["drbd"][0]["dual_primary"] = True
-    clone = cib(parse_topology(made, "x")).find(".//clone[@id='drbd-r0-clone']")
+    document = load_topology("ledger-drbd").model_dump(mode="json", exclude_unset=True)
+    document["storage"]["drbd"][0]["dual_primary"] = True
+    clone = cib(parse_topology(document, "x")).find(".//clone[@id='drbd-r0-clone']")
     assert pairs(clone.find("meta_attributes"))["promoted-max"] == "2"
 
 
 def test_remote_nodes():
     topology = load_topology("web-remote")
     root = cib(topology)
-    # one that is listed before it was ever seen would be fenced at the start
+    # A remote node that is listed before it was ever seen would be fenced at startup.
     assert [node.get("uname") for node in root.iter("node")] == ["node1", "node2"]
     connection = primitive(root, "remote1")
     assert (connection.get("class"), connection.get("provider"), connection.get("type")) == (
@@ -318,7 +318,7 @@ def test_remote_nodes():
     assert locations(root, "web")["remote1"] == "300"
 
 
-def test_a_virtual_machine_is_itself_ordered_after_its_images_as_a_group_does_not_order_a_migration():
-    """Seen: it was migrated to a host that had just joined, nine seconds before that had mounted them."""
-    orders = {(one.get("first"), one.get("then")) for one in cib(load_topology("kvm-machines")).iter("rsc_order")}
+def test_virtual_machine_has_its_own_order_for_live_migration():
+    """Regression: a machine migrated to a newly joined host nine seconds before that host mounted the images."""
+    orders = {(element.get("first"), element.get("then")) for element in cib(load_topology("kvm-machines")).iter("rsc_order")}
     assert {("images-clone", "guest-1-daemon"), ("images-clone", "guest-2-daemon")} <= orders

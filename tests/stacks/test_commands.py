@@ -1,4 +1,4 @@
-"""What all stacks share: who runs the cluster's own commands, and for how long; and what heartbeat's nodes get."""
+"""Behavior that all stacks share: which node runs a command, and its timeout. Also Heartbeat's seed."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ def sessions():
 
 
 @pytest.mark.parametrize("topology", ["web-iscsi", "web-nfs-heartbeat", "lvs-keepalived"])
-def test_a_stack_can_what_its_topology_offers_and_nothing_else(topology, sessions):
+def test_stack_implements_exactly_its_declared_abilities(topology, sessions):
     loaded = load_topology(topology)
     stack = make_stack(loaded, sessions, "pw", lambda name: True)
-    assert {word for word, kind in ABILITIES.items() if isinstance(stack, kind)} == (
+    assert {ability for ability, kind in ABILITIES.items() if isinstance(stack, kind)} == (
         ABILITIES.keys() & loaded.stack.abilities)
-    for word in ABILITIES.keys() - loaded.stack.abilities:
-        with pytest.raises(ClusterError, match=f"the {loaded.stack.kind} stack offers no {word}"):
-            require_ability(stack, word)
+    for ability in ABILITIES.keys() - loaded.stack.abilities:
+        with pytest.raises(ClusterError, match=f"the {loaded.stack.kind} stack offers no {ability}"):
+            require_ability(stack, ability)
 
 
 class OnlineStack(SessionStack):
@@ -42,43 +42,43 @@ class OnlineStack(SessionStack):
         return online(*self.names)
 
 
-def test_the_first_member_that_can_be_reached_runs_it(sessions):
+def test_first_reachable_member_runs_the_command(sessions):
     def run(*names, node=None):
         OnlineStack(sessions, *names).command(["do", "it"], node, 5)
         return [name for name, session in sessions.items() if session.commands]
     assert run("n1", "n2") == ["n2"]
-    with pytest.raises(ClusterError, match="no member is online that could run `do it`"):
+    with pytest.raises(ClusterError, match="no member is online to run `do it`"):
         run("n1")
     with pytest.raises(ClusterError, match="no member is online"):
         run()
-    assert run("n2", node="n1") == ["n1", "n2"]  # who is named is asked
+    assert run("n2", node="n1") == ["n1", "n2"]  # an explicit node is always used
 
 
 @pytest.mark.parametrize(("topology", "running", "stopped", "nobody"), [
-    ("web-nfs-heartbeat", HB_ACTIVE, HB_STOPPED, "no member tells the cluster's state"),
-    ("lvs-keepalived", MASTER, MASTER.replace("running\n", "stopped\n"), "no director tells its state")])
-def test_whose_view_counts(topology, running, stopped, nobody, sessions):
+    ("web-nfs-heartbeat", HB_ACTIVE, HB_STOPPED, "no member reports the cluster's state"),
+    ("lvs-keepalived", MASTER, MASTER.replace("running\n", "stopped\n"), "no director reports its state")])
+def test_choice_of_the_member_that_reports_the_state(topology, running, stopped, nobody, sessions):
     loaded, off = load_topology(topology), set()
     stack = make_stack(loaded, sessions, "pw", lambda name: name not in off)
     first, second = loaded.cluster_nodes
 
-    def tell(one, other):
-        sessions[first].answer = lambda command: (0, one)
-        sessions[second].answer = lambda command: (0, other)
+    def set_outputs(first_output, second_output):
+        sessions[first].answer = lambda command: (0, first_output)
+        sessions[second].answer = lambda command: (0, second_output)
 
-    tell(running, running)
+    set_outputs(running, running)
     assert (stack.state().seen_by, stack.state(second).seen_by) == (first, second)
-    tell(stopped, running)
-    # the first that runs, or who is named
+    set_outputs(stopped, running)
+    # The first member on which the stack runs, unless a node is given.
     assert (stack.state().seen_by, stack.state(first).seen_by) == (second, first)
-    tell(stopped, stopped)
+    set_outputs(stopped, stopped)
     assert stack.state().seen_by == first  # else the first that answers
-    tell("garbage", running)
+    set_outputs("garbage", running)
     assert stack.state().seen_by == second
     with pytest.raises(ClusterError, match=nobody) as caught:
         stack.state(first)
     assert f"{first}: no status of" in caught.value.detail
-    off.add(second)  # one that is off is not asked
+    off.add(second)  # a powered-off node is not queried
     sessions[second].commands.clear()
     with pytest.raises(ClusterError, match=nobody):
         stack.state()
@@ -97,7 +97,7 @@ def test_every_stack_gives_slow_machines_more_time(topology, node, sessions, mon
     monkeypatch.setattr(sessions[node], "run", run)
     stack = make_stack(load_topology(topology), sessions, "pw", lambda name: True, 5.0)
     assert stack.command(["uptime"], node, within=10) == "said"
-    # the guest itself ends what hangs
+    # The guest itself kills a command that hangs.
     assert given == [("timeout", "50", "uptime", 51)]
 
 
@@ -105,7 +105,7 @@ class Result:
     out = "said"
 
 
-def test_heartbeat_s_unit_outlives_a_restart_of_its_own():
+def test_heartbeat_unit_survives_a_self_restart():
     topology = load_topology("mysql-drbd-heartbeat")
     seed = Seed()
     make_stack(topology, {}, "pw", lambda name: True).seed_member("vm01", seed)
@@ -113,4 +113,5 @@ def test_heartbeat_s_unit_outlives_a_restart_of_its_own():
     assert seed.files["/etc/ha.d/haresources"][0] == (
         "vm01 drbddisk::r Filesystem::/dev/drbd0::/data::ext3::noatime IPaddr2::192.168.63.150/24 mariadb\n")
     assert "/etc/mysql/my.cnf" in seed.files
-    assert not [path for path in seed.files if path.startswith("/etc/ha.d/conf/OCF")]  # an init script takes none
+    # an init script has no parameters
+    assert not [path for path in seed.files if path.startswith("/etc/ha.d/conf/OCF")]

@@ -1,4 +1,4 @@
-"""corosync.conf, parsed back."""
+"""The generated corosync.conf."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.model.sample import raw
 
 
 def parsed(text: str) -> dict:
-    """Sections as mappings; those that may repeat (node, interface) as lists."""
+    """Parse corosync.conf into nested dicts. Repeatable sections (node, interface) become lists."""
     stack = [{}]
     for line in text.splitlines():
         word = line.strip()
@@ -38,34 +38,34 @@ def conf(**stack) -> dict:
 
 
 def test_two_nodes(web):
-    found = parsed(corosync_conf(web))
-    assert found["totem"] == {
+    settings = parsed(corosync_conf(web))
+    assert settings["totem"] == {
         "version": "2", "cluster_name": "web-iscsi", "transport": "knet", "token": "1000", "token_coefficient": "0",
         "crypto_cipher": "aes256", "crypto_hash": "sha256", "interface": [{"linknumber": "0"}]}
-    assert found["nodelist"]["node"] == [
+    assert settings["nodelist"]["node"] == [
         {"name": "rs-01", "nodeid": "1", "ring0_addr": "10.71.1.11"},
         {"name": "rs-02", "nodeid": "2", "ring0_addr": "10.71.1.12"}]
-    assert found["quorum"] == {"provider": "corosync_votequorum", "two_node": "1", "wait_for_all": "1"}
+    assert settings["quorum"] == {"provider": "corosync_votequorum", "two_node": "1", "wait_for_all": "1"}
 
 
 def test_majority_and_two_links():
-    found = parsed(corosync_conf(load_topology("web-iscsi-3")))
-    assert found["totem"]["link_mode"] == "passive"
-    assert [one["linknumber"] for one in found["totem"]["interface"]] == ["0", "1"]
-    assert found["nodelist"]["node"][2] == {
+    settings = parsed(corosync_conf(load_topology("web-iscsi-3")))
+    assert settings["totem"]["link_mode"] == "passive"
+    assert [interface["linknumber"] for interface in settings["totem"]["interface"]] == ["0", "1"]
+    assert settings["nodelist"]["node"][2] == {
         "name": "node3", "nodeid": "3", "ring0_addr": "10.72.1.13", "ring1_addr": "10.72.2.13"}
-    assert found["quorum"] == {"provider": "corosync_votequorum", "wait_for_all": "1"}
+    assert settings["quorum"] == {"provider": "corosync_votequorum", "wait_for_all": "1"}
 
 
 def test_a_quorum_device():
-    found = parsed(corosync_conf(load_topology("web-iscsi-qdevice")))["quorum"]
-    assert "two_node" not in found and "wait_for_all" not in found  # corosync-qdevice(8) excludes both
-    assert found["device"]["model"] == "net" and found["device"]["votes"] == "1"
-    assert found["device"]["net"]["host"] == "10.73.4.51"
-    assert found["device"]["net"]["algorithm"] == "ffsplit"
+    settings = parsed(corosync_conf(load_topology("web-iscsi-qdevice")))["quorum"]
+    assert "two_node" not in settings and "wait_for_all" not in settings  # corosync-qdevice(8) excludes both
+    assert settings["device"]["model"] == "net" and settings["device"]["votes"] == "1"
+    assert settings["device"]["net"]["host"] == "10.73.4.51"
+    assert settings["device"]["net"]["algorithm"] == "ffsplit"
 
 
-def test_last_man_standing_has_the_votes_of_all_but_one():
+def test_lms_device_has_one_vote_less_than_the_nodes():
     topology = parse_topology(raw(
         nodes={"a": {}, "b": {}, "c": {}, "san-01": {"role": "storage"}, "q": {"role": "quorum-device"}}, fencing={},
         services={}, stack={"kind": "pacemaker", "quorum": {"policy": "qdevice", "device": "q", "algorithm": "lms"}}),
@@ -74,12 +74,12 @@ def test_last_man_standing_has_the_votes_of_all_but_one():
 
 
 @pytest.mark.parametrize(("wanted", "said"), [(True, "1"), (False, "0")])
-def test_wait_for_all_is_said_in_both_directions(wanted, said):
+def test_wait_for_all_is_always_explicit(wanted, said):
     assert conf(quorum={"policy": "two_node", "wait_for_all": wanted})["quorum"]["wait_for_all"] == said
 
 
-def test_timing_and_secrecy():
-    found = conf(token="1500ms", consensus="2s", join="500ms", secauth=False)["totem"]
-    assert (found["token"], found["consensus"], found["join"]) == ("1500", "2000", "500")
-    assert not {"crypto_cipher", "crypto_hash"} & set(found)
+def test_timeouts_and_encryption():
+    settings = conf(token="1500ms", consensus="2s", join="500ms", secauth=False)["totem"]
+    assert (settings["token"], settings["consensus"], settings["join"]) == ("1500", "2000", "500")
+    assert not {"crypto_cipher", "crypto_hash"} & set(settings)
     assert not {"consensus", "join"} & set(conf()["totem"])

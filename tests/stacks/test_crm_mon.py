@@ -1,5 +1,8 @@
-"""What crm_mon says. The documents in data/ were written by the guest image's own crm_mon 2.1.5, from CIBs (CIB_file=)
-that hold our configuration and a status section; fenced.xml alone is put together by hand, after its schema."""
+"""The parser of crm_mon's XML.
+
+The guest image's crm_mon 2.1.5 wrote the documents in data/ from CIB files (CIB_file=) with our configuration and a
+status section. Only fenced.xml was written by hand, following the schema.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ def state(name: str):
 
 @pytest.fixture
 def problems(web, tmp_path):
-    """What is said to be wrong in a recorded state."""
+    """Return a function that lists the health problems of a recorded state."""
     with make_cluster(web, tmp_path) as cluster:
         yield lambda name: state_problems(cluster, state(name))
 
@@ -35,7 +38,7 @@ def test_a_healthy_cluster(problems):
     assert healthy.owner("web") == "rs-01"
     assert healthy.failures == healthy.fencing == () and not healthy.maintenance
     assert healthy.versions == {"pacemaker": "2.1.5-a3f44794f94"}
-    assert [(r.name, r.agent, r.role, r.nodes, r.group) for r in healthy.resources] == [
+    assert [(resource.name, resource.agent, resource.role, resource.nodes, resource.group) for resource in healthy.resources] == [
         ("fence-rs-01", "stonith:fence_ipmilan", "Started", ("rs-02",), None),
         ("fence-rs-02", "stonith:fence_ipmilan", "Started", ("rs-01",), None),
         ("web-filesystem", "ocf:heartbeat:Filesystem", "Started", ("rs-01",), "web"),
@@ -47,11 +50,11 @@ def test_a_healthy_cluster(problems):
 def test_a_promotable_clone(problems):
     """Recorded on ledger-drbd: its instances have one name."""
     promoted = state("drbd-promoted")
-    assert [(r.name, r.role, r.nodes, r.group) for r in promoted.resources if r.agent == "ocf:linbit:drbd"] == [
+    assert [(resource.name, resource.role, resource.nodes, resource.group) for resource in promoted.resources if resource.agent == "ocf:linbit:drbd"] == [
         ("drbd-r0", "Promoted", ("node1",), None), ("drbd-r0", "Unpromoted", ("node2",), None)]
     assert promoted.owner("ledger") == "node1"
     moved = state("drbd-node-lost")  # after node1 lost its power, and came back
-    assert [r.nodes for r in moved.resources if r.role == "Promoted"] == [("node2",)]
+    assert [resource.nodes for resource in moved.resources if resource.role == "Promoted"] == [("node2",)]
     assert moved.owner("ledger") == "node2"
 
 
@@ -65,8 +68,8 @@ def test_a_failed_resource(problems):
 
 
 def test_a_reason_that_crm_mon_escaped_twice():
-    told = (DATA / "resource-failed.xml").read_text().replace("Filesystem not", "Couldn&amp;apos;t mount, not")
-    assert parse("rs-01", told).failures[0].endswith("error: Couldn't mount, not accessible")
+    xml = (DATA / "resource-failed.xml").read_text().replace("Filesystem not", "Couldn&amp;apos;t mount, not")
+    assert parse("rs-01", xml).failures[0].endswith("error: Couldn't mount, not accessible")
 
 
 def test_a_node_that_is_unclean(problems):
@@ -120,14 +123,14 @@ def test_fencing_by_hand():
 @pytest.mark.parametrize("path", sorted(DATA.glob("*.xml")), ids=lambda path: path.stem)
 def test_every_recorded_document_is_a_state_or_an_error(path):
     try:
-        found = parse("rs-01", path.read_text())
+        snapshot = parse("rs-01", path.read_text())
     except ClusterError:
         assert path.stem in ("no-cib", "not-running")
     else:
-        assert len(found.members) == 2
+        assert len(snapshot.members) == 2
         first = {"drbd-node-lost": "node1", "drbd-promoted": "node1", "fenced-by-hand": "gfs-01"}.get(
             path.stem, "rs-01")
-        assert found.as_dict()["members"][0]["name"] == first
+        assert snapshot.as_dict()["members"][0]["name"] == first
 
 
 def test_crm_mon_that_failed():
@@ -135,7 +138,7 @@ def test_crm_mon_that_failed():
         state("not-running")
 
 
-def test_crm_mon_that_says_ok_and_tells_nothing():
+def test_successful_output_without_a_summary():
     with pytest.raises(ClusterError, match="rs-01: crm_mon's XML has no summary of the DC"):
         state("no-cib")
 
@@ -155,7 +158,7 @@ def test_a_document_cut_short():
             parse("rs-01", text[:end])
 
 
-def test_problems_name_what_is_outside_of_its_domain(web, tmp_path):
+def test_service_outside_its_domain_is_a_problem(web, tmp_path):
     outside = SimpleNamespace(topology=SimpleNamespace(
         service_nodes=web.cluster_nodes, stack=web.stack, services=web.services,
         preferred_nodes=lambda service: ("rs-02",)))
@@ -168,17 +171,17 @@ CLONES = (DATA / "clones" / "kvm-ocfs2.xml").read_text()
 
 def test_clones_of_a_resource_and_of_a_group():
     """Recorded on kvm-ocfs2: dlm and the group images are on both nodes, the containers on one each."""
-    found = parse("host-01", CLONES)
-    clones = [one for one in found.resources if one.name in ("dlm", "images-filesystem")]
-    assert sorted((one.name, one.group or "", one.nodes) for one in clones) == [
+    snapshot = parse("host-01", CLONES)
+    clones = [resource for resource in snapshot.resources if resource.name in ("dlm", "images-filesystem")]
+    assert sorted((resource.name, resource.group or "", resource.nodes) for resource in clones) == [
         ("dlm", "", ("host-01",)), ("dlm", "", ("host-02",)),
         ("images-filesystem", "images", ("host-01",)), ("images-filesystem", "images", ("host-02",))]
-    assert found.owner("images") is None and found.owners("images") == ("host-01", "host-02")
-    assert found.owner("guest-1") == "host-01" and found.owners("guest-1") == ("host-01",)
-    assert found.owners("moon") == ()
+    assert snapshot.owner("images") is None and snapshot.owners("images") == ("host-01", "host-02")
+    assert snapshot.owner("guest-1") == "host-01" and snapshot.owners("guest-1") == ("host-01",)
+    assert snapshot.owners("moon") == ()
 
 
-def test_clones_in_a_whole_cluster_are_no_problem(tmp_path):
+def test_clones_in_a_healthy_cluster_are_no_problem(tmp_path):
     with make_cluster(load_topology("kvm-ocfs2"), tmp_path) as cluster:
         assert state_problems(cluster, parse("host-01", CLONES)) == []
         second = CLONES.index('<group id="images:1"')
@@ -187,8 +190,8 @@ def test_clones_in_a_whole_cluster_are_no_problem(tmp_path):
         assert state_problems(cluster, parse("host-01", stopped)) == ["images-filesystem is Stopped"]
 
 
-def test_what_is_only_being_started_is_not_whole(web, tmp_path):
-    # as crm_mon 2.1.5 said of a database that already answered, while its agent was still at its first monitor
+def test_starting_resource_is_not_healthy(web, tmp_path):
+    # crm_mon 2.1.5 reported this for a database that already answered while its agent was still starting it.
     xml = (DATA / "healthy.xml").read_text()
     daemon = xml.index('id="web-daemon"')
     starting = parse("rs-01", xml[:daemon] + xml[daemon:].replace('role="Started"', 'role="Starting"', 1))

@@ -1,4 +1,4 @@
-"""ha.cf, authkeys and haresources, read back as heartbeat reads them."""
+"""The generated ha.cf, authkeys and haresources."""
 
 import pytest
 
@@ -12,27 +12,27 @@ def changed(**changes):
 
 
 def directives(text):
-    """{word: [its arguments, ...]} of ha.cf, in the order of the file."""
-    found = {}
+    """Parse ha.cf into {directive: the arguments of each of its lines}."""
+    settings = {}
     for line in text.splitlines():
         word, _, rest = line.partition(" ")
-        found.setdefault(word, []).append(rest)
-    return found
+        settings.setdefault(word, []).append(rest)
+    return settings
 
 
 def test_the_times_are_those_of_the_topology_with_their_units():
-    found = directives(config.ha_cf(changed(), "node1", "pw"))
-    assert found["keepalive"] == ["500ms"]
-    assert found["warntime"] == ["1500ms"]
-    assert found["deadtime"] == ["3"]
-    assert found["initdead"] == ["20"]
-    assert "deadping" not in found
+    settings = directives(config.ha_cf(changed(), "node1", "pw"))
+    assert settings["keepalive"] == ["500ms"]
+    assert settings["warntime"] == ["1500ms"]
+    assert settings["deadtime"] == ["3"]
+    assert settings["initdead"] == ["20"]
+    assert "deadping" not in settings
 
 
-def test_the_original_of_r2_can_be_said():
+def test_custom_times():
     stack = {"keepalive": "1500ms", "warntime": "3s", "deadtime": "6s", "initdead": "30s", "deadping": "6s"}
-    found = directives(config.ha_cf(changed(stack=stack), "node1", "pw"))
-    assert (found["keepalive"], found["deadtime"], found["warntime"], found["deadping"]) == (
+    settings = directives(config.ha_cf(changed(stack=stack), "node1", "pw"))
+    assert (settings["keepalive"], settings["deadtime"], settings["warntime"], settings["deadping"]) == (
         ["1500ms"], ["6"], ["3"], ["6"])
 
 
@@ -42,9 +42,9 @@ def test_the_original_of_r2_can_be_said():
     ("ucast", "ucast", "eth0 10.74.1.12"),
 ])
 def test_media(media, word, arguments):
-    found = directives(config.ha_cf(changed(stack={"media": media}), "node1", "pw"))
-    assert found[word] == [arguments]
-    assert not {"mcast", "bcast", "ucast"} - {word} & set(found)
+    settings = directives(config.ha_cf(changed(stack={"media": media}), "node1", "pw"))
+    assert settings[word] == [arguments]
+    assert not {"mcast", "bcast", "ucast"} - {word} & set(settings)
 
 
 def test_the_port_comes_before_the_media_that_use_it():
@@ -60,17 +60,17 @@ def test_auto_failback_follows_the_failover_domain(failback, word):
 
 def test_ping_nodes_groups_and_ipfail():
     stack = {"ping": ["client"], "ping_group": {"both": ["client", "nfs-01"]}}
-    found = directives(config.ha_cf(changed(stack=stack), "node1", "pw"))
-    assert found["ping"] == ["192.168.60.9"]
-    assert found["ping_group"] == ["both 192.168.60.9 10.74.3.41"]
-    assert found["respawn"] == ["hacluster /usr/libexec/heartbeat/ipfail"]
+    settings = directives(config.ha_cf(changed(stack=stack), "node1", "pw"))
+    assert settings["ping"] == ["192.168.60.9"]
+    assert settings["ping_group"] == ["both 192.168.60.9 10.74.3.41"]
+    assert settings["respawn"] == ["hacluster /usr/libexec/heartbeat/ipfail"]
     assert "respawn" not in directives(config.ha_cf(changed(stack={"ipfail": False}), "node1", "pw"))
 
 
-def test_each_node_shoots_the_other_with_the_others_device():
-    # heartbeat keeps one device per node, the last that it may use: with "*" it would shoot itself
-    found = directives(config.ha_cf(changed(fencing={"method": "ipmi"}), "node1", "secret"))
-    assert found["stonith_host"] == [
+def test_each_node_fences_its_peer_with_the_peers_bmc():
+    # Heartbeat keeps only the last device that a node may use. With "*", a node would fence itself.
+    settings = directives(config.ha_cf(changed(fencing={"method": "ipmi"}), "node1", "secret"))
+    assert settings["stonith_host"] == [
         "node1 external/ipmi node2 10.74.4.112 fenceline secret lanplus",
         "node2 external/ipmi node1 10.74.4.111 fenceline secret lanplus"]
     assert "stonith_host" not in directives(config.ha_cf(changed(), "node1", "secret"))
@@ -82,22 +82,22 @@ def test_authkeys(method, line):
 
 
 def test_haresources_has_the_group_in_its_order_on_its_preferred_node():
-    node, *words = config.haresources(changed()).split()
+    node, *entries = config.haresources(changed()).split()
     assert node == "node1"
-    assert [word.partition("::")[0] for word in words] == ["IPaddr2", "Filesystem", "OCF"]
-    assert words[0] == "IPaddr2::192.168.60.200/24"
-    device, mountpoint, fstype, options = words[1].split("::")[1:]
+    assert [word.partition("::")[0] for word in entries] == ["IPaddr2", "Filesystem", "OCF"]
+    assert entries[0] == "IPaddr2::192.168.60.200/24"
+    device, mountpoint, fstype, options = entries[1].split("::")[1:]
     assert (device, mountpoint, fstype) == ("10.74.3.41:/srv/export/htdoc", "/var/www/html", "nfs")
     assert {"vers=4.2", "hard", "timeo=50", "retrans=2", "noatime"} == set(options.split(","))
 
 
 def test_a_drbd_resource_is_promoted_before_its_file_system_is_mounted():
-    made = changed(storage={"nfs": None, "drbd": [{"name": "r0", "filesystem": "ext3"}]}, services={"web": {"group": [
+    topology = changed(storage={"nfs": None, "drbd": [{"name": "r0", "filesystem": "ext3"}]}, services={"web": {"group": [
         {"kind": "filesystem", "drbd": "r0", "mountpoint": "/data"},
         {"kind": "vip", "address": "192.168.60.200"},
         {"kind": "daemon", "name": "nginx"}]}})
-    words = config.haresources(made).split()
-    assert words[1:3] == ["drbddisk::r0", "Filesystem::/dev/drbd0::/data::ext3::noatime"]
+    entries = config.haresources(topology).split()
+    assert entries[1:3] == ["drbddisk::r0", "Filesystem::/dev/drbd0::/data::ext3::noatime"]
 
 
 def test_an_init_script_is_named_as_it_is():
@@ -121,13 +121,13 @@ def test_an_init_script_is_named_as_it_is():
     ({"storage": {"nfs": {"server": "node1"}}}, "storage.nfs.server"),
     ({"nodes": {"client": {"role": "storage"}}}, "nodes.client"),
 ])
-def test_what_heartbeat_can_not_do_is_said_with_its_path(changes, path):
+def test_unsupported_settings_are_reported_with_their_path(changes, path):
     with pytest.raises(TopologyError) as caught:
         changed(**changes)
     assert any(line.strip().startswith(f"{path}: ") for line in str(caught.value).splitlines()), str(caught.value)
 
 
-def test_what_is_passed_through():
-    found = directives(config.ha_cf(changed(stack={"extra": {"compression": "bz2", "rtprio": 5, "hopfudge": [1, 2]}}),
+def test_extra_directives():
+    settings = directives(config.ha_cf(changed(stack={"extra": {"compression": "bz2", "rtprio": 5, "hopfudge": [1, 2]}}),
                                     "node1", "pw"))
-    assert (found["compression"], found["rtprio"], found["hopfudge"]) == (["bz2"], ["5"], ["1", "2"])
+    assert (settings["compression"], settings["rtprio"], settings["hopfudge"]) == (["bz2"], ["5"], ["1", "2"])

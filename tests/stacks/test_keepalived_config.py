@@ -1,4 +1,4 @@
-"""keepalived.conf and haproxy.cfg, read back into blocks."""
+"""The generated keepalived.conf and haproxy.cfg."""
 
 import subprocess
 
@@ -19,7 +19,7 @@ def changed(name="lvs-keepalived", **changes):
 
 
 def blocks(text):
-    """[(header, [lines and blocks])]: what braces make of the file; fails where they don't match."""
+    """Parse keepalived.conf into nested [(header, [lines and blocks])]. Fail if the braces do not match."""
     stack = [[]]
     for line in text.splitlines():
         line = line.strip()
@@ -49,19 +49,19 @@ def test_the_preferred_director_has_the_higher_priority():
         assert block(instance, "virtual_ipaddress") == ["192.168.70.200/24 dev eth1"]
 
 
-def test_the_last_state_that_keepalived_tells_is_the_one_that_is_kept(tmp_path):
-    """Its notify scripts would run side by side: of two states within a millisecond the first could be written last."""
+def test_notify_script_keeps_the_last_state(tmp_path):
+    """Separate notify scripts would run concurrently, so two quick state changes could be written out of order."""
     (tmp_path / "fifo").write_text('INSTANCE "web" BACKUP 200\nINSTANCE "mail" FAULT 200\nGROUP "all" MASTER 200\n'
                                    'INSTANCE "web" MASTER 200\nINSTANCE "web" MASTER_RX_LOWER_PRI 200\n'
                                    'INSTANCE "web" BACKUP 200\nINSTANCE "web" BACKUP_PRIORITY 190\n')
     script = tmp_path / "notify"
     script.write_text(config.NOTIFY_SCRIPT.replace(config.RUN, str(tmp_path)))
     subprocess.run(["sh", script, tmp_path / "fifo"], check=True, timeout=PATIENCE)
-    told = {path.name: path.read_text() for path in tmp_path.glob("vrrp-*")}
-    assert told == {"vrrp-web": "BACKUP\n", "vrrp-mail": "FAULT\n"}
+    actual = {path.name: path.read_text() for path in tmp_path.glob("vrrp-*")}
+    assert actual == {"vrrp-web": "BACKUP\n", "vrrp-mail": "FAULT\n"}
     for node in ("lb1", "lb2"):
-        told = block(blocks(config.keepalived_conf(changed(), node)), "global_defs")
-        assert f"vrrp_notify_fifo_script {config.NOTIFY}" in told
+        actual = block(blocks(config.keepalived_conf(changed(), node)), "global_defs")
+        assert f"vrrp_notify_fifo_script {config.NOTIFY}" in actual
 
 
 @pytest.mark.parametrize("failback", [True, False])
@@ -99,7 +99,7 @@ SHOP = {"group": [{"kind": "vip", "address": "192.168.70.201"}], "domain": {"nod
 BY_PROCESS = {"check": "process"}
 
 
-def test_scripts_of_the_administrator_are_run_where_they_are_meant():
+def test_track_scripts_apply_to_their_services():
     scripts = {"clients": {"script": "/usr/bin/ping -c 1 192.168.70.9", "fall": 2, "weight": -30},
                "disk": {"script": "/usr/bin/test -w /", "services": ["shop"]}}
     tree = blocks(config.keepalived_conf(changed(stack={"track_scripts": scripts}, services={"shop": SHOP}), "lb1"))
@@ -110,7 +110,7 @@ def test_scripts_of_the_administrator_are_run_where_they_are_meant():
     assert block(block(tree, "vrrp_instance shop"), "track_script") == ["clients", "disk"]
 
 
-def test_what_is_in_a_sync_group_moves_together():
+def test_sync_group():
     topology = changed(stack={"sync_groups": {"front": ["web", "shop"]}},
                        services={"web": {"domain": {"failback": False}}, "shop": SHOP})
     group = block(blocks(config.keepalived_conf(topology, "lb2")), "vrrp_sync_group front")
@@ -127,7 +127,7 @@ def test_a_real_server_of_two_services_starts_each_port_once(port, started):
     assert all(f"listen {one};" in seed.files[f"/etc/nginx/fenceline-{one}.conf"][0] for one in started)
 
 
-def test_a_proxy_is_watched_by_the_kernel_where_it_can():
+def test_proxy_check_by_process_events():
     tree = blocks(config.keepalived_conf(changed("haproxy-keepalived", stack=BY_PROCESS), "lb1"))
     assert block(tree, "vrrp_track_process check-web") == ["process haproxy"]
     instance = block(tree, "vrrp_instance web")
@@ -135,13 +135,13 @@ def test_a_proxy_is_watched_by_the_kernel_where_it_can():
     assert not [item for item in instance if isinstance(item, tuple) and item[0] == "track_script"]
 
 
-def test_preemption_may_wait():
+def test_preempt_delay():
     text = config.keepalived_conf(changed("haproxy-keepalived", stack={"preempt_delay": "5s"}), "lb1")
     assert "    preempt_delay 5\n" in text
     assert "preempt_delay" not in config.keepalived_conf(changed(stack={"preempt_delay": "5s"}), "lb1")  # nopreempt
 
 
-def part(forwarding):
+def group_with(forwarding):
     return [{"kind": "vip", "address": "192.168.70.200"},
             {"kind": "virtual-server", "real_servers": ["www1", "www2"], "forwarding": forwarding}]
 
@@ -150,8 +150,8 @@ def part(forwarding):
     ("dr", "192.168.70.200/32 dev lo", "tunl0"),
     ("tun", "192.168.70.200/32 dev tunl0", "dev lo"),
     ("nat", "ip route add 192.168.70.9/32 via 192.168.70.200", "192.168.70.200/32")])
-def test_answers_find_their_way_back(forwarding, has, has_not):
-    topology = changed(services={"web": {"group": part(forwarding)}})
+def test_return_path_of_each_forwarding_method(forwarding, has, has_not):
+    topology = changed(services={"web": {"group": group_with(forwarding)}})
     assert f"    lb_kind {forwarding.upper()}\n" in config.keepalived_conf(topology, "lb1")
     seed, director = Seed(), Seed()
     seed_real_server(topology, "www1", seed)
@@ -180,7 +180,7 @@ def test_answers_find_their_way_back(forwarding, has, has_not):
     ({"services": {"web": {"group": [{"kind": "vip", "address": "192.168.70.200"},
                                      {"kind": "daemon", "name": "haproxy"}]}}}, "services.web.group.1.real_servers"),
 ])
-def test_what_keepalived_can_not_do_is_said_with_its_path(changes, path):
+def test_unsupported_settings_are_reported_with_their_path(changes, path):
     with pytest.raises(TopologyError) as caught:
         changed(**changes)
     assert any(line.strip().startswith(f"{path}: ") for line in str(caught.value).splitlines()), str(caught.value)
@@ -193,7 +193,7 @@ def test_a_balancer_is_for_keepalived_only():
         parse_topology(raw, "a test")
 
 
-def test_what_is_passed_through_and_planted():
+def test_extra_keywords_and_seeded_defects():
     topology = changed(mistakes=["equal-priorities", "two-masters", "master-without-preemption"], stack={
         "priorities": {"lb1": 100, "lb2": 100}, "states": {"lb1": "MASTER", "lb2": "MASTER"},
         "extra": {"global_defs": {"vrrp_garp_master_refresh": 10}, "vrrp_instance": {"garp_master_repeat": 2},
@@ -208,13 +208,13 @@ def test_what_is_passed_through_and_planted():
     assert "inhibit_on_failure" in block(server, "real_server") and block(tree, "static_routes") == []
 
 
-def test_a_move_back_makes_the_first_one_a_candidate_again():
-    """Seen: the director that had given the address away by a move never took it again at the next one."""
+def test_moving_back_clears_the_first_directors_fault():
+    """Regression: a director that gave up the VIP in one move never took it back in the next."""
     topology = load_topology("lvs-keepalived")
     sessions = {node: FakeSession(node) for node in topology.cluster_nodes}
     stack = KeepalivedStack(topology, sessions, lambda node: True)
-    one, other = topology.cluster_nodes
-    for target in (other, one):
+    first, second = topology.cluster_nodes
+    for target in (second, first):
         stack.move("web", target)
-        told = {node: session.commands[-1].split()[1] for node, session in sessions.items()}
-        assert told == {node: "0" if node == target else str(config.FAULT_WEIGHT) for node in sessions}
+        weights = {node: session.commands[-1].split()[1] for node, session in sessions.items()}
+        assert weights == {node: "0" if node == target else str(config.FAULT_WEIGHT) for node in sessions}

@@ -1,4 +1,4 @@
-"""Pacemaker's commands, and what they are sent to."""
+"""The commands of the Pacemaker stack, and the nodes that they run on."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ HEALTHY = (0, (DATA / "healthy.xml").read_text())
 
 @pytest.fixture
 def sessions(web):
-    made = {node: FakeSession(node) for node in web.nodes}
-    for session in made.values():
+    fakes = {node: FakeSession(node) for node in web.nodes}
+    for session in fakes.values():
         session.answer = lambda command: HEALTHY if "crm_mon" in command else 0
-    return made
+    return fakes
 
 
 @pytest.fixture
@@ -38,26 +38,26 @@ def dead(command):
     raise MachineError("no SSH")
 
 
-def test_the_first_member_that_answers_tells_the_state(stack, sessions, off):
+def test_first_member_that_answers_reports_the_state(stack, sessions, off):
     assert stack.state().seen_by == "rs-01"
     sessions["rs-01"].answer = dead
     assert stack.state().seen_by == "rs-02"
     off.add("rs-01")
     sessions["rs-01"].commands.clear()
-    assert stack.state().seen_by == "rs-02" and sessions["rs-01"].commands == []  # one that is off is not asked
+    assert stack.state().seen_by == "rs-02" and sessions["rs-01"].commands == []  # a powered-off node is not queried
 
 
 def test_a_member_that_has_just_started_is_not_believed(stack, sessions):
-    """Seen: right after Pacemaker was started again on a node, "no member is online"."""
+    """Regression: "no member is online" right after Pacemaker was restarted on a node."""
     nobody = (0, HEALTHY[1].replace('online="true"', 'online="false"'))
     sessions["rs-01"].answer = lambda command: nobody if "crm_mon" in command else 0
     assert stack.state().seen_by == "rs-02" and stack.state("rs-01").seen_by == "rs-01"
     sessions["rs-02"].answer = sessions["rs-01"].answer
-    assert stack.state().seen_by == "rs-01"  # nobody is
+    assert stack.state().seen_by == "rs-01"  # no member is online
 
 
 def test_a_member_that_was_cut_off_is_not_believed(stack, sessions):
-    """Seen: fenced, back, and alone, it said for ever that nobody held the connection to a remote node."""
+    """Regression: an isolated node reported for ever that no member held the connection to a remote node."""
     alone = (0, HEALTHY[1].replace('with_quorum="true"', 'with_quorum="false"'))
     assert alone != HEALTHY
     sessions["rs-01"].answer = lambda command: alone if "crm_mon" in command else 0
@@ -79,9 +79,9 @@ def fails(command):
 
 
 @pytest.mark.parametrize("silence", [hangs, fails])
-def test_a_cluster_whose_members_can_be_reached_and_do_not_tell_is_silent(stack, sessions, off, silence):
+def test_reachable_members_without_an_answer_are_a_silent_cluster(stack, sessions, off, silence):
     sessions["rs-01"].answer = sessions["rs-02"].answer = silence
-    with pytest.raises(ClusterSilent, match="no member tells the cluster's state") as caught:
+    with pytest.raises(ClusterSilent, match="no member reports the cluster's state") as caught:
         stack.state()
     assert (caught.value.nodes, caught.value.unreachable) == (("rs-01", "rs-02"), ())
     sessions["rs-01"].answer = dead
@@ -89,7 +89,7 @@ def test_a_cluster_whose_members_can_be_reached_and_do_not_tell_is_silent(stack,
         stack.state()
     assert (caught.value.nodes, caught.value.unreachable) == (("rs-02",), ("rs-01",))
     sessions["rs-02"].answer = lambda command: HEALTHY if "crm_mon" in command else 0
-    assert stack.state().seen_by == "rs-02"  # one that tells is enough
+    assert stack.state().seen_by == "rs-02"  # one answer is enough
 
 
 def stuck(command):
@@ -97,9 +97,9 @@ def stuck(command):
 
 
 @pytest.mark.parametrize("trouble", [dead, stuck, lambda command: (0, "garbage")])
-def test_who_can_not_be_asked_or_understood_is_no_silent_cluster(stack, sessions, trouble):
+def test_unreachable_members_and_unparsable_output_are_not_silence(stack, sessions, trouble):
     sessions["rs-01"].answer = sessions["rs-02"].answer = trouble
-    with pytest.raises(ClusterError, match="no member tells") as caught:
+    with pytest.raises(ClusterError, match="no member reports") as caught:
         stack.state()
     assert not isinstance(caught.value, ClusterSilent)
 
@@ -107,19 +107,19 @@ def test_who_can_not_be_asked_or_understood_is_no_silent_cluster(stack, sessions
 def test_when_nobody_answers(stack, sessions, off):
     off.add("rs-01")
     sessions["rs-02"].answer = lambda command: (0, "garbage")
-    with pytest.raises(ClusterError, match="no member tells the cluster's state") as caught:
+    with pytest.raises(ClusterError, match="no member reports the cluster's state") as caught:
         stack.state()
     assert "rs-02: crm_mon gave no XML" in caught.value.detail
     off.add("rs-02")
-    with pytest.raises(ClusterError, match="no member tells"):
+    with pytest.raises(ClusterError, match="no member reports"):
         stack.state()
 
 
-def test_the_one_that_is_asked_for_is_the_one_that_is_asked(stack, sessions):
+def test_only_the_given_node_is_queried(stack, sessions):
     sessions["rs-02"].answer = dead
     with pytest.raises(ClusterError):
         stack.state("rs-02")
-    # one that hangs is not left behind: it takes the node's CPU
+    # timeout(1) kills a hung crm_mon, which would otherwise keep using the node's CPU.
     assert [(node, *command[:3]) for node, session in sessions.items() for command in session.commands] == [
         ("rs-02", "timeout", "10", "crm_mon")]
 
@@ -138,7 +138,7 @@ def test_commands(stack, sessions):
 
 
 def test_a_command_goes_to_a_member_whose_pacemaker_runs(stack, sessions):
-    """Seen: "gave 102" on a node that had been reset, and that its peer still had online."""
+    """Regression: a command failed with status 102 on a reset node that its peer still listed as online."""
     sessions["rs-01"].answer = lambda command: (102, "Not connected")
     stack.cleanup()
     assert "--cleanup" in sessions["rs-02"].commands[-1]
@@ -151,14 +151,14 @@ def test_a_command_that_fails_is_an_error(stack, sessions):
 
 
 def test_a_move_in_the_middle_of_a_migration_waits_for_its_end(stack, sessions):
-    """Seen: a client was answered by the new host before Pacemaker had ended the migration."""
-    left = [109, 0, 0]
+    """Regression: the new host answered a client before Pacemaker had finished the migration."""
+    statuses = [109, 0, 0]
 
     def answer(command):
         if "crm_mon" in command:
             return HEALTHY
-        if left[0]:
-            raise CommandFailed("rs-01: `crm_resource` gave 109", "", left.pop(0))
+        if statuses[0]:
+            raise CommandFailed("rs-01: `crm_resource` gave 109", "", statuses.pop(0))
         return 0
     sessions["rs-01"].answer = answer
     stack.move("web", "rs-02")
@@ -168,7 +168,7 @@ def test_a_move_in_the_middle_of_a_migration_waits_for_its_end(stack, sessions):
 def test_nobody_is_online(stack, sessions):
     for session in sessions.values():
         session.answer = lambda command: (0, HEALTHY[1].replace('online="true"', 'online="false"'))
-    with pytest.raises(ClusterError, match="no member is online that could run `crm_resource --cleanup`"):
+    with pytest.raises(ClusterError, match="no member is online to run `crm_resource --cleanup`"):
         stack.cleanup()
 
 
@@ -184,21 +184,21 @@ def test_the_constraints_of_a_move(stack, sessions, constraints, found):
     assert stack.has_moves("web") is found
 
 
-def test_a_ban_that_the_clusters_own_configuration_has_outlives_a_move(stack, sessions, monkeypatch):
-    """Seen: a clean move took away the ban that was to be shown, and every scenario after it on that cluster passed."""
+def test_configured_ban_survives_a_move(stack, sessions, monkeypatch):
+    """Regression: a clean move removed the ban under test, so all later scenarios on that cluster passed."""
     ban = '<rsc_location id="cli-ban-web-on-rs-02" node="rs-02" rsc="web" score="-INFINITY"></rsc_location>'
-    told = [f"<constraints>\n  {ban.replace('></rsc_location>', '/>')}\n</constraints>"]
-    monkeypatch.setattr(stack, "_cib", lambda: f"<cib><configuration>{told[0]}</configuration></cib>")
-    sessions["rs-01"].answer = lambda command: HEALTHY if "crm_mon" in command else (0, told[-1])
+    documents = [f"<constraints>\n  {ban.replace('></rsc_location>', '/>')}\n</constraints>"]
+    monkeypatch.setattr(stack, "_cib", lambda: f"<cib><configuration>{documents[0]}</configuration></cib>")
+    sessions["rs-01"].answer = lambda command: HEALTHY if "crm_mon" in command else (0, documents[-1])
     assert not stack.has_moves("web")
-    told.append(told[0].replace("cli-ban-web-on-rs-02", "cli-prefer-web"))
+    documents.append(documents[0].replace("cli-ban-web-on-rs-02", "cli-prefer-web"))
     assert stack.has_moves("web")
     stack.clear_moves("web")
     assert sessions["rs-01"].commands[-1][2:] == ["cibadmin", "--modify", "--allow-create", "--scope",
                                                   "constraints", "--xml-text", ban]
 
 
-def test_what_a_member_gets(stack):
+def test_seed_of_a_member(stack):
     seed = Seed()
     stack.seed_member("rs-01", seed)
     assert seed.files["/etc/corosync/authkey"][1] == 0o400 and len(seed.files["/etc/corosync/authkey"][0]) == 256
@@ -207,7 +207,7 @@ def test_what_a_member_gets(stack):
     assert "add_header X-Node $hostname;" in seed.files["/etc/nginx/fenceline-web.conf"][0]
     assert "listen 80;" in seed.files["/etc/nginx/fenceline-web.conf"][0]
     assert seed.late[-1] == "systemctl start pacemaker.service"
-    assert "primary component" in seed.late[-2], "seen: a new cluster lost all its members as it formed"
+    assert "primary component" in seed.late[-2], "without this wait, a new cluster can lose all its members while it forms"
     other = Seed()
     stack.seed_member("rs-02", other)
     assert other.files["/etc/corosync/authkey"] == seed.files["/etc/corosync/authkey"]
@@ -217,7 +217,7 @@ def test_what_a_member_gets(stack):
                                     "Forked process 139 using user 101 (hacluster) and group 102 for subdaemon "
                                     "pacemaker-based"], ids=["2.1", "3.0"])
 @pytest.mark.parametrize("then", ["Pacemaker CIB manager successfully started and accepting connections", "Exiting"])
-def test_a_new_member_s_cib_manager_goes_first_and_is_like_all_others_afterwards(web, tmp_path, forked, then):
+def test_cib_manager_has_priority_only_until_it_listens(web, tmp_path, forked, then):
     seed = Seed()
     PacemakerStack(web, {}, "secret", lambda node: True).seed_member("rs-01", seed)
     script = seed.files["/etc/fenceline/cib-manager-first"][0].replace(LOGS[1], str(tmp_path / "log"))
@@ -231,7 +231,7 @@ def test_a_new_member_s_cib_manager_goes_first_and_is_like_all_others_afterwards
     assert done.stdout.splitlines() == ["-20 -p 139", "0 -p 139"]
 
 
-def test_a_quorum_device_is_asked_for_and_given():
+def test_seeds_of_the_quorum_device_client_and_server():
     topology = load_topology("web-iscsi-qdevice")
     stack = PacemakerStack(topology, {}, "secret", lambda node: True)
     member, device, storage = Seed(), Seed(), Seed()
@@ -243,7 +243,7 @@ def test_a_quorum_device_is_asked_for_and_given():
     assert storage.units == []
 
 
-def test_the_epoch_is_the_configurations_own(web):
+def test_epoch_comes_from_the_cib(web):
     cib = '<cib crm_feature_set="3.16.2" epoch="27" num_updates="5" admin_epoch="1">\n  <configuration/>\n</cib>'
     stack = PacemakerStack(web, {}, "secret", lambda node: True)
     stack.command = lambda arguments: cib

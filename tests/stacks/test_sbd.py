@@ -1,4 +1,4 @@
-"""SBD in the configuration: the pills' device, the watchdog, and who starts what when."""
+"""The generated SBD configuration: the fence device, the watchdog and the start order."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ def disk():
 
 @pytest.fixture
 def diskless():
-    made = raw(fencing={"method": "sbd", "sbd": {"watchdog_timeout": "7s"}}, nodes__q={"role": "quorum-device"},
+    document = raw(fencing={"method": "sbd", "sbd": {"watchdog_timeout": "7s"}}, nodes__q={"role": "quorum-device"},
                stack__quorum={"policy": "qdevice", "device": "q"})
-    return parse_topology(made, "x")
+    return parse_topology(document, "x")
 
 
 def seeds(topology, node):
@@ -32,7 +32,7 @@ def seeds(topology, node):
     return seed
 
 
-def test_one_device_fences_everybody_with_a_pill(disk):
+def test_one_sbd_device_fences_all_nodes(disk):
     root = cib(disk)
     device = primitive(root, "fence-sbd")
     assert (device.get("class"), device.get("type")) == ("stonith", "external/sbd")
@@ -41,14 +41,14 @@ def test_one_device_fences_everybody_with_a_pill(disk):
     assert "stonith-watchdog-timeout" not in pairs(root.find(".//crm_config"))
 
 
-def test_without_a_disk_time_is_the_device(diskless):
+def test_diskless_sbd_uses_the_watchdog_timeout(diskless):
     root = cib(diskless)
     assert primitive(root, "fence-sbd") is None
-    found = pairs(root.find(".//crm_config"))
-    assert found["stonith-watchdog-timeout"] == "14s" and found["stonith-enabled"] == "true"
+    properties = pairs(root.find(".//crm_config"))
+    assert properties["stonith-watchdog-timeout"] == "14s" and properties["stonith-enabled"] == "true"
 
 
-def test_ipmi_has_no_pills(web):
+def test_ipmi_fencing_has_no_sbd_device(web):
     assert primitive(cib(web), "fence-sbd") is None
 
 
@@ -66,18 +66,18 @@ def test_a_member_feeds_its_watchdog_and_starts_corosync_when_the_disk_is_there(
     settings = seed.files["/etc/default/sbd"][0].splitlines()
     assert {'SBD_DEVICE="/dev/fenceline/sbd"', "SBD_WATCHDOG_TIMEOUT=5", "SBD_PACEMAKER=yes"} <= set(settings)
     assert "corosync.service" not in seed.units
-    order = [next(index for index, line in enumerate(seed.late) if word in line)
-             for word in ("sbd -d /dev/fenceline/sbd dump", "allocate rs-01", "restart corosync", "start pacemaker")]
+    order = [next(index for index, line in enumerate(seed.late) if command in line)
+             for command in ("sbd -d /dev/fenceline/sbd dump", "allocate rs-01", "restart corosync", "start pacemaker")]
     assert order == sorted(order)
 
 
 @pytest.mark.parametrize(("said", "told", "looks"), [("0s", "no", 300), ("12s", "12", 420)])
-def test_a_member_that_boots_fast_may_wait(said, told, looks):
-    """Seen: it was back 2 s after its pill, heard of its own fencing when msgwait was over, and stopped for good."""
+def test_delay_start(said, told, looks):
+    """Regression: a node was back 2 s after its poison pill, learned of its own fencing after msgwait, and stopped."""
     topology = load_with_overrides("web-iscsi-sbd", (), {"fencing": {"sbd": {"delay_start": said}}}, "the test")
     seed = seeds(topology, "rs-01")
     assert f"SBD_DELAY_START={told}" in seed.files["/etc/default/sbd"][0].splitlines()
-    assert any(f"seq {looks})" in line for line in seed.late), "it is not given up meanwhile"
+    assert any(f"seq {looks})" in line for line in seed.late), "the start script must wait for the delay"
 
 
 def test_a_member_without_a_disk(diskless):
@@ -104,14 +104,14 @@ def test_the_scripts_are_shell(disk):
         assert_shell(text)
 
 
-def test_what_can_be_done_to_it(disk, web):
+def test_capabilities(disk, web):
     assert {"watchdog", "daemon sbd", "fencing"} <= capabilities_of(disk) and "BMC" not in capabilities_of(disk)
     assert "BMC" in capabilities_of(web) and "no watchdog" in missing_capabilities_reason(web, ["watchdog"])
     assert "no BMC" in missing_capabilities_reason(disk, ["BMC"])
 
 
 @pytest.mark.parametrize(("msgwait", "wanted"), [(GONE, 10.0), ("15s", 15.0)])
-def test_how_long_a_pill_is_given(msgwait, wanted):
+def test_msgwait(msgwait, wanted):
     settings = {"luns": ["sbd"]} | ({} if msgwait is GONE else {"msgwait": msgwait})
     topology = parse_topology(raw(fencing={"method": "sbd", "sbd": settings},
                                   storage__iscsi__luns__1={"name": "sbd", "filesystem": None}), "x")

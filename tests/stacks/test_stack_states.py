@@ -1,4 +1,4 @@
-"""What members of a heartbeat cluster and directors tell, parsed and put together."""
+"""Parsing the status of Heartbeat members and keepalived directors, and combining it into a cluster state."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from fenceline.model.load import load_topology
 from fenceline.stacks.heartbeat import status as heartbeat
 from fenceline.stacks.keepalived import status as keepalived
 
-R2 = load_topology("web-nfs-heartbeat")
+HEARTBEAT = load_topology("web-nfs-heartbeat")
 LVS = load_topology("lvs-keepalived")
 SOCKETS = """\
 -- sockets
@@ -43,21 +43,21 @@ HB_STOPPED = HB_IDLE.replace("is running", "is stopped").replace("node node2 act
 
 
 def hb_state(seen_by="node1", standby=(), **texts):
-    return heartbeat.cluster_state(R2, {node: heartbeat.parse(node, text) for node, text in texts.items()}, seen_by,
+    return heartbeat.cluster_state(HEARTBEAT, {node: heartbeat.parse(node, text) for node, text in texts.items()}, seen_by,
                                    frozenset(standby))
 
 
-def test_a_member_tells_what_it_has():
-    told = heartbeat.parse("node1", HB_ACTIVE)
-    assert told.running
-    assert told.nodes == {"node1": "active", "node2": "active"}
-    assert told.holds == "all"
-    assert "192.168.60.200" in told.addresses
-    assert "/var/www/html" in told.mounts
-    assert told.ports == {22, 80}
+def test_heartbeat_status_is_parsed():
+    status = heartbeat.parse("node1", HB_ACTIVE)
+    assert status.running
+    assert status.nodes == {"node1": "active", "node2": "active"}
+    assert status.holds == "all"
+    assert "192.168.60.200" in status.addresses
+    assert "/var/www/html" in status.mounts
+    assert status.ports == {22, 80}
 
 
-def test_the_service_is_where_it_is_claimed_and_there():
+def test_owner_both_claims_and_runs_the_service():
     state = hb_state(node1=HB_ACTIVE, node2=HB_IDLE)
     assert state.owner("web") == "node1"
     assert state.online() == ("node1", "node2")
@@ -65,11 +65,11 @@ def test_the_service_is_where_it_is_claimed_and_there():
 
 
 @pytest.mark.parametrize("part", ["192.168.60.200/24", "/var/www/html", "00000000:0050"])
-def test_a_service_without_one_of_its_parts_is_nowhere(part):
+def test_service_with_a_missing_resource_has_no_owner(part):
     assert hb_state(node1=HB_ACTIVE.replace(part, "0.0.0.0:0000"), node2=HB_IDLE).owner("web") is None
 
 
-def test_who_claims_decides_when_the_parts_still_come():
+def test_unclaimed_service_has_no_owner():
     assert hb_state(node1=HB_ACTIVE.replace("rsc all", "rsc none"), node2=HB_IDLE).owner("web") is None
 
 
@@ -77,8 +77,8 @@ def test_who_claims_decides_when_the_parts_still_come():
     ("node1", "local", True), ("node1", "foreign", False), ("node2", "foreign", True), ("node2", "local", False),
     ("node2", "all", True), ("node1", "none", False), ("node1", "transition", False)])
 def test_local_and_foreign_are_seen_from_the_preferred_node(node, holds, has):
-    told = heartbeat.parse(node, HB_IDLE.replace("rsc none", f"rsc {holds}"))
-    assert heartbeat.holds_service(told, "node1") is has
+    status = heartbeat.parse(node, HB_IDLE.replace("rsc none", f"rsc {holds}"))
+    assert heartbeat.holds_service(status, "node1") is has
 
 
 def test_split_brain_is_on_two_nodes():
@@ -94,14 +94,14 @@ def test_a_stopped_heartbeat_is_no_member_and_sees_none():
     assert state.online() == ("node1",)
 
 
-def test_standby_is_what_was_asked_for_and_is_so():
+def test_standby_must_be_requested_and_effective():
     state = hb_state(standby=["node2"], node1=HB_ACTIVE, node2=HB_IDLE)
     assert [member.standby for member in state.members] == [False, True]
     assert not any(member.standby for member in hb_state(standby=["node1"], node1=HB_ACTIVE, node2=HB_IDLE).members)
 
 
 @pytest.mark.parametrize("text", ["", "bash: cl_status: not found\n", HB_ACTIVE.split("-- mounts")[0]])
-def test_what_is_no_status_of_heartbeat_is_refused(text):
+def test_invalid_heartbeat_status_is_rejected(text):
     with pytest.raises(ClusterError, match="node1: no status of heartbeat"):
         heartbeat.parse("node1", text)
 
@@ -146,36 +146,36 @@ def test_the_master_with_the_address_has_the_service():
     assert state.online() == ("lb1", "lb2")
 
 
-def test_a_master_without_its_address_has_not():
+def test_master_without_the_vip_is_not_the_owner():
     assert lvs_state(lb1=MASTER.replace("192.168.70.200/24", "192.168.70.99/24"), lb2=BACKUP).owner("web") is None
 
 
-def test_two_masters_have_not_either():
+def test_two_masters_mean_no_owner():
     assert lvs_state(lb1=MASTER, lb2=MASTER).owner("web") is None
 
 
-def test_a_director_that_does_not_count_on_a_real_server_is_not_whole():
+def test_real_server_missing_from_a_pool_is_a_failure():
     state = lvs_state(lb1=MASTER, lb2=BACKUP.replace("  -> C0A8463E:0050      Route   1      0          37\n", ""))
-    assert state.failures == ("lb2 does not count on www2 for web",)
+    assert state.failures == ("lb2 does not have www2 in the pool of web",)
 
 
-def test_a_stopped_director_and_one_in_fault_are_said():
+def test_stopped_and_faulty_directors_are_reported():
     state = lvs_state(lb1=MASTER.replace("running\n", "stopped\n"), lb2=BACKUP.replace("BACKUP", "FAULT"))
     assert state.online() == ("lb2",)
     assert "web is in the state FAULT on lb2" in state.failures
     assert state.owner("web") is None
 
 
-def test_a_kernel_that_tells_of_no_process_can_not_watch_one():
+def test_process_check_needs_kernel_process_events():
     by_process = LVS.model_copy(update={"stack": LVS.stack.model_copy(update={"check": "process"})})
-    told = {"lb1": keepalived.parse("lb1", MASTER.replace("running\n", "running\nuntracked\n", 1)),
+    statuses = {"lb1": keepalived.parse("lb1", MASTER.replace("running\n", "running\nuntracked\n", 1)),
             "lb2": keepalived.parse("lb2", BACKUP)}
-    assert keepalived.cluster_state(by_process, told, "lb1").failures == (
-        "the kernel of lb1 tells keepalived of no process' end: say check: script",)
-    assert keepalived.cluster_state(LVS, told, "lb1").failures == ()
+    assert keepalived.cluster_state(by_process, statuses, "lb1").failures == (
+        "the kernel of lb1 sends no process events to keepalived: set check: script",)
+    assert keepalived.cluster_state(LVS, statuses, "lb1").failures == ()
 
 
 @pytest.mark.parametrize("text", ["", "sh: pgrep: not found\n", MASTER.split("-- ipvs")[0]])
-def test_what_is_no_status_of_keepalived_is_refused(text):
+def test_invalid_keepalived_status_is_rejected(text):
     with pytest.raises(ClusterError, match="lb1: no status of keepalived"):
         keepalived.parse("lb1", text)

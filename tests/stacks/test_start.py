@@ -1,4 +1,4 @@
-"""Whether a member starts its cluster software by itself."""
+"""``stack.start`` decides whether a member starts its cluster software at boot."""
 
 import pytest
 
@@ -10,12 +10,12 @@ from tests.fakes import SimpleNamespace
 
 
 def started(name, start):
-    """What of its cluster software the boot of ``name``'s first member starts."""
+    """Return the units of the stack that the first member of the topology ``name`` starts at boot."""
     topology = load_with_overrides(name, (), {"stack": {"start": start}}, "a test")
     seed = Seed()
     make_stack(topology, {}, "secret", lambda node: True).seed_member(topology.cluster_nodes[0], seed)
-    said = "\n".join(seed.units + [line for line in seed.late if "start" in line])
-    return {unit for unit in topology.stack.units(topology) if unit in said}
+    boot_commands = "\n".join(seed.units + [line for line in seed.late if "start" in line])
+    return {unit for unit in topology.stack.units(topology) if unit in boot_commands}
 
 
 @pytest.mark.parametrize("name", ["web-iscsi", "web-iscsi-sbd", "web-iscsi-qdevice", "web-nfs-heartbeat",
@@ -26,7 +26,7 @@ def test_it_starts_at_boot_or_never(name):
     assert started(name, "never") == set()
 
 
-def test_no_scenario_waits_for_what_never_starts():
+def test_scenario_cannot_wait_for_a_stack_that_never_starts():
     steps = [SimpleNamespace(name='the topology "web-iscsi" is up and "web" is answering, with',
                              docstring="stack: {start: never}")]
     with pytest.raises(TopologyError, match="never starts its cluster software"):

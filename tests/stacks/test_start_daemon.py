@@ -1,4 +1,4 @@
-"""A killed daemon is started again by whoever starts it at the boot."""
+"""A killed daemon is restarted with the command that starts it at boot."""
 
 import pytest
 
@@ -13,11 +13,11 @@ from tests.fakes import FakeSession
     ("lvs-keepalived", "lb1", "keepalived", "systemctl start keepalived.service"),
     ("haproxy-keepalived", "lb2", "haproxy", "[ -d /proc/$(cat /run/fenceline/haproxy-web.pid) ] || haproxy -D -f "
      "/etc/haproxy/fenceline-web.cfg -p /run/fenceline/haproxy-web.pid")])
-def test_who_starts_what(name, node, daemon, wanted):
+def test_start_command_of_each_daemon(name, node, daemon, wanted):
     topology = load_topology(name)
-    sessions = {one: FakeSession(one) for one in topology.nodes}
-    make_stack(topology, sessions, "secret", lambda one: True).start_daemon(node, daemon)
-    commands = {one: [command if isinstance(command, str) else " ".join(command) for command in session.commands]
-                for one, session in sessions.items()}
+    sessions = {machine: FakeSession(machine) for machine in topology.nodes}
+    make_stack(topology, sessions, "secret", lambda machine: True).start_daemon(node, daemon)
+    commands = {machine: [command if isinstance(command, str) else " ".join(command) for command in session.commands]
+                for machine, session in sessions.items()}
     assert commands.pop(node) == [wanted]
     assert not any(commands.values())

@@ -1,4 +1,4 @@
-"""Who owns a service."""
+"""Which node owns a service, according to a ``ClusterState``."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 
-def part(name, *nodes, group="web", active=True, failed=False):
+def resource(name, *nodes, group="web", active=True, failed=False):
     return ResourceState(name, "ocf:heartbeat:x", "Started", nodes, active, failed, True, group)
 
 
@@ -18,18 +18,18 @@ def state(*resources):
 
 
 @pytest.mark.parametrize(("resources", "owner"), [
-    ((part("x", "a"), part("y", "a")), "a"),
-    ((part("x", "a"), part("y", "b")), None),                 # spread over two nodes
-    ((part("x", "a"), part("y", "a", "b")), None),            # one part on both
-    ((part("x", "a"), part("y", active=False)), None),        # partly started
-    ((part("x", "a"), part("y", "a", failed=True)), None),
-    ((part("x", active=False), part("y", active=False)), None),
-    ((part("x"),), None),                                     # active, they say, but nowhere
-    ((part("x", "b", group="other"),), None),
+    ((resource("x", "a"), resource("y", "a")), "a"),
+    ((resource("x", "a"), resource("y", "b")), None),                 # spread over two nodes
+    ((resource("x", "a"), resource("y", "a", "b")), None),  # one resource on both
+    ((resource("x", "a"), resource("y", active=False)), None),        # partly started
+    ((resource("x", "a"), resource("y", "a", failed=True)), None),
+    ((resource("x", active=False), resource("y", active=False)), None),
+    ((resource("x"),), None),  # reported as active, but on no node
+    ((resource("x", "b", group="other"),), None),
     ((), None),
-    ((part("x", "b"), part("y", "b")), None),                 # on a node that is lost
-    ((part("web", "a", group=None),), "a"),                   # not a group, but one resource of that name
-    ((part("x", "a"), part("z", "b", group="other")), "a"),
+    ((resource("x", "b"), resource("y", "b")), None),                 # on a node that is lost
+    ((resource("web", "a", group=None),), "a"),                   # not a group, but one resource of that name
+    ((resource("x", "a"), resource("z", "b", group="other")), "a"),
 ])
 def test_owner(resources, owner):
     assert state(*resources).owner("web") == owner
@@ -40,6 +40,6 @@ def test_online():
 
 
 def test_a_snapshot_goes_into_the_log():
-    raw = json.loads(json.dumps(state(part("x", "a")).as_dict()))
+    raw = json.loads(json.dumps(state(resource("x", "a")).as_dict()))
     assert raw["resources"][0]["nodes"] == ["a"] and raw["members"][1] == {
         "name": "b", "online": False, "standby": False, "pending": False, "unclean": False, "maintenance": False}

@@ -1,4 +1,4 @@
-"""DRBD's resources: the file that both nodes read, disks with the same bytes, metadata that is made once."""
+"""DRBD resources: the resource file, the identical disk images and the one-time metadata."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from fenceline.storage.mounting import mount_of
 from tests.checks import assert_shell
 
 
-def changed(**of_drbd):
-    """ledger-drbd with changes to its resource."""
-    made = load_topology("ledger-drbd").model_dump(mode="json", exclude_unset=True)
-    made["storage"]["drbd"][0] |= of_drbd
-    return made
+def changed(**changes):
+    """Return the ledger-drbd topology document with changes to its DRBD resource."""
+    document = load_topology("ledger-drbd").model_dump(mode="json", exclude_unset=True)
+    document["storage"]["drbd"][0] |= changes
+    return document
 
 
 @pytest.fixture
@@ -27,7 +27,7 @@ def ledger():
     return load_topology("ledger-drbd")
 
 
-def test_where_things_are(ledger):
+def test_device_port_and_network(ledger):
     assert (drbd.device(ledger, "r0"), drbd.port(ledger, "r0"), drbd.network(ledger, "r0")) == (
         "/dev/drbd0", 7788, "storage")
     assert mount_of(ledger, ledger.services["ledger"].filesystem) == Mount("/dev/drbd0", "ext4", "noatime")
@@ -58,12 +58,12 @@ def test_the_resource_file_of_other_settings():
 
 
 def test_every_node_gets_the_same_bytes(ledger, tmp_path):
-    one, other = (drbd.make_disks(ledger, node, tmp_path)[0] for node in ledger.cluster_nodes)
-    assert one != other and one.read_bytes() == other.read_bytes()
-    assert one.stat().st_size == 64 * 2**20
-    shown = subprocess.run(["dumpe2fs", "-h", str(one)], capture_output=True, text=True, check=True).stdout
-    blocks, size = (int(re.search(rf"{word}:\s+(\d+)", shown)[1]) for word in ("Block count", "Block size"))
-    # DRBD's metadata has its place behind the file system
+    first, second = (drbd.make_disks(ledger, node, tmp_path)[0] for node in ledger.cluster_nodes)
+    assert first != second and first.read_bytes() == second.read_bytes()
+    assert first.stat().st_size == 64 * 2**20
+    output = subprocess.run(["dumpe2fs", "-h", str(first)], capture_output=True, text=True, check=True).stdout
+    blocks, size = (int(re.search(rf"{label}:\s+(\d+)", output)[1]) for label in ("Block count", "Block size"))
+    # The file system leaves room for DRBD's metadata.
     assert blocks * size <= 64 * 2**20 - 36 * 1024 - 4096
 
 
@@ -86,23 +86,23 @@ class TestClusterFilesystem:
         seeds = {node: Seed() for node in topology.cluster_nodes}
         for node, seed in seeds.items():
             drbd.seed_node(topology, node, seed, "abc")
-        # before the agent and the cluster start: it is no promotion of theirs
+        # This runs before the guest agent and the cluster start, so it does not count as a promotion.
         assert not any(seed.late for seed in seeds.values())
         return [seed.setup[next(number for number, line in enumerate(seed.setup) if "blkid" in line):]
                 for seed in seeds.values()]
 
-    def test_one_makes_it(self, lines):
-        one, other = ("\n".join(each) for each in lines)
-        assert "mkfs.gfs2 -q -O -p lock_dlm -t gfs2-drbd:shared -j 2 -J 8 /dev/drbd0" in one
-        assert "mkfs" not in other and "primary" not in other
-        assert one.index("Connected") < one.index("drbdadm primary") < one.index("mkfs") < one.index("drbdadm down")
+    def test_only_the_first_node_runs_mkfs(self, lines):
+        first, second = ("\n".join(node_lines) for node_lines in lines)
+        assert "mkfs.gfs2 -q -O -p lock_dlm -t gfs2-drbd:shared -j 2 -J 8 /dev/drbd0" in first
+        assert "mkfs" not in second and "primary" not in second
+        assert first.index("Connected") < first.index("drbdadm primary") < first.index("mkfs") < first.index("drbdadm down")
 
-    def test_only_where_there_is_none(self, lines):
-        for each in lines:
-            assert each[0] == "if ! blkid -p -n gfs2 /dev/fenceline/drbd-shared >/dev/null; then drbdadm up shared"
-            assert each[-1] == "drbdadm down shared; fi"
-            assert_shell("\n".join(each))
+    def test_existing_file_system_is_kept(self, lines):
+        for node_lines in lines:
+            assert node_lines[0] == "if ! blkid -p -n gfs2 /dev/fenceline/drbd-shared >/dev/null; then drbdadm up shared"
+            assert node_lines[-1] == "drbdadm down shared; fi"
+            assert_shell("\n".join(node_lines))
 
-    def test_the_host_makes_none(self, tmp_path):
+    def test_host_runs_no_mkfs(self, tmp_path):
         disk, = drbd.make_disks(load_topology("gfs2-drbd"), "gfs-01", tmp_path)
         assert disk.stat().st_size == 128 * 2**20 and disk.stat().st_blocks < 100

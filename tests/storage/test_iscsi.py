@@ -1,4 +1,4 @@
-"""The iSCSI disk: both ends say the same, and the file system is really made."""
+"""iSCSI: the target and the initiator agree, and the disk images get their file systems."""
 
 from __future__ import annotations
 
@@ -50,9 +50,9 @@ def test_the_target_exports_every_lun_on_a_disk_of_its_own(two_luns, target):
     assert re.findall(r"vpd_unit_serial", target) == ["vpd_unit_serial"] * 2
     assert f"iscsi/{iscsi.target_name(two_luns)}/tpgt_1" in target
     assert f"np/{iscsi.portal(two_luns)}" in target
-    # an ext4's last commit was lost with the target's power
+    # Regression: the last ext4 commit was lost when the target lost power.
     assert target.count("/attrib/emulate_fua_write") == target.count("echo 0 > ") == 2
-    assert target.endswith("echo 1 > $G/enable")  # last: nobody logs in to half a target
+    assert target.endswith("echo 1 > $G/enable")  # last, so that no initiator logs in to a partial target
 
 
 def test_the_initiator_asks_for_what_the_target_offers(two_luns, initiator):
@@ -68,7 +68,7 @@ def test_the_initiator_asks_for_what_the_target_offers(two_luns, initiator):
     assert re.findall(r"/dev/fenceline/(\w+)", late) == ["www", "raw"]
 
 
-def test_the_patience_of_the_topology():
+def test_timeouts_come_from_the_topology():
     topology = parse_topology(raw(storage__iscsi__replacement_timeout="7s", storage__iscsi__noop_interval="3s",
                                   storage__iscsi__noop_timeout="4s"), "x")
     seed = Seed()
@@ -87,9 +87,9 @@ def test_the_scripts_are_shell(target, initiator):
 def test_disks_are_made_with_their_file_system(two_luns, tmp_path):
     disks = iscsi.make_disks(two_luns, tmp_path)
     assert [path.stat().st_size for path in disks] == [16 * 2**20, 8 * 2**20]
-    shown = subprocess.run(["debugfs", "-R", "cat /index.html", str(disks[0])], capture_output=True, text=True,
+    output = subprocess.run(["debugfs", "-R", "cat /index.html", str(disks[0])], capture_output=True, text=True,
                            check=True).stdout
-    assert shown == "web-iscsi: www\n"
+    assert output == "web-iscsi: www\n"
     assert subprocess.run(["e2fsck", "-fn", str(disks[0])], capture_output=True, check=False).returncode == 0
     assert disks[1].read_bytes() == bytes(8 * 2**20)  # without file system it is empty
 
@@ -103,10 +103,10 @@ def test_a_disk_too_small_for_its_file_system(tmp_path):
 @pytest.mark.parametrize(("filesystem", "command"), [
     ("gfs2", "mkfs.gfs2 -q -O -p lock_dlm -t gfs2-iscsi:shared -j 2 -J 8 /dev/mapper/fl-shared"),
     ("ocfs2", "mkfs.ocfs2 -q -x -F --cluster-stack=pcmk --cluster-name=gfs2-iscsi -N 2 ")])
-def test_a_cluster_file_system_is_made_by_the_target_before_it_exports_it_and_only_once(filesystem, command, tmp_path):
-    made = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
-    made["storage"]["iscsi"]["luns"][0]["filesystem"] = filesystem
-    topology = parse_topology(made, "x")
+def test_target_creates_a_cluster_file_system_once_before_exporting_it(filesystem, command, tmp_path):
+    document = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
+    document["storage"]["iscsi"]["luns"][0]["filesystem"] = filesystem
+    topology = parse_topology(document, "x")
     seed = Seed()
     iscsi.seed_target(topology, seed)
     line, = [number for number, text in enumerate(seed.setup) if command in text]
@@ -118,12 +118,12 @@ def test_a_cluster_file_system_is_made_by_the_target_before_it_exports_it_and_on
 
 @pytest.fixture
 def clustered():
-    made = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
-    made["storage"]["iscsi"]["luns"][0]["clustered_lvm"] = True
-    return parse_topology(made, "x")
+    document = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
+    document["storage"]["iscsi"]["luns"][0]["clustered_lvm"] = True
+    return parse_topology(document, "x")
 
 
-def test_a_clustered_volume_group_is_made_by_the_target_and_its_metadata_say_whose_it_is(clustered):
+def test_target_creates_a_shared_volume_group_with_dlm_metadata(clustered):
     seed = Seed()
     iscsi.seed_target(clustered, seed)
     line, = [text for text in seed.setup if "vgcreate" in text]
@@ -140,12 +140,12 @@ def test_a_clustered_volume_group_is_made_by_the_target_and_its_metadata_say_who
     assert changed[-1] == '\t\t\tlock_args = "dlm"'
 
 
-def test_what_is_mounted_is_the_logical_volume(clustered):
+def test_clustered_lvm_mounts_the_logical_volume(clustered):
     assert mount_of(clustered, clustered.services["farm"].filesystem).device == "/dev/vg-shared/shared"
     seed = Seed()
     clustered_lvm.seed_node(clustered, seed)
     assert any("use_lvmlockd = 1" in line for line in seed.setup)
-    # not a link to each device: libdlm takes it away with the lock space, for good
+    # A link to a single device would be removed for good when libdlm removes its lockspace.
     assert any("ln -s . /dev/misc" in line for line in seed.setup)
     seed = Seed()
     clustered_lvm.seed_node(load_topology("gfs2-iscsi"), seed)

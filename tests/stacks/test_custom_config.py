@@ -1,4 +1,4 @@
-"""A cluster's own configuration is run as it is: its files, with what only a running cluster knows filled in."""
+"""A cluster's own configuration (``stack.config``) runs unchanged, with its placeholders filled in."""
 
 import pytest
 
@@ -24,7 +24,7 @@ def topology(tmp_path):
     return parse_topology(raw, "own")
 
 
-def test_members_get_its_files_as_they_are(topology):
+def test_members_get_the_files_with_placeholders_filled(topology):
     stack = make_stack(topology, {}, "secret", lambda node: True)
     seed = Seed()
     stack.seed_member("rs-01", seed)
@@ -36,29 +36,29 @@ def test_members_get_its_files_as_they_are(topology):
     assert "own-setup.sh" in "\n".join(seed.setup)
 
 
-def test_without_one_the_configuration_is_ours():
+def test_configuration_is_generated_without_stack_config():
     stack = make_stack(load_topology("web-iscsi"), {}, "secret", lambda node: True)
     seed = Seed()
     stack.seed_member("rs-01", seed)
     assert "fence-rs-02" in seed.files["/etc/fenceline/cib.xml"][0]
 
 
-def test_a_folder_that_is_gone_is_told(topology, tmp_path):
+def test_missing_cib_is_an_error(topology, tmp_path):
     (tmp_path / "cib.xml").unlink()
     with pytest.raises(FencelineError, match="which stack.config names"):
         make_stack(topology, {}, "secret", lambda node: True).seed_member("rs-01", Seed())
 
 
-def test_services_are_called_as_the_topology_calls_them(topology):
-    def one(name, group):
+def test_cib_ids_are_mapped_to_service_names(topology):
+    def resource(name, group):
         return ResourceState(name, "ocf:x", "Started", ("rs-01",), True, False, True, group)
-    state = ClusterState("rs-01", True, "rs-01", (), (one("fs", "grp_web"), one("grp_web", None), one("fence", None)))
-    found = custom_config.with_service_names(topology, state)
-    assert [(part.name, part.group) for part in found.resources] == [("fs", "web"), ("web", None), ("fence", None)]
+    state = ClusterState("rs-01", True, "rs-01", (), (resource("fs", "grp_web"), resource("grp_web", None), resource("fence", None)))
+    renamed = custom_config.with_service_names(topology, state)
+    assert [(renamed_resource.name, renamed_resource.group) for renamed_resource in renamed.resources] == [("fs", "web"), ("web", None), ("fence", None)]
     assert custom_config.resource_id(topology, "web") == "grp_web"
 
 
-def test_the_folder_is_said_from_where_the_file_is(tmp_path):
+def test_folder_is_relative_to_the_topology_file(tmp_path):
     from fenceline.model.load import dump_topology
     text = dump_topology(load_topology("web-iscsi")).replace("  config: null\n", "  config: ../adopted\n")
     (tmp_path / "topologies").mkdir()
