@@ -434,7 +434,7 @@ def test_a_resource_may_be_stopped_for_a_promotion():
 def test_meta_attributes_among_a_clones_parameters_are_not_read():
     crm = DRBD_CRM.replace("meta promotable=true notify=true", "meta promotable=true params notify=true")
     messages = [diagnostic.message for diagnostic in diagnose({"crm.txt": crm, "corosync.conf": COROSYNC, "r0.res": DRBD})]
-    assert any("notify, interleave: meta attributes among the parameters" in message for message in messages)
+    assert any("notify, interleave: these meta attributes are among the parameters" in message for message in messages)
 
 
 def test_a_database_joins_the_address_with_the_mandatory_colocation():
@@ -511,4 +511,4 @@ def test_a_colocation_without_a_score_is_reported():
 
 def test_a_crm_command_without_arguments_is_listed_as_unread():
     script = "#!/bin/sh\ncrm configure primitive ip IPaddr2 params ip=10.1.4.80\ncrm resource stop ''\n"
-    assert "a.sh:3: crm resource: it names nothing" in parse_config({"a.sh": script, "corosync.conf": COROSYNC}).unread
+    assert "a.sh:3: crm resource: the name is missing" in parse_config({"a.sh": script, "corosync.conf": COROSYNC}).unread

@@ -74,8 +74,8 @@ def test_the_cause_comes_without_its_effects(cluster):
 
 
 def test_a_cluster_that_does_not_tell_its_state(cluster):
-    cluster.stack.broken = ClusterError("no member tells the cluster's state")
-    assert health_problems(cluster) == ["no member tells the cluster's state"]
+    cluster.stack.broken = ClusterError("no member reports the cluster's state")
+    assert health_problems(cluster) == ["no member reports the cluster's state"]
 
 
 def test_a_service_that_does_not_answer(cluster):

@@ -115,7 +115,7 @@ def test_a_file_system_is_mounted_before_what_speaks_of_it():
 
 
 @pytest.mark.parametrize(("name", "words"), [
-    ("haproxy-keepalived", "keepalived moves addresses, no resource"),
+    ("haproxy-keepalived", "keepalived moves only addresses, not a resource"),
     ("mysql-drbd-heartbeat", "heartbeat has no class systemd")])
 def test_stacks_that_can_not(name, words):
     made = yaml.safe_load((TOPOLOGY_DIR / f"{name}.yaml").read_text())

@@ -185,18 +185,18 @@ INCONSISTENT = {
         "services.web.group.0: mariadb keeps its data on the group's file system, and there is none"),
     "database before its file system": (
         {"services__web__group": [{"kind": "daemon", "name": "mariadb"}, {"kind": "filesystem", "lun": "www"}]},
-        "services.web.group.0: mariadb starts after the file system"),
+        "services.web.group.0: mariadb must start after the file system"),
     "database elsewhere": (
         {PART + "2": {"kind": "daemon", "name": "mariadb", "document_root": "/srv/www"}},
         "services.web.group.2.document_root: mariadb keeps its data on the group's file system"),
     "database by nginx's agent": (
         {PART + "2": {"kind": "daemon", "name": "mariadb", "agent": "ocf:heartbeat:nginx"}},
-        "services.web.group.2.agent: ocf:heartbeat:nginx does not start mariadb; take one of ocf:heartbeat:mysql"),
+        "services.web.group.2.agent: ocf:heartbeat:nginx does not start mariadb; use one of ocf:heartbeat:mysql"),
     "two databases": (
         {PART + "2": {"kind": "daemon", "name": "mariadb"},
          "services__db": {"group": [{"kind": "filesystem", "lun": "www", "mountpoint": "/data"},
                                     {"kind": "daemon", "name": "mariadb"}]}},
-        "services: web and db have a mariadb each, and a node has one configuration of it"),
+        "services: web and db each have a mariadb, but a node has only one configuration for it"),
     "database on a small LUN": (
         {PART + "2": {"kind": "daemon", "name": "mariadb"}},
         "services.web.group.0.lun: mariadb needs a file system of 128M at least, 'www' has 64M"),
@@ -253,10 +253,10 @@ INCONSISTENT = {
         {"storage__drbd": [{"name": "r0", "size": "1M"}]}, "storage.drbd.0.size: 1048576 bytes is too little"),
     "DRBD's fencing under heartbeat": (
         {**HEARTBEAT, "storage__drbd": [{"name": "r0", "fencing": "resource-only"}]},
-        "storage.drbd.0.fencing: resource-only asks the stack pacemaker; with heartbeat say dont-care"),
+        "storage.drbd.0.fencing: resource-only needs the stack pacemaker; use dont-care with heartbeat"),
     "DRBD waits for no fencing": (
         {"fencing": {"method": "none"}, "storage__drbd": [{"name": "r0", "fencing": "resource-and-stonith"}]},
-        "storage.drbd.0.fencing: resource-and-stonith waits for a fencing that"),
+        "storage.drbd.0.fencing: resource-and-stonith waits for fencing, but"),
     "unknown DRBD resource": (
         {PART + "0": {"kind": "filesystem", "drbd": "moon"}},
         "services.web.group.0.drbd: there is no resource 'moon' in storage.drbd"),
@@ -277,7 +277,7 @@ INCONSISTENT = {
         "stack.deadtime: 2 s is not longer than warntime, 2.5 s"),
     "heartbeat's group": (
         {"stack": {**HEARTBEAT["stack"], "media": "mcast", "mcast_group": "10.0.0.1"}},
-        "stack.mcast_group: 10.0.0.1 is no multicast address"),
+        "stack.mcast_group: 10.0.0.1 is not a multicast address"),
     "ipfail without ping": (
         {"stack": {**HEARTBEAT["stack"], "ipfail": True}}, "stack.ipfail: needs ping or ping_group"),
     "an empty ping group": (
@@ -304,11 +304,11 @@ INCONSISTENT = {
         {**HEARTBEAT, PART + "2__agent": "systemd:nginx"},
         "services.web.group.2.agent: heartbeat has no class systemd"),
     "heartbeat's fencing action": (
-        {**HEARTBEAT, "fencing": {"action": "off"}}, "fencing.action: heartbeat's own STONITH resets"),
+        {**HEARTBEAT, "fencing": {"action": "off"}}, "fencing.action: heartbeat's own STONITH can only reset"),
     "heartbeat's fencing delay": (
         {**HEARTBEAT, "fencing": {"delay": {"rs-01": 1}}}, "fencing.delay: heartbeat's own STONITH has no delay"),
     "heartbeat's fencing watch": (
-        {**HEARTBEAT, "fencing": {"watch": 5}}, "fencing.watch: heartbeat asks its devices"),
+        {**HEARTBEAT, "fencing": {"watch": 5}}, "fencing.watch: heartbeat monitors its fence devices"),
     "mistakes of another stack": (
         {**HEARTBEAT, "services__web__mistakes": ["not-sticky"]},
         "services.web.mistakes: only the stack pacemaker can be told of these"),
@@ -320,7 +320,7 @@ INCONSISTENT = {
          "services__web__mistakes": ["vip-first"]},
         "services.web.mistakes: vip-first needs a vip that is not the first of its group"),
     "keepalived fences": (
-        {**KEEPALIVED, "fencing": {"method": "ipmi"}}, "fencing.method: keepalived fences nobody: say none"),
+        {**KEEPALIVED, "fencing": {"method": "ipmi"}}, "fencing.method: keepalived has no fencing; set it to none"),
     "keepalived's network": (
         {"stack": {"kind": "keepalived", "adverts_on": "heartbeat"}, "networks__heartbeat": GONE},
         "stack.adverts_on: no network has the role heartbeat"),
@@ -330,7 +330,7 @@ INCONSISTENT = {
         "stack.router_id_first: the ids of all services"),
     "a sync group of one": (
         {"stack": {**KEEPALIVED["stack"], "sync_groups": {"g": ["web"]}}, "fencing": {"method": "none"}},
-        "stack.sync_groups.g: needs two services at least"),
+        "stack.sync_groups.g: needs at least two services"),
     "a sync group of strangers": (
         {"stack": {**KEEPALIVED["stack"], "sync_groups": {"g": ["web", "moon"]}}, "fencing": {"method": "none"}},
         "stack.sync_groups.g: there is no service 'moon'; there are web"),
@@ -340,7 +340,7 @@ INCONSISTENT = {
     "a sync group that is torn": (
         {"stack": {**KEEPALIVED["stack"], "sync_groups": {"g": ["web", "other"]}}, "fencing": {"method": "none"},
          "services__other": {"group": [{"kind": "vip", "address": "192.168.98.245"}], "domain": {"failback": True}}},
-        "stack.sync_groups.g: what moves together has the same domain"),
+        "stack.sync_groups.g: services that move together must have the same domain"),
     "a track script of strangers": (
         {"stack": {**KEEPALIVED["stack"], "track_scripts": {"s": {"script": "/bin/true", "services": ["moon"]}}},
          "fencing": {"method": "none"}},
@@ -349,7 +349,7 @@ INCONSISTENT = {
         {**KEEPALIVED, "services__web__group": [{"kind": "daemon", "document_root": "/srv"}]},
         "services.web.group: keepalived needs a vip"),
     "keepalived and a file system": (
-        KEEPALIVED, "services.web.group.0: keepalived moves addresses, no filesystem"),
+        KEEPALIVED, "services.web.group.0: keepalived moves only addresses, not a filesystem"),
     "keepalived restricted": (
         {**KEEPALIVED, "services__web__domain": {"nodes": ["rs-01"], "restricted": True}},
         "services.web.domain.restricted: every keepalived here is a candidate for every service"),
@@ -389,7 +389,7 @@ INCONSISTENT = {
         "services.web.group: an nfs-server needs an export beside it"),
     "a server without client": (
         {PART + "2": {"kind": "daemon", "name": "nfs-server"}},
-        "services.web.client: needed: nobody but a machine can be the client of an nfs-server"),
+        "services.web.client: is required, because only a machine can be the client of an nfs-server"),
     "a client of nginx": (
         {"nodes__app": {"role": "client"}, "services__web__client": {"node": "app"}},
         "services.web.client: is for an nfs-server"),
@@ -671,8 +671,8 @@ def test_a_file_may_need_what_is_laid_over_it(tmp_path):
 
 
 def test_every_field_is_on_its_page():
-    """Who writes a topology reads docs/topology.md: a field that is not there can't be found."""
-    page = (Path(__file__).parents[2] / "docs/topology.md").read_text()
+    """Who writes a topology reads docs/reference/topology.md: a field that is not there can't be found."""
+    page = (Path(__file__).parents[2] / "docs/reference/topology.md").read_text()
     schema = topology_schema()
     fields = {name for model in (schema, *schema["$defs"].values()) for name in model.get("properties", ())}
     assert sorted(name for name in fields - {"description"} if not re.search(rf"\b{name}\b", page)) == []

@@ -275,7 +275,7 @@ def test_what_only_a_member_can_heal_waits_for_the_first_one(healthy, after, is_
     def boots() -> None:
         healthy.stack.deaf, healthy.stack.broken = False, None
     healthy.faults.inject(make_fault("standby", node=B))
-    healthy.stack.deaf, healthy.stack.broken = True, ClusterError("no member tells")
+    healthy.stack.deaf, healthy.stack.broken = True, ClusterError("no member reports")
     healthy.clock.soon(after, boots)
     assert heal_and_recover(healthy) is is_whole
     assert bool(healthy.faults.active) is not is_whole
@@ -284,7 +284,7 @@ def test_what_only_a_member_can_heal_waits_for_the_first_one(healthy, after, is_
 @pytest.mark.parametrize(("harm", "said"), [
     (lambda cluster: cluster.quorum.update({B: None}), "rs-02 has not joined: its agent reports no quorum"),
     (lambda cluster: cluster.answering.update(web=False), "web does not answer on its VIP"),
-    (lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member tells")), "no member tells")])
+    (lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports")), "no member reports")])
 def test_what_is_missing_in_the_end_is_told(healthy, harm, said):
     harm(healthy)
     assert whole(healthy)["problems"] == [said]

@@ -125,7 +125,7 @@ def test_one_with_other_timing_is_another(world, web):
     lambda cluster: setattr(cluster.machines["rs-02"], "state", Power.OFF),
     lambda cluster: cluster.answering.update(web=False),
     lambda cluster: setattr(cluster.stack, "changes", {"failures": ("x",)}),
-    lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member tells"))])
+    lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports"))])
 def test_one_that_is_not_whole_any_more_is_built_anew(world, harm):
     first = world.acquire()
     world.pool.release(first)

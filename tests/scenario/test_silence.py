@@ -13,7 +13,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.steps.assertions import invariant_violated
 from tests.fakes import make_cluster, make_scene
 
-SILENT = ClusterSilent("no member tells the cluster's state", "rs-01: `crm_mon` did not end", ("rs-01", "rs-02"))
+SILENT = ClusterSilent("no member reports the cluster's state", "rs-01: `crm_mon` did not end", ("rs-01", "rs-02"))
 
 
 @pytest.fixture
@@ -33,7 +33,7 @@ def test_silence_is_written_down_with_who_was_asked(scene):
     event, = kinds(scene, "state.unknown")
     assert event.data["nodes"] == ("rs-01", "rs-02") and event.data["unreachable"] == ()
     assert event.data["asked_ns"] <= event.t_ns
-    scene.cluster.stack.broken = ClusterError("no member tells the cluster's state")
+    scene.cluster.stack.broken = ClusterError("no member reports the cluster's state")
     with pytest.raises(ClusterError):
         scene.cluster.state()
     assert len(kinds(scene, "state.unknown")) == 1  # who can't be asked is not silent

@@ -184,7 +184,7 @@ def test_a_survivor_whose_pacemaker_was_stopped_alone_need_not_tell(stage, monke
 
     def state(node=None, within=10.0):
         if node == "rs-01":
-            raise ClusterSilent("no member tells the cluster's state", nodes=("rs-01",))
+            raise ClusterSilent("no member reports the cluster's state", nodes=("rs-01",))
         return real(node, within)
     monkeypatch.setattr(stage.cluster.stack, "state", state)
     green(assertions.survivors_have_quorum, stage)
@@ -277,7 +277,7 @@ def test_rejoins(stage):
     green(assertions.rejoins, stage, A, SOON)
     cluster.machines["rs-01"].state = Power.OFF
     red(assertions.rejoins, stage, A, SOON, match="rs-01 online again")
-    cluster.stack.broken = ClusterError("no member tells the cluster's state")
+    cluster.stack.broken = ClusterError("no member reports the cluster's state")
     red(assertions.rejoins, stage, A, SOON, match="rs-01 online again")
 
 

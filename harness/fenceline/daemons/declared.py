@@ -34,22 +34,22 @@ def seed_declared(seed: Seed, name: str, service: Service) -> None:
     for resource in service.group:
         if not isinstance(resource, AgentResource):
             continue
-        known = placeholder_values(name, service, resource)
+        placeholders = placeholder_values(name, service, resource)
         for path, text in resource.files.items():
-            seed.add(path, fill_markers(text, known))
-        seed.setup += [fill_markers(line, known) for line in resource.setup]
+            seed.add(path, fill_markers(text, placeholders))
+        seed.setup += [fill_markers(line, placeholders) for line in resource.setup]
         if resource.prepare is not None:
             seed.add(_AGENT_FILE, prepare_agent(), 0o755)
 
 
 def parameters(name: str, service: Service, resource: AgentResource) -> dict[str, str]:
     """Return the parameters of the agent of ``resource``."""
-    known = placeholder_values(name, service, resource)
-    return {key: fill_markers(text, known) for key, text in resource.parameters.items()}
+    placeholders = placeholder_values(name, service, resource)
+    return {key: fill_markers(text, placeholders) for key, text in resource.parameters.items()}
 
 
 def prepare_parameters(name: str, service: Service, resource: AgentResource) -> dict[str, str]:
     """Return the parameters of the agent that prepares the disk of ``resource``."""
-    known = placeholder_values(name, service, resource)
-    return {"creates": fill_markers(resource.prepare.creates, known), "run": fill_markers(resource.prepare.run, known),
+    placeholders = placeholder_values(name, service, resource)
+    return {"creates": fill_markers(resource.prepare.creates, placeholders), "run": fill_markers(resource.prepare.run, placeholders),
             "state": f"/run/fenceline-prepared-{shlex.quote(name)}"}

@@ -183,12 +183,12 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
     source, elements = _elements(config)
     for rm in (element for element in elements if element.tag == "rm"):
         shared = shared_resources(rm)
-        service_resources = {service.get("name"): service_resources(service, shared) for service in rm.all("service")}
+        resources_by_service = {service.get("name"): service_resources(service, shared) for service in rm.all("service")}
         mounts = {name: {resource.get("mountpoint").rstrip("/") for _, resource in resources if resource.tag == "fs"} - {""}
-                  for name, resources in service_resources.items()}
+                  for name, resources in resources_by_service.items()}
         groups = {resource.get("vg_name"): resource for block in rm.all("resources") for resource in block.all("lvm")
                   if resource.get("vg_name")}
-        for name, resources in service_resources.items():
+        for name, resources in resources_by_service.items():
             for reference, resource in resources:
                 for attribute, value in resource.attributes.items() if resource.tag not in ("fs", "netfs", "clusterfs") else ():
                     other = next((other for other, folders in mounts.items() if other != name and any(

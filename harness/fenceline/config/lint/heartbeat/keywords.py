@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keyword_tables import KEYWORDS
 from fenceline.config.source.source_config import SourceConfig
@@ -12,7 +13,7 @@ from fenceline.config.source.typos import intended_name
 
 #: {ha.cf keyword: (pattern of its valid values, explanation)}
 _VALUE_PATTERNS = {
-    "auto_failback": (r"^(on|off|yes|no|true|false|y|n|1|0|legacy)$", "the value must be on, off or legacy"),
+    "auto_failback": (f"^({'|'.join(booleans.HEARTBEAT.spellings)}|legacy)$", "the value must be on, off or legacy"),
     "mcast": (r"^\S+ (22[4-9]|23\d)\.", "the group must be between 224.0.0.0 and 239.255.255.255")}
 
 
