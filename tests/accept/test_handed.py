@@ -88,7 +88,7 @@ def test_what_was_pasted_into_one_text_has_its_parts_at_its_lines(tmp_path):
 
 @pytest.mark.parametrize(("text", "words"), [
     ("<resources><group/></resources>", "<resources> is a part of a CIB: give the whole"),
-    ('<pacemaker-result api-version="2.25"/>', "is what crm_mon prints")])
+    ('<pacemaker-result api-version="2.25"/>', "is the output of crm_mon")])
 def test_xml_that_is_no_whole_cib_is_told_by_what_it_is(text, words):
     with pytest.raises(FencelineError, match=words):
         classify_sources([Source("x.xml", text)])
@@ -121,9 +121,9 @@ def test_of_the_files_of_several_nodes_those_of_the_first_are_imported(tmp_path,
     ("r0 role:Primary\n  disk:UpToDate\n", "drbdadm status"), ("Cluster Status for c @ Mon\n", "clustat")])
 def test_what_a_tool_printed_is_told_from_what_is_not_known(text, tool):
     status = Source("x.txt", text)
-    with pytest.raises(FencelineError, match=f"x.txt is what {tool} prints, and no configuration"):
+    with pytest.raises(FencelineError, match=f"x.txt is the output of {tool}, not a configuration"):
         classify_sources([status])
-    with pytest.raises(FencelineError, match=f"x.txt is what {tool} prints, and no configuration"):
+    with pytest.raises(FencelineError, match=f"x.txt is the output of {tool}, not a configuration"):
         make_project(classify_sources([Source("corosync.conf", COROSYNC), status]))
     made = make_project(classify_sources([*(Source(*one) for one in CLEAN["pacemaker"].items()), status]))
     assert ("x.txt", f"what {tool} prints is no configuration") in made.dispositions.all("left out")

@@ -42,7 +42,7 @@ def test_corosync_conf_says_votes_timing_and_links():
     assert (stack.token, stack.secauth, stack.quorum.policy) == (3.0, False, "qdevice")
     assert len(topology.networks_with("heartbeat")) == 2
     assert any(note.startswith(f"{line_of('corosync.conf', 'max_messages')}: ") for note in draft.notes)
-    assert not any("says nothing of votes" in note for note in draft.notes)
+    assert not any("does not define votes" in note for note in draft.notes)
 
 
 def test_two_addresses_that_must_be_together_are_two_services():
@@ -60,17 +60,17 @@ def test_without_stonith():
     topology, draft = imported(source("c", TEXT.replace(
         'name="stonith-enabled" value="true"', 'name="stonith-enabled" value="false"')))
     assert topology.fencing.method == "none"
-    assert any("nobody is fenced" in note for note in draft.notes)
+    assert any("no node is fenced" in note for note in draft.notes)
 
 
 @pytest.mark.parametrize(("text", "words"), [
     ("<cib/>", "has no <configuration>"),
     ("<cib><configuration/></cib>", "names no node"),
     ('<cib><configuration><nodes><node uname="a"/></nodes></configuration></cib>', "no primitive and no group"),
-    ("<pacemaker-result/>", "what crm_mon prints"),
+    ("<pacemaker-result/>", "the output of crm_mon"),
     ("<domain/>", "neither a CIB"),
-    (TEXT[:2000], r"c:\d+: .*not whole"),
-    (TEXT.replace('score="50"', 'score="high"'), r"c:\d+: 'high' is no number")])
+    (TEXT[:2000], r"c:\d+: .*incomplete"),
+    (TEXT.replace('score="50"', 'score="high"'), r"c:\d+: 'high' is not a number")])
 def test_bad_files_have_one_message_with_their_place(text, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("c", text))

@@ -32,7 +32,7 @@ def test_a_comment_behind_the_method_is_none_of_it():
     (["r2-ha.cf"], "only r2-ha.cf .ha.cf.: give ha.cf and haresources together"),
     ([source("ha.cf", "node a b\ncrm respawn\n")], "give a CIB .cibadmin --query. and ha.cf together"),
     (["corosync.conf"], "give a CIB"),
-    (["lvs.conf", "corosync.conf"], "corosync.conf is a corosync.conf: it has no place beside a keepalived.conf"),
+    (["lvs.conf", "corosync.conf"], "corosync.conf is a corosync.conf: it cannot be combined with a keepalived.conf"),
     (["cib.xml", "cib.xml"], "both a cib: give one")])
 def test_files_that_do_not_belong_together(files, words):
     with pytest.raises(FencelineError, match=words):
@@ -41,9 +41,9 @@ def test_files_that_do_not_belong_together(files, words):
 
 @pytest.mark.parametrize(("text", "words"), [
     ("", "is empty"), ("# nothing\n", "only comments: it names no service"),
-    ("dear all,\nhello\n", "not recognised; there can be imported: ha.cf, haresources, "
+    ("dear all,\nhello\n", "not recognised; the supported formats are: ha.cf, haresources, "
                                "authkeys, keepalived.conf, drbd.conf .or \\*.res., a CIB .cibadmin --query., crm shell "
-                               "text .crm configure show., a script of pcs commands, what pcs config prints, "
+                               "text .crm configure show., a script of pcs commands, the output of pcs config, "
                                    "corosync.conf, cluster.conf$"),
     ("<html></html>", "<html> is neither a CIB .cibadmin --query. nor a cluster.conf$")])
 def test_other_files_are_refused(text, words):
@@ -72,7 +72,7 @@ def test_the_command_prints_a_topology_with_its_notes(tmp_path, capsys):
     assert main(["topology", "check", str(path)]) == 0
 
 
-@pytest.mark.parametrize(("content", "words"), [(None, "No such file"), (b"\xff\xfe\x00", "no UTF-8")])
+@pytest.mark.parametrize(("content", "words"), [(None, "No such file"), (b"\xff\xfe\x00", "not valid UTF-8")])
 def test_the_command_says_what_is_wrong_with_a_file(tmp_path, capsys, content, words):
     path = tmp_path / "ha.cf"
     if content is not None:
@@ -89,7 +89,7 @@ def test_words_that_two_kinds_know_are_of_the_one_that_is_surer():
 def test_a_check_beside_keepalived_is_none_of_the_clusters_files():
     script = "#!/bin/sh\nfail() { exit 1; }\ncurl -s https://192.168.50.200:6443/ || fail\n"
     _, draft = imported("lvs.conf", source("check.sh", script))
-    assert "check.sh: a service's own file: nothing of it is read" in draft.notes
+    assert "check.sh: an application's file: the file is ignored" in draft.notes
 
 
 def test_a_corosync_conf_that_a_script_writes_is_read_with_the_scripts_lines():
@@ -102,7 +102,7 @@ def test_a_corosync_conf_that_a_script_writes_is_read_with_the_scripts_lines():
     write = "#!/bin/sh\ncat > /etc/ha.d/{} <<EOF\n{}EOF\n"
     _, draft = imported(source("a.sh", write.format("ha.cf", "node a b\nkeepalive 1\ndeadtime 10\nbcast eth1\n")),
                         source("b.sh", write.format("haresources", "a IPaddr::192.168.50.200/24/eth0 nginx\n")))
-    assert "a.sh: of it the files are read that it writes, nothing else" in draft.notes
+    assert "a.sh: only the files that this script writes are read" in draft.notes
 
 
 def test_a_cluster_conf_that_a_script_writes_gives_its_token():
@@ -130,9 +130,9 @@ def test_a_file_written_with_what_only_the_machine_knows_has_the_rest(names, nam
     assert str(next(iter(topology.services.values())).vip.address) == "192.168.50.200"
     assert len(topology.cluster_nodes) == (3 if "$B" in text else 2)
     number = next(number for number, line in enumerate(block.format(text).splitlines(), 1) if "$EVERY" in line)
-    assert any(re.match(rf"{name}:{number}: \w+: \$EVERY is what only the machine knows", note) for note in draft.notes)
+    assert any(re.match(rf"{name}:{number}: \w+: \$EVERY is known only at run time", note) for note in draft.notes)
     if "haresources" not in names:
-        with pytest.raises(FencelineError, match=r"\$VIP is what only the machine knows"):
+        with pytest.raises(FencelineError, match=r"\$VIP is known only at run time"):
             imported(source(name, block.format(text.format("$VIP"))))
 
 
@@ -142,7 +142,7 @@ def test_a_file_written_with_what_only_the_machine_knows_has_the_rest(names, nam
 def test_a_command_counts_without_the_option_that_only_the_machine_knows(text):
     topology, draft = imported(COROSYNC, source("x.sh", f"#!/bin/sh\n{text}"))
     assert topology.services["v"].vip.monitor == 9
-    assert any("x.sh:2: " in note and "nic=$CARD: a variable that is not known" in note for note in draft.notes)
+    assert any("x.sh:2: " in note and "nic=$CARD: unknown variable" in note for note in draft.notes)
 
 
 def test_nodes_of_which_a_script_has_the_names_from_elsewhere():
@@ -150,8 +150,8 @@ def test_nodes_of_which_a_script_has_the_names_from_elsewhere():
         f"#!/bin/sh\nONE=$1\npcs cluster setup $CLUSTER $ONE addr=$IP $OTHER totem token=4000\n{CREATE}\n"
         "pcs constraint location v prefers $OTHER=50\n")))
     assert topology.services["v"].domain.nodes == ("OTHER", "ONE") and topology.stack.token == 4
-    assert any("x.sh:3: " in note and "$ONE: a variable that is not known: called ONE" in note for note in draft.notes)
-    with pytest.raises(FencelineError, match=r"\$NODES: a variable that is not known: not read"):
+    assert any("x.sh:3: " in note and "$ONE: unknown variable: named ONE" in note for note in draft.notes)
+    with pytest.raises(FencelineError, match=r"\$NODES: unknown variable: not read"):
         imported(source("x.sh", f"#!/bin/sh\npcs cluster setup c $NODES\n{CREATE}\n"))
 
 
@@ -172,7 +172,7 @@ def test_heartbeats_on_the_card_of_the_address_or_in_the_network_that_totem_name
         assert sum("clients' network" in note for note in draft.notes) == told, media
     totem = source("corosync.conf", "totem {\n version: 2\n interface {\n  bindnetaddr: 192.168.50.0\n }\n}\n")
     _, draft = imported(totem, source("crm", "node a\nnode b\nprimitive v IPaddr2 params ip=192.168.50.200\n"))
-    assert any(note.startswith("corosync.conf:3: heartbeats travel in the clients'") for note in draft.notes)
+    assert any(note.startswith("corosync.conf:3: heartbeats use the clients'") for note in draft.notes)
 
 
 COROSYNC = source("corosync.conf", "totem {\n version: 2\n}\nnodelist {\n node {\n  ring0_addr: alpha\n }\n node {\n"
@@ -198,9 +198,9 @@ def test_what_a_page_shows_is_read_where_nothing_else_tells_the_services(name, t
     page = source(name, text)
     topology, draft = imported(COROSYNC, page)
     assert str(topology.services["v"].vips[0].address) == "192.168.50.200"
-    assert any(note.startswith(f"{name}: a page") and note.endswith(f": {line}") for note in draft.notes)
+    assert any(note.startswith(f"{name}: a document") and note.endswith(f": {line}") for note in draft.notes)
     topology, draft = imported(page, source("crm", "node a\nnode b\nprimitive w IPaddr2 params ip=192.168.50.201\n"))
-    assert list(topology.services) == ["w"] and f"{name}: a page to read: nothing of it is read" in draft.notes
+    assert list(topology.services) == ["w"] and f"{name}: a document: the file is ignored" in draft.notes
 
 
 @pytest.mark.parametrize("text", [
@@ -242,7 +242,7 @@ def test_directors_that_one_text_writes_one_after_the_other_are_all_there_but_no
     script = source("x", "".join(f"sudo cat > /etc/keepalived/keepalived.conf <<EOF\n{one}EOF\n" for one in confs))
     assert len(imported(script)[0].nodes) == 3
     assert len(imported(script, source("keepalived.conf", confs[0]))[0].nodes) == 2
-    with pytest.raises(FencelineError, match="x.md:3 and x.md:25 are each the MASTER: the page shows several clusters"):
+    with pytest.raises(FencelineError, match="x.md:3 and x.md:25 are each the MASTER: the document shows several clusters"):
         imported(source("x.md", "".join(f"\n```\n{one}```\n" for one in confs)))
 
 
@@ -256,7 +256,7 @@ DIRECTOR = "vrrp_instance V {{\n state {}\n virtual_ipaddress {{\n  10.0.0.{}\n 
     ("x.adoc", f"Cluster A\n---------\n----\n{CREATE}\n----\n\nCluster B\n---------\n----\n{CREATE}1\n----\n"),
     ("x.md", f"```\n{SETUP.format('a', 'b')}\n```\nor\n```\n{SETUP.format('c', 'd')}\n```\n")])
 def test_a_page_that_shows_two_clusters_is_refused(name, text):
-    with pytest.raises(FencelineError, match=rf"{name} .*a page to read that shows several clusters, as from"):
+    with pytest.raises(FencelineError, match=rf"{name} .*a document that shows several clusters, for example at"):
         imported(COROSYNC, source(name, text))
 
 
@@ -278,7 +278,7 @@ def test_a_page_that_shows_a_mirror_alone_is_read():
 def test_a_page_that_shows_nothing_or_several_ways_is_refused_by_that_name():
     both = f"# Two ways\n\n```\n{CREATE}\n```\nor\n```\nprimitive v IPaddr2 params ip=192.168.50.200\n```\n"
     for text in ("# Setup\n\nRun pcs resource create.\n", both):
-        with pytest.raises(FencelineError, match=r"README.md is a page to read: put the commands"):
+        with pytest.raises(FencelineError, match=r"README.md is a document: copy the commands"):
             imported(source("README.md", text))
 
 

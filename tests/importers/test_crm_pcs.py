@@ -26,7 +26,7 @@ def test_the_same_cluster_in_both(name):
     assert topology.stack.quorum.without_quorum == "ignore"
     notes = "\n".join(draft.notes)
     assert "notARealSecret" not in notes
-    for words in ("monitor on-fail=standby", "web: migration-threshold=2", "where fencing devices run"):
+    for words in ("monitor on-fail=standby", "web: migration-threshold=2", "the placement of fencing devices"):
         assert words in notes
     assert "no order" not in notes
     assert "no colocation" not in notes
@@ -59,9 +59,9 @@ ADDRESSES = "".join(f"primitive {name} IPaddr2 params ip=192.168.50.20{index}\n"
     ("order o Optional: x y", {}, {}, ("rsc_order o: optional",)),
     ('xml <rsc_order id="o" first="x" then="y" score="0"/>', {}, {}, ("rsc_order o: optional",)),
     ('xml <rsc_order id="o" \\\n first="x" then="y"/>', {"y": ("x",)}, {}, ()),
-    ("xml <rsc_order", {}, {}, ("xml <rsc_order: not expressed: it is no whole element",)),
+    ("xml <rsc_order", {}, {}, ("xml <rsc_order: not expressed: it is not a complete element",)),
     ("order o Serialize: x y", {}, {}, ("rsc_order o: serialize",)),
-    ("order o x y symmetrical=false", {"y": ("x",)}, {}, ("nothing is said about stopping",)),
+    ("order o x y symmetrical=false", {"y": ("x",)}, {}, ("the stop order is undefined",)),
     ("colocation c inf: y x", {}, {"y": ("x",)}, ()),
     ("colocation c 100: y x", {}, {}, ("score 100",)),
     ("colocation c inf: y x node-attribute=rack", {}, {}, ("node-attribute rack",)),
@@ -79,12 +79,12 @@ def test_constraints_of_crm(text, after, together, notes):
 
 
 @pytest.mark.parametrize(("more", "address", "monitor", "notes"), [
-    ("params rule #uname eq a ip=10.0.0.200 params ip=10.0.0.201", 201, 0, ("ip=10.0.0.200: by a rule",)),
+    ("params rule #uname eq a ip=10.0.0.200 params ip=10.0.0.201", 201, 0, ("ip=10.0.0.200: depends on a rule",)),
     ("params 1: ip=10.0.0.200 params 2: ip=10.0.0.201", 201, 0, ()),
     ("params ip=10.0.0.200 operations $id-ref=ops", 200, 7, ()),
     ("params ip=10.0.0.200 meta $id-ref=m", 200, 0, ("x: migration-threshold=2",)),
     ("params ip=10.0.0.200 op monitor interval=9 op_params 2: rule #uname eq a foo=1 op_meta on-fail=block", 200, 9,
-     ("foo=1: by a rule", "monitor on-fail=block"))])
+     ("foo=1: depends on a rule", "monitor on-fail=block"))])
 def test_sets_of_crm(more, address, monitor, notes):
     """A primitive may have several of a kind, share them, and let a rule decide."""
     other = "primitive y nginx meta $id=m migration-threshold=2 operations $id=ops op monitor interval=7\n"
@@ -161,9 +161,9 @@ SETUP = "pcs cluster setup c a b\n" + "".join(
     ("pcs constraint order x then y kind=Optional", {}, ("optional",)),
     ("pcs constraint order start x then start y option kind=Optional", {}, ("optional",)),
     ("pcs constraint order set x y sequential=false set z", {"z": ("x", "y")}, ()),
-    ("pcs node standby a", {}, ("standby=on of the node a: not expressed: nothing is run there",)),
+    ("pcs node standby a", {}, ("standby=on of the node a: not expressed: the node runs no resources in the source",)),
     ("pcs resource disable x", {}, ("x is stopped (target-role)",)),
-    ("pcs constraint order $FIRST then y", {}, ("a variable that is not known",)),
+    ("pcs constraint order $FIRST then y", {}, ("unknown variable",)),
     ("pcs stonith sbd enable", {}, ("pcs stonith sbd enable: not expressed",)),
     ("pcs quorum device add model net host=q algorithm=lms tie_breaker=highest", {}, ("tie_breaker",))])
 def test_commands_of_pcs(text, after, notes):
@@ -274,7 +274,7 @@ def test_nodes_that_only_fencing_devices_name():
     device = "primitive f{0} stonith:external/ipmi params hostname={0}\n"
     topology, draft = imported(source("crm", device.format("a") + device.format("b") + ADDRESSES))
     assert topology.cluster_nodes == ("a", "b")
-    assert any("those that its fencing devices name: a, b" in note for note in draft.notes)
+    assert any("the nodes that its fencing devices name: a, b" in note for note in draft.notes)
 
 
 def test_what_pcs_refuses_is_said_with_its_word():
@@ -287,7 +287,7 @@ def test_a_shared_volume_group_that_a_clone_brings_is_said():
     _, draft = imported(source("p.sh", (
         "pcs cluster setup c a b\npcs resource create c1 ocf:heartbeat:clvm clone\n"
         "pcs resource create f Filesystem device=/dev/sdb1 directory=/srv fstype=gfs2 clone\n")))
-    assert "p.sh:2: clvm: not expressed: a disk is used as it is here, without a volume group" in draft.notes
+    assert "p.sh:2: clvm: not expressed: the topology uses the disk directly, without a volume group" in draft.notes
 
 
 @pytest.mark.parametrize(("first", "told"), [("c a b", False), ("other x y", True)])
@@ -295,7 +295,7 @@ def test_two_clusters_in_one_script_are_said(first, told):
     topology, draft = imported(source("p.sh", (f"pcs cluster setup {first}\npcs cluster setup c a b --force\n"
                                                "pcs resource create v IPaddr2 ip=192.168.50.200\n")))
     assert topology.cluster_nodes == ("a", "b")
-    assert any(note.startswith("p.sh:2: pcs cluster setup: one before it") for note in draft.notes) is told
+    assert any(note.startswith("p.sh:2: pcs cluster setup: an earlier setup") for note in draft.notes) is told
 
 
 def test_a_cluster_that_is_larger_than_a_24_gets_larger_networks():

@@ -49,7 +49,7 @@ def test_fencing_that_the_cluster_has_not():
     text = (DATA / "r5-drbd.conf").read_text().replace("disk { resync", "disk { fencing resource-only; resync")
     topology, draft = imported("r5-ha.cf", "r5-haresources", source("d.conf", text))
     assert topology.storage.drbd[0].fencing == "dont-care"
-    assert any("dont-care, as heartbeat" in note for note in draft.notes)
+    assert any("dont-care, because heartbeat" in note for note in draft.notes)
 
 
 def test_common_is_overruled_and_volumes_are_resources():
@@ -83,13 +83,13 @@ def test_a_cib_with_a_promoted_mirror(more):
     topology, draft = imported(source("cib", CIB), *more)
     assert topology.services["g"].filesystem.drbd == "webdata"
     assert not any("not expressed" in note and note.startswith("cib") for note in draft.notes)
-    assert any("give drbd.conf along" in note for note in draft.notes) is not bool(more)
+    assert any("give drbd.conf" in note for note in draft.notes) is not bool(more)
 
 
 @pytest.mark.parametrize(("text", "words"), [
-    ("global { usage-count no; }\n", r"x\.res has no resource"),
+    ("global { usage-count no; }\n", r"x\.res defines no resource"),
     ("resource r {\n  protocol D;\n}\n", r"x\.res:2: protocol D"),
-    ("resource r {\n  net { timeout soon; }\n}\n", r"x\.res:2: 'soon' is no number"),
+    ("resource r {\n  net { timeout soon; }\n}\n", r"x\.res:2: 'soon' is not a number"),
     ("resource r {\n  syncer { rate fast; }\n}\n", r"x\.res:2: rate fast"),
     ("resource r {\n  protocol C\n}\n", r"x\.res:2: `protocol C` has no semicolon"),
     (TEXT[:300], r"x\.res:\d+: ")])
@@ -114,7 +114,7 @@ def test_volumes_may_stand_in_each_host_and_a_host_may_have_no_disk():
     _, draft = imported(source("x.res", NINE))
     assert [draft.drbd_devices[name] for name in ("/dev/drbd10", "/dev/drbd11", "/dev/drbd/by-res/vm/1")] == [
         "vm-0", "vm-1", "vm-1"]
-    assert any(note.startswith("x.res:8: c has no disk of vm") for note in draft.notes)
+    assert any(note.startswith("x.res:8: c has no disk for vm") for note in draft.notes)
 
 
 @pytest.mark.parametrize("more", [(), (source("x.res", NINE.replace("resource vm", "resource webdata")),)])
@@ -123,14 +123,14 @@ def test_a_third_node_makes_a_lun_of_a_mirror(more):
     topology, draft = imported(source("cib", text), *more)
     lun, = topology.storage.iscsi.luns
     assert (topology.services["g"].filesystem.lun, lun.filesystem, topology.storage.drbd) == (lun.name, "ext4", ())
-    assert any("DRBD mirrors between two nodes here, and there are 3" in note for note in draft.notes)
+    assert any("supports DRBD only on two nodes, and there are 3" in note for note in draft.notes)
 
 
 def test_an_include_is_read_where_it_is_handed_over():
     _, draft = imported(source("drbd.conf", 'include "drbd.d/*.res";\ninclude "/etc/drbd.d/global.conf";\n'),
                         source("drbd.d/x.res", TEXT))
     assert [note for note in draft.notes if "include" in note] == [
-        "drbd.conf:2: include /etc/drbd.d/global.conf: not read: give those files along"]
+        "drbd.conf:2: include /etc/drbd.d/global.conf: not read: give those files as well"]
 
 
 def test_a_drbd_conf_that_only_includes_others_does_not_keep_the_cluster_from_being_read():
@@ -138,8 +138,8 @@ def test_a_drbd_conf_that_only_includes_others_does_not_keep_the_cluster_from_be
     crm = "node a\nnode b\nprimitive v IPaddr2 params ip=192.168.50.200\n"
     topology, draft = imported(source("drbd.conf", text), source("crm", crm))
     assert list(topology.services) == ["v"]
-    assert "drbd.conf: it has no resource: give the *.res files along" in draft.notes
-    with pytest.raises(FencelineError, match="give the .*res files along"):
+    assert "drbd.conf: the file defines no resource: give the *.res files as well" in draft.notes
+    with pytest.raises(FencelineError, match="give the .*res files as well"):
         imported(source("drbd.conf", text))
 
 
@@ -148,7 +148,7 @@ def test_a_host_that_only_decides_is_no_node_of_two_replicas():
         (1, ""), (2, ""), (3, "  disk none;\n")))
     topology, draft = imported(source("r.res", f"resource web {{\n device minor 1;\n disk /dev/vg/web;\n{hosts}}}\n"))
     assert (topology.cluster_nodes, topology.services["web"].filesystem.drbd) == (("w1", "w2"), "web")
-    assert any("w3 has no disk of web" in note for note in draft.notes)
+    assert any("w3 has no disk for web" in note for note in draft.notes)
 
 
 def test_resources_without_hosts_are_refused():
@@ -180,5 +180,5 @@ def test_a_resource_that_is_there_again_with_other_volumes_is_refused():
                     "  on a {\n    address 10.0.0.1:7789;\n  }\n  on b {\n    address 10.0.0.2:7789;\n  }\n}\n")
              for count in (1, 2)]
     for told in (files, files[::-1]):
-        with pytest.raises(FencelineError, match=f"{told[1].name}:1: the resource r0 is there twice"):
+        with pytest.raises(FencelineError, match=f"{told[1].name}:1: the resource r0 is defined twice"):
             imported(*told)

@@ -33,7 +33,7 @@ def test_who_is_asked_says_yes(question):
 def test_what_differs_between_the_nodes_is_not_known():
     branches = "if [ $(hostname) = alpha ]; then\nip=192.168.50.1\nelse\nip=192.168.50.2\nfi\n"
     _, draft = imported(source("p.sh", f"{SETUP}{VIP}{branches}pcs resource create w IPaddr2 ip=$ip\n"))
-    assert any("ip=$ip: a variable that is not known" in note for note in draft.notes)
+    assert any("ip=$ip: unknown variable" in note for note in draft.notes)
 
 
 @pytest.mark.parametrize(("order", "after"), [
@@ -65,7 +65,7 @@ def test_a_volume_on_a_mirror_is_on_the_mirror(device):
 def test_a_mirror_that_nothing_here_is_on_is_said():
     _, draft = imported(source("crm", (f"{NODES}{MIRROR}{VIPS}primitive t iSCSITarget params iqn=x\ngroup s t v\n"
                                        "colocation c inf: s m:Master\norder o inf: m:promote s:start\n")))
-    assert any("m: nothing of what is on the DRBD resource r0 can be expressed" in note for note in draft.notes)
+    assert any("m: none of the resources on the DRBD resource r0 can be converted" in note for note in draft.notes)
 
 
 def test_who_is_refused_for_want_of_nodes_is_told_what_was_not_read():
@@ -136,7 +136,7 @@ MIRRORED = "resource r0 {\n device /dev/drbd0;\n disk /dev/sdb;\n on db1 { addre
 def test_nodes_that_nobody_lists_are_those_that_are_spoken_of(files):
     topology, draft = imported(*files)
     assert topology.cluster_nodes == ("db1", "db2")
-    assert any("it lists no node: here they are those" in note for note in draft.notes)
+    assert any("the CIB lists no node: using the nodes" in note for note in draft.notes)
 
 
 def test_one_node_that_is_spoken_of_is_no_cluster():
@@ -191,7 +191,7 @@ def test_a_script_may_ask_docker_with_a_template_of_its_own():
 
 def test_a_file_that_nothing_here_knows_does_not_keep_the_others_from_being_read():
     _, draft = imported(source("crm", NODES + ADDRESS), source("install.sh", "#!/bin/sh\nyum install pacemaker\n"))
-    assert "install.sh: not recognised: nothing of it is read" in draft.notes
+    assert "install.sh: not recognised: the file is ignored" in draft.notes
     with pytest.raises(FencelineError, match="there is only ha.cf .ha.cf., x .not recognised.: give"):
         imported(source("ha.cf", "node a b\nkeepalive 1\n"), source("x", "hello you\n"))
 
@@ -200,7 +200,7 @@ def test_heartbeats_quicker_than_they_can_be_here():
     topology, draft = imported(source("ha.cf", "node a b\nkeepalive 10ms\ndeadtime 200ms\nbcast eth0\n"),
                                source("haresources", "a 192.168.50.200 nginx\n"))
     assert topology.stack.keepalive == 0.05
-    assert "ha.cf:2: keepalive 10ms: 50ms is the quickest here" in draft.notes
+    assert "ha.cf:2: keepalive 10ms: the minimum in a topology is 50ms" in draft.notes
 
 
 def test_heartbeats_minutes_and_seconds():
@@ -235,7 +235,7 @@ def test_each_rule_of_a_location_counts_for_itself():
 def test_a_ping_that_keeps_nobody_away_is_said(more):
     topology, draft = imported(source("crm", PING + more))
     assert topology.stack.ping is None
-    assert any("ps: not expressed: no service here keeps away" in note for note in draft.notes)
+    assert any("ps: not expressed: no service has a connectivity rule" in note for note in draft.notes)
 
 
 def test_mirrors_with_nothing_on_them_are_mounted_somewhere():
@@ -252,7 +252,7 @@ def test_an_agent_that_moves_an_address_is_one():
     topology, draft = imported(source("crm", f"{NODES}primitive x ocf:suse:aws-vpc-move-ip params ip=192.168.50.200 "
                                              "routing_table=r op monitor interval=60s\n"))
     assert str(topology.services["x"].vip.address) == "192.168.50.200"
-    assert "crm:3: x: aws-vpc-move-ip: in its place an IPaddr2" in draft.notes
+    assert "crm:3: x: aws-vpc-move-ip: replaced by IPaddr2" in draft.notes
 
 
 SERVED = "primitive f Filesystem params device=/dev/sdb1 directory=/srv/x fstype=ext4\n" + ADDRESS
@@ -276,7 +276,7 @@ MIRRORED_GROUP = (f"{NODES}{MIRROR}primitive f Filesystem params device=/dev/drb
 @pytest.mark.parametrize(("location", "nodes", "words"), [
     ("l m rule $role=Master 50: #uname eq beta", ("beta", "alpha"), ""),
     ("l m role=Promoted -inf: alpha", ("beta",), ""), ("l m 50: beta", ("alpha", "beta"), "it is about m"),
-    ("drbd-fence-by-handler-r0-m m rule $role=Master -inf: #uname ne beta", ("alpha", "beta"), "left of an outage")])
+    ("drbd-fence-by-handler-r0-m m rule $role=Master -inf: #uname ne beta", ("alpha", "beta"), "left over from an outage")])
 def test_what_is_on_a_mirror_is_where_that_would_rather_be_promoted(location, nodes, words):
     topology, draft = imported(source("crm", f"{MIRRORED_GROUP}location {location}\n"))
     assert topology.services["f"].domain.nodes == nodes
@@ -299,14 +299,14 @@ def test_rules_about_what_the_nodes_have_for_good(rule, nodes):
 def test_the_state_of_a_node_that_another_file_lists(text):
     nodes = "".join(f"node {{\n name: {name}\n}}\n" for name in ("alpha", "beta"))
     _, draft = imported(source("s.sh", text.format(ADDRESS)), source("corosync.conf", f"nodelist {{\n{nodes}}}\n"))
-    assert any(note.startswith("s.sh:2: attribute standby=on of the node beta: not expressed: nothing is run there")
+    assert any(note.startswith("s.sh:2: attribute standby=on of the node beta: not expressed: the node runs no resources in the source")
                for note in draft.notes), draft.notes
 
 
 def test_sbd_without_a_disk_fences():
     _, draft = imported(source("crm", f"{NODES}{ADDRESS}property stonith-watchdog-timeout=10\n"))
-    assert any("reset by its own watchdog" in note for note in draft.notes)
-    assert not any("starts nothing" in note for note in draft.notes)
+    assert any("reset by its watchdog" in note for note in draft.notes)
+    assert not any("would start no resource" in note for note in draft.notes)
 
 
 def test_truths_and_names_as_older_versions_have_them():
@@ -386,7 +386,7 @@ def test_the_lock_manager_takes_one_link():
     nodes = "".join(f"node {{\n name: {name}\n ring0_addr: {name}0\n ring1_addr: {name}1\n}}\n" for name in "ab")
     topology, draft = imported(source("crm", f"{LOCKS.format('/dev/sdb1', 'gfs2')}group g l s\nclone c g\n"),
                                source("corosync.conf", f"nodelist {{\n{nodes}}}\n"))
-    assert len(topology.networks_with("heartbeat")) == 1 and any("2 links: one of them" in note for note in draft.notes)
+    assert len(topology.networks_with("heartbeat")) == 1 and any("2 links: only one is kept" in note for note in draft.notes)
 
 
 def test_options_of_pcs_may_stand_before_the_agent():
@@ -408,7 +408,7 @@ def test_the_first_takes_a_service_back_from_the_second(scores, sticky, failback
     topology, draft = imported(source("crm", f"node a\nnode b\nnode c\n{ADDRESS}{locations}"
                                              f"rsc_defaults resource-stickiness={sticky}\n"))
     assert topology.services["x"].domain.failback is failback
-    assert any("x: it leaves c again" in note for note in draft.notes) is says
+    assert any("x: when a better node returns, it fails back from c" in note for note in draft.notes) is says
 
 
 @pytest.mark.parametrize(("told", "prefix"), [("24", ""), ("", ""), ("255.255.255.0", ""), ("27", "/27"), ("32", "/32"),
@@ -433,7 +433,7 @@ def test_a_monitor_without_an_interval_is_the_first_look_alone(operation, monito
 def test_what_a_rule_in_parameters_says_is_no_parameter():
     rule = "rule role=Started date in start=2009-05-26 end=2010-05-26 or date gt 2014-01-01"
     _, draft = imported(source("crm", f"{NODES}primitive v IPaddr2 params ip=10.0.0.200 params {rule} nic=eth2\n"))
-    assert [note for note in draft.notes if "by a rule" in note] == ["crm:3: nic=eth2: by a rule: not expressed"]
+    assert [note for note in draft.notes if "depends on a rule" in note] == ["crm:3: nic=eth2: depends on a rule: not expressed"]
 
 
 def test_a_quorum_device_that_a_runbook_names_first_is_there():
@@ -461,7 +461,7 @@ def test_a_terminals_answers_are_no_commands():
     assert list(draft.raw["services"]) == ["v"]
     assert [note for note in draft.notes if note.startswith("session.txt:6")] == [
         "session.txt:6: Dummy: not expressed: it serves no client",
-        "session.txt:6: x: nothing of it can be expressed, it is left out"]
+        "session.txt:6: x: none of its resources can be converted, so it is left out"]
 
 
 def test_an_operation_of_its_own_takes_the_place_of_the_templates():
@@ -469,7 +469,7 @@ def test_an_operation_of_its_own_takes_the_place_of_the_templates():
             "primitive v @t params ip=10.0.0.200 op monitor interval=30s role=Started\n")
     topology, draft = imported(source("crm", text))
     assert topology.services["v"].vip.monitor == 30
-    assert [any(words in note for note in draft.notes) for words in ("second monitor", "is stopped")] == [False, True]
+    assert [any(words in note for note in draft.notes) for words in ("second monitor", "Stopped role")] == [False, True]
 
 
 @pytest.mark.parametrize(("hosts", "says"), [("alpha", True), ("alpha,beta", False), ("", False)])
@@ -484,7 +484,7 @@ def test_nodes_that_are_listed_by_their_addresses_are_called_as_the_others_call_
     corosync = source("corosync.conf", f"totem {{\n version: 2\n}}\nnodelist {{\n{nodes}}}\n")
     topology, draft = imported(corosync, source("crm", f"{VIPS}location here v 50: beta\nlocation there w 50: alpha\n"))
     assert list(topology.nodes) == ["alpha", "beta"]
-    assert any("10.1.1.1 is taken for alpha" in note for note in draft.notes)
+    assert any("10.1.1.1 is assumed to be alpha" in note for note in draft.notes)
 
 
 @pytest.mark.parametrize("where", ["which", "command -v"])
@@ -499,7 +499,7 @@ def test_a_program_that_is_looked_for_is_that_program(where):
 def test_what_lies_beside_a_clusters_files_is_not_taken_for_one(name, text):
     topology, draft = imported(source("crm", NODES + VIPS), source(name, text))
     assert list(topology.services) == ["v", "w"]
-    assert any(name in note and "nothing of it is read" in note for note in draft.notes)
+    assert any(name in note and "the file is ignored" in note for note in draft.notes)
 
 
 def test_quotation_marks_and_dashes_of_a_page_are_those_that_were_typed():

@@ -42,7 +42,7 @@ def test_r5_says_what_it_can_not_express():
     assert not topology.services["service"].domain.failback
     notes = "\n".join(draft.notes)
     for words in (f"{line_of('r5-ha.cf', 'watchdog')}: watchdog /dev/watchdog: not expressed",
-                  "10.0.0.20 becomes 10.0.0.148", "10.0.0.1 10.0.0.2", "r has DRBD's own defaults"):
+                  "10.0.0.20 becomes 10.0.0.148", "10.0.0.1 10.0.0.2", "r uses DRBD's defaults"):
         assert words in notes
     assert topology.services["service"].filesystem.drbd == "r"
 
@@ -66,14 +66,14 @@ def test_crm_and_a_second_medium_are_said():
 def test_a_line_for_a_stranger_is_left_out():
     topology, draft = _r2("", "node3 httpd\n")
     assert list(topology.services) == ["service-1"]
-    assert any("node3 is no node" in note for note in draft.notes)
+    assert any("node3 is not a node" in note for note in draft.notes)
 
 
 @pytest.mark.parametrize(("ha_cf", "resources", "words"), [
     ("keepalive 1\n", R2_RESOURCES, "names no node"),
-    (R2_CF, "node1 10.0.0.1.2 MailTo::x\n", "nothing of its services"),
+    (R2_CF, "node1 10.0.0.1.2 MailTo::x\n", "none of its services"),
     (R2_CF + "deadtime soon\n", R2_RESOURCES, r"ha\.cf:14: 'soon' is not a duration"),
-    (R2_CF + "udpport high\n", R2_RESOURCES, r"ha\.cf:14: 'high' is no number"),
+    (R2_CF + "udpport high\n", R2_RESOURCES, r"ha\.cf:14: 'high' is not a number"),
     ("mcast eth0\n" + R2_CF.replace("mcast eth0", "#"), R2_RESOURCES, r"ha\.cf:1: mcast has no group")])
 def test_what_is_no_cluster_is_refused(ha_cf, resources, words):
     with pytest.raises(FencelineError, match=words):
@@ -94,7 +94,7 @@ def test_a_mistake_that_a_topology_is_refused_for_is_kept_and_said():
 
 @pytest.mark.parametrize(("line", "words"), [
     ("node more", r"ha\.cf:\d+: haresources are for two nodes, and there are 3"),
-    ("mcast eth1 everybody 694 1 0", r"ha\.cf:\d+: mcast: everybody is no address")])
+    ("mcast eth1 everybody 694 1 0", r"ha\.cf:\d+: mcast: everybody is not a group address")])
 def test_what_heartbeat_can_not_have_is_refused_with_its_line(line, words):
     text = re.sub(r"(?m)^(ucast|bcast|mcast).*\n", "", R2_CF)
     with pytest.raises(FencelineError, match=words):

@@ -93,7 +93,7 @@ def test_a_web_server_on_the_directors_is_a_proxy_there(name, command):
     text = (DATA / "haproxy-lb1.conf").read_text().replace("killall -0 haproxy", command).replace("chk_haproxy", name)
     topology, draft = imported(source("k.conf", text))
     assert topology.services["haproxy-vip"].daemon.real_servers
-    assert any("what it looks after is HAProxy here" in note for note in draft.notes)
+    assert any("the tracked application is replaced by HAProxy" in note for note in draft.notes)
 
 
 @pytest.mark.parametrize(("text", "words"), [
@@ -103,8 +103,8 @@ def test_a_web_server_on_the_directors_is_a_proxy_there(name, command):
     ('vrrp_script x {\nscript "a\n}\n', r"k\.conf:2: a quotation mark is not closed"),
     ("virtual_server 10.0.0.1 80 {\n}\n", "no vrrp_instance"),
     ("vrrp_instance V {\n}\n", "no vrrp_instance has a virtual_ipaddress"),
-    ("vrrp_instance V {\npriority high\nvirtual_ipaddress {\n10.0.0.200\n}\n}\n", r"k\.conf:2: 'high' is no number"),
-    ("vrrp_instance V {\nvirtual_ipaddress {\n10.0.0.300\n}\n}\n", r"k\.conf:3: 10\.0\.0\.300 is no address")])
+    ("vrrp_instance V {\npriority high\nvirtual_ipaddress {\n10.0.0.200\n}\n}\n", r"k\.conf:2: 'high' is not a number"),
+    ("vrrp_instance V {\nvirtual_ipaddress {\n10.0.0.300\n}\n}\n", r"k\.conf:3: 10\.0\.0\.300 is not a valid address")])
 def test_bad_files_have_one_message_with_their_place(text, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("k.conf", text))
@@ -149,8 +149,8 @@ def test_how_real_servers_are_checked_is_said_where_it_is_otherwise():
         f"real_server 10.0.0.{number} 80 {{\n{check}\n}}\n" for number, check in (
             (1, "HTTP_GET {\nurl {\npath /alive\nstatus_code 204\n}\n}"), (2, "MISC_CHECK {\nmisc_path /x\n}"))) + "}\n"
     _, draft = imported(source("k.conf", text))
-    for words in ("path /alive: the page / is asked for", "status_code 204: the status 200 is looked for",
-                  "real_server 10.0.0.2 80: checked as 10.0.0.1 is, not as it says"):
+    for words in ("path /alive: the check requests /", "status_code 204: the check expects the status 200",
+                  "real_server 10.0.0.2 80: its health check is replaced by that of 10.0.0.1"):
         assert any(words in note for note in draft.notes), words
 
 
@@ -180,7 +180,7 @@ def test_a_process_that_is_tracked_is_a_check():
 
 @pytest.mark.parametrize("word", ["%PRIORITY%", "VRRP_PRIORITY", "__PRIORITY__"])
 def test_a_placeholder_is_refused_with_what_to_give(word):
-    with pytest.raises(FencelineError, match=r"keepalived.conf:7: .* is no number: it is a placeholder: give the file"):
+    with pytest.raises(FencelineError, match=r"keepalived.conf:7: .* is not a number: it is a placeholder: give the file"):
         imported(source("keepalived.conf", PROCESS.replace("priority 100", f"priority {word}")))
 
 
@@ -206,9 +206,9 @@ def test_what_is_balanced_on_an_address_that_is_left_out_is_said():
     assert "keepalived.conf:11: virtual_server 10.0.0.201 80: left out with its address" in draft.notes
 
 
-@pytest.mark.parametrize(("weight", "says"), [("-20", "moves no address there, as 150 and 100"),
-                                              ("-60", "gives its address"),
-                                              ("60", "gives its address"), ("2", "moves no address there")])
+@pytest.mark.parametrize(("weight", "says"), [("-20", "moves no address in the source, as 150 and 100"),
+                                              ("-60", "releases its address"),
+                                              ("60", "releases its address"), ("2", "moves no address in the source")])
 def test_a_weight_that_is_too_little_moves_nothing(weight, says):
     text = PROCESS.replace("delay 2", f"weight {weight}")
     _, draft = imported(source("a", text.replace("priority 100", "priority 150")), source("b", text))
@@ -218,11 +218,11 @@ def test_a_weight_that_is_too_little_moves_nothing(weight, says):
 def test_a_weight_moves_nothing_to_who_has_nopreempt():
     text = PROCESS.replace("delay 2", "weight -60").replace("priority", "nopreempt\n    priority")
     _, draft = imported(source("a", text.replace("priority 100", "priority 150")), source("b", text))
-    assert any("moves no address there, as the next one has nopreempt" in note for note in draft.notes), draft.notes
+    assert any("moves no address in the source, as the next one has nopreempt" in note for note in draft.notes), draft.notes
     # who begins as MASTER preempts all the same
     _, draft = imported(source("a", text.replace("priority 100", "priority 150")), source(
         "b", text.replace("interface eth0", "interface eth0\n    state MASTER")))
-    assert any("the instance gives its address away when the check fails" in note for note in draft.notes), draft.notes
+    assert any("the instance releases its address when the check fails" in note for note in draft.notes), draft.notes
 
 
 def test_directors_behind_the_first_that_are_as_good_as_each_other():
@@ -234,7 +234,7 @@ def test_directors_behind_the_first_that_are_as_good_as_each_other():
 
 def test_an_instance_that_is_there_twice_is_said():
     _, draft = imported(source("a", f"{PROCESS}{PROCESS[PROCESS.index('vrrp_instance'):]}"))
-    assert "a:15: vrrp_instance V is there twice: the first counts" in draft.notes
+    assert "a:15: vrrp_instance V is defined twice: the first definition is used" in draft.notes
 
 
 def test_what_is_tracked_is_said_with_its_own_weight():
@@ -242,8 +242,8 @@ def test_what_is_tracked_is_said_with_its_own_weight():
         'vrrp_script chk {\nscript "/bin/x"\nweight 10\ninit_fail\n}\n'
         "vrrp_instance V {\nvirtual_ipaddress {\n10.0.0.200\n}\n"
         "track_script {\nchk weight -20\n}\ntrack_interface {\neth1 weight -5\neth2\n}\n}\n")))
-    for words in ("chk (/bin/x, init_fail, weight -20)", "has another priority, by -5, when eth1",
-                  "gives its addresses away when eth2"):
+    for words in ("chk (/bin/x, init_fail, weight -20)", "changes its priority by -5 when eth1",
+                  "releases its addresses when eth2"):
         assert any(words in note for note in draft.notes), draft.notes
 
 

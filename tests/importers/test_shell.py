@@ -159,7 +159,7 @@ def test_a_command_has_the_line_of_who_wrote_its_words():
 @pytest.mark.parametrize(("text", "words"), [
     ("do-it a\ndo-it \"b\ndo-it c\n", "x.sh:2: a quotation mark"), ("do-it a 'b\n", "x.sh:1: a quotation mark"),
     ("if true; then\ndo-it a\n", "x.sh:1: there is no `fi`"),
-    ("true\ndo-it order o 0: ( a b ) c\n", "x.sh:2: bash refuses this line: brackets")])
+    ("true\ndo-it order o 0: ( a b ) c\n", "x.sh:2: bash refuses this line: put parentheses")])
 def test_a_script_that_is_cut_off_is_refused(text, words):
     with pytest.raises(FencelineError, match=words):
         read(text)

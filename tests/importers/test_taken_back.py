@@ -50,7 +50,7 @@ def test_defaults_by_a_rule_are_for_some_only():
     topology, draft = _pcs("pcs constraint location v prefers beta=50",
                            "pcs resource defaults set create meta resource-stickiness=100 rule resource ::pgsql")
     assert topology.services["v"].domain.failback
-    assert any("by a rule" in note for note in draft.notes)
+    assert any("depends on a rule" in note for note in draft.notes)
 
 
 def test_rings_of_pcs_0_9_are_networks():
@@ -69,8 +69,8 @@ DEVICE = "device {\n model: net\n net {\n  host: q\n }\n }\n"
 @pytest.mark.parametrize(("nodes", "listed", "more", "policy", "wait", "words"), [
     (3, 3, "", "majority", True, "without effect, as there are 3 nodes"),
     (3, 2, "", "majority", True, "gamma is not in the nodelist"),
-    (2, 2, "auto_tie_breaker: 1\n", "majority", True, "as there is auto_tie_breaker"),
-    (2, 2, DEVICE, "qdevice", True, "does not start with that and a quorum device")])
+    (2, 2, "auto_tie_breaker: 1\n", "majority", True, "because auto_tie_breaker is set"),
+    (2, 2, DEVICE, "qdevice", True, "refuses to start with both this and a quorum device")])
 def test_two_node_where_votequorum_does_not_heed_it(nodes, listed, more, policy, wait, words):
     """exec/votequorum.c: it counts for two nodes only, but brings wait_for_all along anyway."""
     nodelist = "".join(f"node {{\n name: {name}\n nodeid: {number}\n}}\n"
@@ -184,7 +184,7 @@ def test_how_often_keepalived_asks_by_itself(above, inside, interval, timeout):
 def test_a_priority_that_keepalived_does_not_take():
     topology, draft = imported(source("a", _director("V", 0)), source("b", _director("V", 90)))
     assert topology.services["V"].domain.nodes == ("lb1", "lb2")
-    assert any("priority 0: it is from 1 to 255: keepalived takes 100" in note for note in draft.notes)
+    assert any("priority 0: the range is 1 to 255: keepalived uses 100" in note for note in draft.notes)
 
 
 @pytest.mark.parametrize(("deadtime", "warntime", "initdead"), [(4, 2, 12), (8, 4, 16), (10, 5, 20), (40, 20, 41)])
@@ -277,4 +277,4 @@ def test_a_setup_that_pcs_changes(line, token, links):
 def test_what_a_script_changes_past_pcs_is_said(line, says):
     _, draft = imported(source("x.sh", "pcs cluster setup c alpha beta\n"
                                        f"pcs resource create v IPaddr2 ip=10.0.0.200\n{line}\n"))
-    assert any(note.startswith("x.sh:3: c") and "not read: give the CIB" in note for note in draft.notes) is says
+    assert any(note.startswith("x.sh:3: c") and "not read: give the resulting CIB" in note for note in draft.notes) is says

@@ -76,7 +76,7 @@ def test_sets_refer_to_others_and_templates_give_what_is_not_there():
                  + _vip("w", 201, '<meta_attributes id-ref="shared"/><meta_attributes id-ref="nowhere"/>'))
     topology, draft = imported(_cib(resources))
     assert topology.services["v"].vip.monitor == 7.0
-    for words in ("v: priority=7", "w: priority=7", "id-ref=nowhere: there is none"):
+    for words in ("v: priority=7", "w: priority=7", "id-ref=nowhere: there is no such element"):
         assert _said(draft, words)
 
 
@@ -86,7 +86,7 @@ def test_a_rule_makes_an_attribute_conditional_and_the_highest_set_counts():
             f'<meta_attributes id="c"><rule id="r"/>{_pairs(priority="3")}</meta_attributes>')
     topology, draft = imported(_cib(_vip("v", more=more), '<rsc_location id="l" rsc="v" node="beta" score="100"/>'))
     assert not topology.services["v"].domain.failback
-    assert _said(draft, "priority=3: by a rule")
+    assert _said(draft, "priority=3: depends on a rule")
 
 
 DRBD = ('<clone id="c"><meta_attributes id="m">' + _pairs(promotable="true", **{"promoted-max": "2"})
@@ -106,11 +106,11 @@ def test_promoted_by_another_name_and_in_a_set():
 @pytest.mark.parametrize(("constraint", "words"), [
     ('<rsc_colocation id="a" rsc="v" with-rsc="c" score="INFINITY"/>', "about any replica"),
     ('<rsc_colocation id="a" rsc="v" with-rsc="c" with-rsc-role="Slave" score="INFINITY"/>',
-     "one that is not promoted"),
+     "an unpromoted replica"),
     ('<rsc_order id="o" first="c" first-action="promote" then="v" then-action="start"/>',
      "after the promotion of c: not"),
     ('<rsc_location id="l" rsc="c" role="Promoted" node="alpha" score="9"/>',
-     "c is rather promoted on alpha"),
+     "c has a promotion score on alpha"),
     ('<rsc_order id="o" first="v" then="c"/>', "rsc_order o (v, c): not expressed")])
 def test_what_else_is_said_of_a_mirror_is_a_note(constraint, words):
     _, draft = imported(_cib(DRBD + _vip("v"), constraint))
@@ -143,7 +143,7 @@ def _corosync(nodes: str, rest: str = ""):
 def test_a_node_has_one_name(nodes, cib_nodes):
     topology, draft = imported(_cib(_vip("v"), nodes=cib_nodes), _corosync(nodes))
     assert topology.cluster_nodes == ("alpha", "beta")
-    assert not _said(draft, "no node of the CIB")
+    assert not _said(draft, "not a node of the CIB")
 
 
 @pytest.mark.parametrize(("addresses", "says"), [(("beta-hb", "alpha-hb"), False), (("10.0.0.1", "10.0.0.2"), True)])
@@ -153,14 +153,14 @@ def test_nodes_without_ids_are_those_of_the_list(addresses, says):
     topology, draft = imported(source("crm", "node alpha\nnode beta\nprimitive v IPaddr2 params ip=10.0.0.200\n"),
                                _corosync(nodes, "  two_node: 1\n"))
     assert (topology.cluster_nodes, topology.stack.quorum.policy) == (("alpha", "beta"), "two_node")
-    assert _said(draft, "10.0.0.1 is taken for alpha") is says
+    assert _said(draft, "10.0.0.1 is assumed to be alpha") is says
 
 
 def test_a_node_that_is_none_of_the_cib_is_said():
     nodes = "".join(f"node {{\n ring0_addr: 10.9.9.{number}\n nodeid: {number}\n}}\n" for number in (2, 3, 4))
     topology, draft = imported(_cib(_vip("v")), _corosync(nodes))
     assert topology.cluster_nodes == ("alpha", "beta")
-    assert _said(draft, "10.9.9.3 is no node of the CIB")
+    assert _said(draft, "10.9.9.3 is not a node of the CIB")
 
 
 @pytest.mark.parametrize(("rest", "policy", "wait"), [
@@ -218,8 +218,8 @@ def test_what_the_fencing_of_rhcs_comes_to(devices, action):
     ("ha.cf.j2", b"node a\n", r"is a template \(\.j2\)"), ("corosync.conf.ERB", b"", "is a template"),
     ("ha.cf", b"keepalive {{ keepalive }}\n", r"ha\.cf:1: \{\{ keepalive \}\}: it is a template"),
     ("ha.cf", b"# {{ comment }}\nkeepalive 1\n{% if x %}\n", r"ha\.cf:3: \{% if x %\}: it is a template"),
-    ("ha.cf", b"node stra\xdfe\n", r"ha\.cf:1: byte 9 is no UTF-8"), ("ha.cf", b" \n", "is empty"),
-    ("cib.xml", b"<cib a='\xdf'/>", r"cib\.xml:1: byte 8 is no UTF-8"), ("ha.cf", b"node a\0\n", r"ha\.cf:1: a NUL"),
+    ("ha.cf", b"node stra\xdfe\n", r"ha\.cf:1: byte 9 is not valid UTF-8"), ("ha.cf", b" \n", "is empty"),
+    ("cib.xml", b"<cib a='\xdf'/>", r"cib\.xml:1: byte 8 is not valid UTF-8"), ("ha.cf", b"node a\0\n", r"ha\.cf:1: a NUL"),
     ("cib.xml", b"<?xml version='1.0' encoding='klingon'?><cib/>", "unknown encoding")])
 def test_what_is_no_text_of_a_configuration_is_refused(tmp_path, name, content, words):
     path = tmp_path / name
@@ -263,7 +263,7 @@ def test_what_a_daemon_is_told_and_what_a_mirror_does_is_said():
     assert _said(draft, "w: config_file=conf/x.conf: not expressed")
     ops = '<operations><op id="o" name="monitor" interval="29s" role="Master"/></operations></primitive></clone>'
     _, draft = imported(_cib(DRBD.replace("</primitive></clone>", ops) + _vip("v")))
-    assert _said(draft, "d: its operations are Fenceline's own")
+    assert _said(draft, "d: its operations use Fenceline's defaults")
 
 
 @pytest.mark.parametrize(("options", "left", "told"), [
@@ -286,7 +286,7 @@ def test_an_nfs_mount_of_haresources_has_one_version():
     ("device=//nas/x directory=/srv/x/ fstype=cifs options=ro,user=a,password=Pea-7", "ro", "option password: not"),
     ("device=/dev/sdb1 directory=/srv/x fstype=xfs options=noatime,inode64", "noatime", "option inode64: not"),
     ("device=/dev/sdb1 directory=/srv/x fstype=ext4 options=data=ordered", "data=ordered", "an iSCSI LUN sdb1"),
-    ("device=/srv/y directory=/srv/x fstype=none options=bind", None, "mounted once more; left out")])
+    ("device=/srv/y directory=/srv/x fstype=none options=bind", None, "a bind mount of /srv/y; left out")])
 def test_options_of_another_file_system_are_not_given_to_ext4(disk, options, words):
     topology, draft = imported(source("crm", (
         f"node a\nnode b\nprimitive f Filesystem params {disk}\nprimitive v IPaddr2 params ip=10.0.0.200\n"
@@ -299,7 +299,7 @@ def test_options_of_another_file_system_are_not_given_to_ext4(disk, options, wor
 
 def test_what_is_there_twice_and_what_a_constraint_says_beside_is_said():
     _, draft = imported(_cib(_vip("v") + _vip("w"), '<rsc_colocation id="c" rsc="v" with-rsc="w" influence="false"/>'))
-    assert _said(draft, "192.168.50.200 is there twice") and _said(draft, "influence=false: not expressed")
+    assert _said(draft, "192.168.50.200 is used twice") and _said(draft, "influence=false: not expressed")
 
 
 def _two(kind: str, more: str = "") -> str:
@@ -324,7 +324,7 @@ def test_levels_of_fencing(second, expressed):
         ("levels", (("ipmi",), ("pdu-a", "pdu-b"))) if expressed else ("ipmi", ()))
     if expressed:
         assert topology.fencing.pdus["pdu-a"].outlets == {1: "alpha", 2: "beta", 3: "beta"}
-        assert _said(draft, "pdu-b: fence_apc: in its place a virtual unit") and not _said(draft, "pdu-a")
+        assert _said(draft, "pdu-b: fence_apc: replaced by a virtual PDU") and not _said(draft, "pdu-a")
 
 
 @pytest.mark.parametrize(("priority", "wait", "delay"), [("10", "15s", 15.0), ("0", "15s", 0.0), ("10", "0", 0.0)])
@@ -351,7 +351,7 @@ def test_how_often_fencing_devices_are_looked_at():
         "</primitive>", op("60s", ' timeout="9" on-fail="ignore"'))
     topology, draft = imported(_cib(devices + _vip("v")))
     assert topology.fencing.watch == 60.0
-    for words in ("s: looked at each 300s", "t: monitor timeout=9", "monitor on-fail=ignore"):
+    for words in ("s: monitor interval 300s", "t: monitor timeout=9", "monitor on-fail=ignore"):
         assert _said(draft, words), words
 
 

@@ -1,4 +1,4 @@
 findings:
 - [drbd.conf:6]
 says:
-- [a/haresources:2, left out, an NFS server is a service of Pacemaker]
+- [a/haresources:2, left out, supports an NFS server only with Pacemaker]

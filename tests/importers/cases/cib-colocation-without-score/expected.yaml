@@ -3,5 +3,5 @@ topology:
   fencing.method: none
 notes:
 - 'cib.xml:17: rsc_colocation c1.* missing, which is 0'
-- 'cib.xml:14: st: it says that a node is off, and switches nothing'
+- 'cib.xml:14: st: it reports a node as off without switching it off'
 - 'cib.xml:20: migration-threshold=0'

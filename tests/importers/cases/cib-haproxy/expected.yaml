@@ -1,4 +1,4 @@
 notes:
-- 'cib.xml:13: haproxy: not expressed: a topology has it with keepalived only'
+- 'cib.xml:13: haproxy: not expressed: a topology supports it only with keepalived'
 without:
 - no such daemon

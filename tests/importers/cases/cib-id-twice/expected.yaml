@@ -1,1 +1,1 @@
-notes: ['cib.xml:12: vip is there twice, which Pacemaker does not take: the first counts']
+notes: ['cib.xml:12: vip is defined twice, which Pacemaker rejects: the first definition is used']

@@ -2,4 +2,4 @@ topology:
   services.vip2.after:
   - vip
 notes:
-- 'cib.xml:19: rsc_order o1 .*nothing is said about stopping'
+- 'cib.xml:19: rsc_order o1 .*the stop order is undefined'

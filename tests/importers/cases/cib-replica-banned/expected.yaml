@@ -2,4 +2,4 @@
 topology:
   services.fs.domain.nodes: [alpha]
   services.vip.domain.failback: false
-notes: ['rsc_location l: ms is never on beta: here it has a replica there', 'vip: resource-stickiness -1: it leaves its node']
+notes: ['rsc_location l: ms is never on beta: the topology has a replica there', 'vip: resource-stickiness -1: it leaves its node']

@@ -5,5 +5,5 @@ topology:
   services.missing.domain.nodes: [alpha, beta]
   services.weighed.domain.nodes: [beta, alpha]
   services.parameter.domain.nodes: [alpha, beta]
-notes: ['rsc_location l3 \(missing\): without effect', 'rsc_location l4 \(kind\): without effect: it holds for none of the nodes', 'rsc_location l6 \(parameter\): not expressed']
+notes: ['rsc_location l3 \(missing\): without effect', 'rsc_location l4 \(kind\): without effect: it matches none of the nodes', 'rsc_location l6 \(parameter\): not expressed']
 without: ['rsc_location l[125]']

@@ -1,3 +1,3 @@
 topology:
   services.vip.domain.nodes: [alpha, beta]
-notes: ["standby=on of the node alpha, until it restarts: not expressed: nothing is run there"]
+notes: ["standby=on of the node alpha, until it restarts: not expressed: the node runs no resources in the source"]

@@ -1,2 +1,2 @@
 notes:
-- 'cib.xml:7: attribute standby=on of the node alpha.*nothing is run'
+- 'cib.xml:7: attribute standby=on of the node alpha.*the node runs no resources'

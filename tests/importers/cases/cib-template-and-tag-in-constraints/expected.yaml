@@ -3,4 +3,4 @@ topology:
   services.b.domain.nodes: [beta, alpha]
   services.c.after: [a, b]
   services.b.after: []
-without: [is no service, '<tags>']
+without: [is not a service, '<tags>']

@@ -1,2 +1,2 @@
 notes: ['vip is where ms is promoted: not expressed']
-without: ['here it does']
+without: ['in the topology it waits']

@@ -1,5 +1,5 @@
 notes:
-- 'the machine quorum-host, with tie_breaker highest, timeout 30000, sync_timeout 60000 as there'
+- 'the machine quorum-host, keeping tie_breaker highest, timeout 30000, sync_timeout 60000'
 - 'net: keep_active_partition_tie_breaker: on'
 - 'heuristics: mode: on'
 - 'heuristics: exec_ping'

@@ -1,1 +1,1 @@
-refused: "corosync.conf:7: 'yes' is no number"
+refused: "corosync.conf:7: 'yes' is not a number"

@@ -1,1 +1,1 @@
-notes: ['ha.cf:6: autojoin any: others may join']
+notes: ['ha.cf:6: autojoin any: the topology has only the listed nodes']

@@ -2,4 +2,4 @@
 topology:
   stack.ipfail: false
   services.service.domain.failback: true
-notes: ['ha.cf:9: ipfail: left out: it ends at once', 'haresources:1: 2001:db8::1/64 is no IPv4 address']
+notes: ['ha.cf:9: ipfail: left out: it exits at once', 'haresources:1: 2001:db8::1/64 is not an IPv4 address']

@@ -1,2 +1,2 @@
-notes: ['ha.cf: it names no link .*does not start']
+notes: ['ha.cf: the file names no link .*refuses to start']
 heartbeats: 1

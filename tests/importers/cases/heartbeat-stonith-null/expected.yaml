@@ -1,4 +1,4 @@
 topology:
   fencing.method: none
 notes:
-- 'ha.cf:7: stonith_host: null says that a node is off, and switches nothing'
+- 'ha.cf:7: stonith_host: null reports a node as off without switching it off'

@@ -1,4 +1,4 @@
 topology:
   cluster_nodes: [lb1, lb2]
   services.V.domain.nodes: [lb1, lb2]
-without: [taken to be the same]
+without: [assumed to be the same]

@@ -1,1 +1,1 @@
-refused: 'has no vrrp_instance.*It includes instances.conf: give that along'
+refused: 'has no vrrp_instance.*It includes instances.conf: give that as well'

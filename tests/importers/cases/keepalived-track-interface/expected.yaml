@@ -1,2 +1,2 @@
 notes:
-- 'a.conf:11: track_interface eth1: .*gives its addresses away'
+- 'a.conf:11: track_interface eth1: .*releases its addresses'

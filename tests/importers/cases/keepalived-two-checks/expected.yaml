@@ -1,1 +1,1 @@
-notes: ['a.conf:15: MISC_CHECK: not expressed: one check is here']
+notes: ['a.conf:15: MISC_CHECK: not expressed: only one check is kept']

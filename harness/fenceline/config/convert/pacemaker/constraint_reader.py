@@ -270,7 +270,7 @@ class ConstraintReader:
             if then_action.lower() in ("promote", "demote") and then not in self._mirrors:
                 draft.note(location, f"{description}: {then} has no action of its own, and never performs that of the first resource: it waits for nothing in the source, but for the promotion of {first} in the topology")
             if booleans.PACEMAKER.is_false(constraint.get("symmetrical")):
-                draft.note(location, f"{description}: symmetrical={constraint.PACEMAKER('symmetrical')}: the stop order is undefined; in the topology {then} stops first")
+                draft.note(location, f"{description}: symmetrical={constraint.get('symmetrical')}: the stop order is undefined; in the topology {then} stops first")
 
     def _sets(self, constraint: Element, location: str, label: str) -> list[Element]:
         sets = list(constraint.all("resource_set"))

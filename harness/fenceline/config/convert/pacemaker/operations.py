@@ -32,7 +32,7 @@ def import_operations(draft: Draft, source: Source, primitive: Element, resource
             interval = convert_duration(draft, op.get("interval", "0"), location)
             if booleans.PACEMAKER.is_false(op.get("enabled")):
                 interval = "0s"
-                draft.note(location, f"{primitive.PACEMAKER('id')}: its monitor is off (enabled={booleans.PACEMAKER('enabled')}): a failure goes unnoticed, also in the topology")
+                draft.note(location, f"{primitive.get('id')}: its monitor is off (enabled={op.get('enabled')}): a failure goes unnoticed, also in the topology")
                 op = replace(op, attributes={**op.attributes, "enabled": ""})
             elif not parse_duration(interval):
                 note_operation_settings(draft, source, op)  # interval 0 is only the initial probe
