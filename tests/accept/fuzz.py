@@ -13,7 +13,7 @@ from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source, read_source
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, CLEAN
-from tests.importers.fuzz import main, spoil
+from tests.importers.fuzz import main, corrupt
 
 
 def examples() -> list[dict[str, str]]:
@@ -29,7 +29,7 @@ def failures(files: dict[str, str], times: int, seed: int) -> Iterator[str]:
     rng = random.Random(seed)
     for _ in range(times):
         name = rng.choice(list(files))
-        text = spoil(rng, files[name]) if rng.random() < 0.7 else spoil(rng, spoil(rng, files[name]))
+        text = corrupt(rng, files[name]) if rng.random() < 0.7 else corrupt(rng, corrupt(rng, files[name]))
         try:
             make_project(classify_sources([Source(one, text if one == name else whole) for one, whole in files.items()]))
         except FencelineError as error:

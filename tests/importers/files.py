@@ -1,4 +1,4 @@
-"""Configurations in the shape of those that people published, and how tests import them."""
+"""Sample configurations modelled on published ones, and helpers that convert them."""
 
 from pathlib import Path
 
@@ -12,17 +12,17 @@ DATA = Path(__file__).parent / "data"
 
 
 def source(name: str, text: str | None = None) -> Source:
-    """A file of the test data, or another of its name."""
+    """Return the test data file ``name``, or a file of that name with the given ``text``."""
     return Source(name, (DATA / name).read_text() if text is None else text)
 
 
 def imported(*sources: str | Source) -> tuple[Topology, Draft]:
-    """The topology of these files together, checked as every topology is."""
-    draft = import_sources([source(one) if isinstance(one, str) else one for one in sources], "imported")
+    """Convert these files together, and validate the topology."""
+    draft = import_sources([source(item) if isinstance(item, str) else item for item in sources], "imported")
     return parse_topology(draft.raw, "imported"), draft
 
 
 def line_of(name: str, word: str) -> str:
-    """``name:line`` of the first line with ``word``."""
+    """Return ``name:line`` for the first line that contains ``word``."""
     lines = (DATA / name).read_text().splitlines()
     return f"{name}:{next(number for number, line in enumerate(lines, 1) if word in line)}"

@@ -21,15 +21,15 @@ _TOGETHER = [("r2-ha.cf", "r2-haresources"), ("r5-ha.cf", "r5-haresources", "r5-
              ("haproxy-lb1.conf", "haproxy-lb2.conf"), ("cluster.conf",), ("r6-cluster.conf",),
              ("cib.xml", "corosync.conf"), ("r5-drbd.conf", "r5-ha.cf", "r5-haresources"), ("dual-primary.res",),
              ("crm.txt", "corosync.conf"), ("crm.txt",), ("pcs.sh",)]
-#: The files of each: those of the test data that belong together, and the cases.
+#: The files of each example: sets of test data, and the regression cases.
 EXAMPLES = [tuple(DATA / name for name in names) for names in _TOGETHER] + [
     tuple(path for path in sorted(case.iterdir()) if path.name != "expected.yaml")
     for case in sorted((DATA.parent / "cases").iterdir())]
 _INSERTED = ("{", "}", '"', "'", ";", "::", "\n", "<", ">", "/", "0", "\0", "é", "$", "(", "[", "=", ":", "-", "\\\n")
 
 
-def spoil(rng: random.Random, text: str) -> str:
-    """``text`` cut off, with something missing, too much, in another place or of another value."""
+def corrupt(rng: random.Random, text: str) -> str:
+    """Return ``text`` truncated, or with something deleted, added, moved or changed."""
     at = rng.randrange(len(text) or 1)
     lines, words = text.splitlines(), re.findall(r"[\w#.-]+", text) or [""]
     line = rng.randrange(len(lines) or 1)
@@ -45,25 +45,27 @@ def spoil(rng: random.Random, text: str) -> str:
 
 
 def failures(files: Sequence[Path], times: int, seed: int | None = None) -> Iterator[str]:
-    """What came of ``files``, one of them spoilt, ``times`` times, that is neither a topology nor a message."""
+    """Corrupt one of ``files`` ``times`` times, and yield each result that is neither a topology nor an error message.
+    """
     rng = random.Random(str(files[0]) if seed is None else seed)
     texts = {path.name: path.read_bytes().decode(errors="replace") for path in files}
     for _ in range(times):
         name = rng.choice(list(texts))
-        text = spoil(rng, texts[name]) if rng.random() < 0.7 else spoil(rng, spoil(rng, texts[name]))
+        text = corrupt(rng, texts[name]) if rng.random() < 0.7 else corrupt(rng, corrupt(rng, texts[name]))
         try:
             draft = import_sources([Source(one, text if one == name else whole) for one, whole in texts.items()], "x")
             validate_topology(draft.raw, "spoilt")
         except FencelineError as error:
             if not error.message:
                 yield f"{files[0]}: an empty message"
-        except Exception:  # noqa: BLE001 - whatever it is, it is what is looked for
+        # noqa: BLE001 - any exception is a failure
+        except Exception:  # noqa: BLE001
             yield f"{files[0]}: {name}:\n{text}\n{traceback.format_exc()}"
 
 
 def main(arguments: Sequence[str], examples: Sequence[Any], failures: Callable[[Any, int, int], Iterator[str]],
          what: str) -> int:
-    """Tries as often as asked, all examples in turn; 1 where something was found."""
+    """Fuzz all examples in turn, as often as requested. Return 1 if anything failed."""
     times, seed = int(arguments[0]), int(arguments[1]) if len(arguments) > 1 else 0
     each = -(-times // len(examples))
     found = [one for index, files in enumerate(examples) for one in failures(files, each, seed * 1000 + index)]

@@ -1,6 +1,9 @@
-"""Configurations that were imported wrongly once, each in a folder of ``cases`` with what is right in expected.yaml:
-``topology`` {path: value}, ``heartbeats`` (networks), ``notes`` and what stands in none of them (``without``);
-or how it is ``refused``."""
+"""Regression cases: configurations that were once converted wrongly.
+
+Each folder in ``cases`` has an expected.yaml with ``topology`` ({path: value}), ``heartbeats`` (the number of
+networks), ``notes`` (patterns that must match a note) and ``without`` (patterns that must not), or with ``refused``
+(the expected error).
+"""
 
 import re
 from pathlib import Path
@@ -18,23 +21,23 @@ CASES = sorted((Path(__file__).parent / "cases").iterdir())
 
 def _import(case: Path):
     sources = [read_source(str(path)) for path in sorted(case.iterdir()) if path.name != "expected.yaml"]
-    draft = import_sources([Source(Path(one.name).name, one.text) for one in sources], "case")
+    draft = import_sources([Source(Path(source.name).name, source.text) for source in sources], "case")
     return validate_topology(draft.raw, case.name), draft.notes
 
 
 def _at(topology, path: str):
-    for word in path.split("."):
+    for key in path.split("."):
         if isinstance(topology, dict):
-            topology = topology[word]
-        elif word.isdigit():
-            topology = topology[int(word)]
+            topology = topology[key]
+        elif key.isdigit():
+            topology = topology[int(key)]
         else:
-            topology = getattr(topology, word)
+            topology = getattr(topology, key)
     return list(topology) if isinstance(topology, tuple) else topology
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
-def test_what_a_configuration_says_is_in_its_topology_or_in_a_note(case):
+def test_every_setting_is_in_the_topology_or_in_a_note(case):
     expected = yaml.safe_load((case / "expected.yaml").read_text())
     if "refused" in expected:
         with pytest.raises(FencelineError, match=expected["refused"]):

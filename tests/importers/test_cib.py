@@ -1,4 +1,4 @@
-"""A CIB, alone and with its corosync.conf, as a topology."""
+"""Conversion of a CIB, alone and with its corosync.conf."""
 
 import pytest
 
@@ -18,7 +18,7 @@ def test_colocated_primitives_are_one_service_in_their_order():
     assert [part.kind for part in service.group] == ["vip", "filesystem", "daemon"]
     assert [part.monitor for part in service.group] == [30.0, 20.0, 60.0]
     assert service.filesystem.monitor_depth == 20
-    # 50 points for pcmk-1 are less than three parts that stick with 100 each
+    # A score of 50 for pcmk-1 is less than three resources with stickiness 100 each.
     assert (service.domain.nodes, service.domain.ordered, service.domain.failback) == (
         ("pcmk-1", "pcmk-2"), True, False)
     tools = topology.services["tools"]
@@ -29,14 +29,14 @@ def test_colocated_primitives_are_one_service_in_their_order():
     assert topology.stack.quorum.without_quorum == "freeze"
     assert (topology.fencing.method, topology.fencing.timeout, topology.fencing.delay) == (
         "ipmi", 120.0, {"pcmk-1": 15.0})
-    assert not any("standby" in note for note in draft.notes)  # off says nothing
+    assert not any("standby" in note for note in draft.notes)  # standby=off needs no note
     for word in ("batch-limit", "ping-clone", '"apc"', "cli-ban", 'id="l2"', 'id="ClusterIP"',
                  'id="WebSite"', "on-fail", 'id="tools-ip"', "target-role", "failure-timeout", "<fencing-topology"):
         place = line_of("cib.xml", word)
         assert any(note.startswith(f"{place}: ") for note in draft.notes), place
 
 
-def test_corosync_conf_says_votes_timing_and_links():
+def test_corosync_conf_sets_votes_timing_and_links():
     topology, draft = imported("cib.xml", "corosync.conf")
     stack = topology.stack
     assert (stack.token, stack.secauth, stack.quorum.policy) == (3.0, False, "qdevice")
@@ -45,7 +45,7 @@ def test_corosync_conf_says_votes_timing_and_links():
     assert not any("does not define votes" in note for note in draft.notes)
 
 
-def test_two_addresses_that_must_be_together_are_two_services():
+def test_colocated_addresses_become_two_services():
     text = TEXT.replace('with-rsc="WebSite" score="-INFINITY"', 'with-rsc="WebSite" score="INFINITY"')
     topology, _ = imported(source("c", text))
     assert topology.services["tools"].colocated_with == ("ClusterIP",)
@@ -71,21 +71,21 @@ def test_without_stonith():
     ("<domain/>", "neither a CIB"),
     (TEXT[:2000], r"c:\d+: .*incomplete"),
     (TEXT.replace('score="50"', 'score="high"'), r"c:\d+: 'high' is not a number")])
-def test_bad_files_have_one_message_with_their_place(text, words):
+def test_invalid_files_give_one_error_with_a_location(text, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("c", text))
 
 
-def test_more_addresses_than_there_are():
+def test_more_addresses_than_are_available():
     more = "".join(f'<primitive id="v{number}" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes '
                    f'id="i"><nvpair id="n" name="ip" value="10.0.0.{number}"/></instance_attributes></primitive>'
                    for number in range(1, 140))
     topology, draft = imported(source("c", TEXT.replace("<resources>", f"<resources>{more}")))
-    assert sum(len(one.vips) for one in topology.services.values()) == 127
+    assert sum(len(item.vips) for item in topology.services.values()) == 127
     assert any("no more are free; left out" in note for note in draft.notes)
 
 
-def test_a_cib_of_heartbeat_2_says_the_same_in_todays_words():
+def test_heartbeat_2_cib_converts_like_a_current_one():
     root = upgrade_cib(parse_xml(Source("cib.xml", """<cib><configuration><crm_config/><resources>
 <master_slave id="ms" notify="true"><primitive id="d" class="ocf" type="drbd"><instance_attributes id="1"><attributes>
 <nvpair id="2" name="target_role" value="stopped"/><nvpair id="p" name="drbd_resource" value="r0"/>
@@ -93,10 +93,10 @@ def test_a_cib_of_heartbeat_2_says_the_same_in_todays_words():
 <rsc_order id="o" from="g" to="ms" action="start" to_action="promote"/>
 <rsc_order id="b" from="ms" to="g" type="before"/>
 <rsc_colocation id="c" from="g" to="ms" to_role="master" score="INFINITY"/></constraints></configuration></cib>""")))
-    found = {one.get("id"): one for one in root.walk()}
+    found = {item.get("id"): item for item in root.walk()}
     assert found["ms"].tag == "master" and found["ms"].first("meta_attributes/nvpair").get("name") == "notify"
     assert found["d"].first("meta_attributes/nvpair").get("name") == "target-role"
-    assert [one.get("name") for one in found["d"].first("instance_attributes").children] == ["drbd_resource"]
+    assert [item.get("name") for item in found["d"].first("instance_attributes").children] == ["drbd_resource"]
     assert [found["o"].get(word) for word in ("first", "first-action", "then")] == ["ms", "promote", "g"]
     assert [found["b"].get(word) for word in ("first", "then")] == ["ms", "g"]
     assert [found["c"].get(word) for word in ("rsc", "with-rsc", "with-rsc-role")] == ["g", "ms", "Master"]

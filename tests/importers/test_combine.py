@@ -1,4 +1,4 @@
-"""Several files at once: what they are, what belongs together; and files that are broken in any way."""
+"""Several files at once: detection of their kinds, valid combinations, and corrupt files."""
 
 import re
 
@@ -23,7 +23,7 @@ def test_a_file_is_recognised_by_its_content(name, kind):
     assert detect_kind(source("whatever", (DATA / name).read_text())).name == kind
 
 
-def test_a_comment_behind_the_method_is_none_of_it():
+def test_comment_after_the_auth_method_is_ignored():
     assert detect_kind(source("x", "auth 1     # which\n1 crc   # no secret\n")).name == "authkeys"
 
 
@@ -52,11 +52,11 @@ def test_other_files_are_refused(text, words):
 
 
 @pytest.mark.parametrize("example", fuzz.EXAMPLES, ids=lambda example: example[0].parent.name + "-" + example[0].name)
-def test_whatever_is_cut_off_or_spoilt_there_is_a_topology_or_one_clear_message(example):
+def test_corrupt_input_gives_a_topology_or_one_clear_error(example):
     assert not list(fuzz.failures(example, 10 if example[0].parent.parent.name == "cases" else 150))
 
 
-def test_fuzzing_goes_red_where_an_importer_has_a_traceback(monkeypatch):
+def test_fuzzer_detects_a_crashing_converter(monkeypatch):
     monkeypatch.setattr(fuzz, "import_sources", lambda sources, name: {}["nothing"])
     assert "KeyError" in next(fuzz.failures(fuzz.EXAMPLES[0], 1))
 
@@ -73,7 +73,7 @@ def test_the_command_prints_a_topology_with_its_notes(tmp_path, capsys):
 
 
 @pytest.mark.parametrize(("content", "words"), [(None, "No such file"), (b"\xff\xfe\x00", "not valid UTF-8")])
-def test_the_command_says_what_is_wrong_with_a_file(tmp_path, capsys, content, words):
+def test_the_command_reports_an_invalid_file(tmp_path, capsys, content, words):
     path = tmp_path / "ha.cf"
     if content is not None:
         path.write_bytes(content)
@@ -81,18 +81,18 @@ def test_the_command_says_what_is_wrong_with_a_file(tmp_path, capsys, content, w
     assert words in capsys.readouterr().err
 
 
-def test_words_that_two_kinds_know_are_of_the_one_that_is_surer():
+def test_ambiguous_text_gets_the_kind_with_higher_precedence():
     assert detect_kind(source("x", "virtual_server 192.168.60.9 80 {\n}\n")).name == "keepalived.conf"
     assert detect_kind(source("x", "node one\npcs cluster setup x one\n")).name == "pcs"
 
 
-def test_a_check_beside_keepalived_is_none_of_the_clusters_files():
+def test_check_script_next_to_keepalived_conf_is_ignored():
     script = "#!/bin/sh\nfail() { exit 1; }\ncurl -s https://192.168.50.200:6443/ || fail\n"
     _, draft = imported("lvs.conf", source("check.sh", script))
     assert "check.sh: an application's file: the file is ignored" in draft.notes
 
 
-def test_a_corosync_conf_that_a_script_writes_is_read_with_the_scripts_lines():
+def test_corosync_conf_written_by_a_script_keeps_the_scripts_lines():
     script = ("#!/bin/bash\nA=alpha\ncat > /etc/corosync/corosync.conf <<EOF\ntotem {\n  token: 4000\n  hold: 7\n}\n"
               "nodelist {\n  node {\n    ring0_addr: $A\n  }\n  node {\n    ring0_addr: beta\n  }\n}\nEOF\n"
               "crm configure primitive v IPaddr2 params ip=192.168.50.200\n")
@@ -123,9 +123,9 @@ WRITTEN = {
 
 @pytest.mark.parametrize("names", [("ha.cf", "haresources"), ("keepalived.conf",), ("cluster.conf",)])
 @pytest.mark.parametrize(("name", "block"), [("x.sh", "{}"), ("x.md", "\n```\n{}```\n")])
-def test_a_file_written_with_what_only_the_machine_knows_has_the_rest(names, name, block):
-    """What is missing is said by name and line; without its address there is no service."""
-    text = "#!/bin/sh\nVIP=$1\n" + "".join(f"cat > /etc/{one} <<EOF\n{WRITTEN[one]}EOF\n" for one in names)
+def test_written_file_with_unknown_values_keeps_the_rest(names, name, block):
+    """Each unknown value gets a note with its name and line. Without an address there is no service."""
+    text = "#!/bin/sh\nVIP=$1\n" + "".join(f"cat > /etc/{item} <<EOF\n{WRITTEN[item]}EOF\n" for item in names)
     topology, draft = imported(source(name, block.format(text.format("192.168.50.200"))))
     assert str(next(iter(topology.services.values())).vip.address) == "192.168.50.200"
     assert len(topology.cluster_nodes) == (3 if "$B" in text else 2)
@@ -139,13 +139,13 @@ def test_a_file_written_with_what_only_the_machine_knows_has_the_rest(names, nam
 @pytest.mark.parametrize("text", [
     "crm configure primitive v IPaddr2 params ip=192.168.50.200 nic=$CARD op monitor interval=9s\n",
     "pcs resource create v IPaddr2 ip=192.168.50.200 nic=$CARD op monitor interval=9s\n"])
-def test_a_command_counts_without_the_option_that_only_the_machine_knows(text):
+def test_command_is_kept_without_its_unknown_option(text):
     topology, draft = imported(COROSYNC, source("x.sh", f"#!/bin/sh\n{text}"))
     assert topology.services["v"].vip.monitor == 9
     assert any("x.sh:2: " in note and "nic=$CARD: unknown variable" in note for note in draft.notes)
 
 
-def test_nodes_of_which_a_script_has_the_names_from_elsewhere():
+def test_node_names_from_unknown_variables():
     topology, draft = imported(source("x.sh", (
         f"#!/bin/sh\nONE=$1\npcs cluster setup $CLUSTER $ONE addr=$IP $OTHER totem token=4000\n{CREATE}\n"
         "pcs constraint location v prefers $OTHER=50\n")))
@@ -163,7 +163,7 @@ def test_heartbeats_in_the_clients_network_are_a_note():
         assert [note.partition(": ")[0] for note in draft.notes if "clients' network" in note] == told
 
 
-def test_heartbeats_on_the_card_of_the_address_or_in_the_network_that_totem_names():
+def test_heartbeats_on_the_vip_interface_or_the_totem_network():
     cf = "node a b\nkeepalive 1\ndeadtime 10\n{}\n"
     line = source("haresources", "a IPaddr::192.168.50.200/24/eth0 nginx\n")
     for media, told in (("bcast eth0", 1), ("ucast eth1 192.168.50.2", 1), ("bcast eth1", 0),
@@ -194,7 +194,7 @@ CREATE = "pcs resource create v IPaddr2 ip=192.168.50.200"
     ("x.md", f"* On one node:\n\n    {CREATE}\n", 3),
     ("x.adoc", f"Fencing\n-------\nNone.\n\nResources\n---------\n\n----\n{CREATE}\n----\n", 9),
     ("x.html", f"<p>Run</p>\n<pre class='x'><b>{CREATE}</b> &amp;&amp; echo ok</pre>", 2)])
-def test_what_a_page_shows_is_read_where_nothing_else_tells_the_services(name, text, line):
+def test_document_is_read_if_no_other_file_defines_services(name, text, line):
     page = source(name, text)
     topology, draft = imported(COROSYNC, page)
     assert str(topology.services["v"].vips[0].address) == "192.168.50.200"
@@ -213,7 +213,7 @@ def test_what_a_page_shows_is_read_where_nothing_else_tells_the_services(name, t
     "```bash\ncrm configure primitive w nginx\ncrm configure group g v w\n```\n",
     "{% codeblock %}\nprimitive v IPaddr2 params ip=192.168.50.200\nprimitive w nginx\ngroup g v w\n"
     "{% endcodeblock %}\n"])
-def test_what_a_page_tells_one_shell_is_one_text(text):
+def test_command_blocks_of_a_document_are_merged(text):
     topology, _ = imported(COROSYNC, source("x.md", text))
     assert [part.kind for part in topology.services["g"].group] == ["vip", "daemon"]
 
@@ -225,7 +225,7 @@ def test_what_a_page_tells_one_shell_is_one_text(text):
     "```\necho '{}' | sudo tee /etc/keepalived/keepalived.conf\nsystemctl restart keepalived\n```\n",
     "1. There:\n\n    ```\n{}    ```\n",
     "* There:\n\n  Write this:\n\n      {}\n  and start it.\n"])
-def test_a_director_that_a_page_shows_is_one_however_it_is_written(way):
+def test_director_in_a_document_is_found_in_any_form(way):
     conf = ("vrrp_instance V {{\n  interface eth0\n  virtual_router_id 5\n  priority {}\n  virtual_ipaddress {{\n"
             "    192.168.50.200\n  }}\n}}\n")
     told = [way.format(conf.format(priority).replace("\n", "\n      ").rstrip(" ") if way[0] == "*"
@@ -235,15 +235,15 @@ def test_a_director_that_a_page_shows_is_one_however_it_is_written(way):
     assert not [note for note in draft.notes if "not expressed" in note]
 
 
-def test_directors_that_one_text_writes_one_after_the_other_are_all_there_but_not_those_of_two_clusters():
+def test_consecutively_written_directors_are_kept_unless_from_two_clusters():
     conf = ("vrrp_instance V {{\n state {}\n virtual_router_id 5\n priority {}\n virtual_ipaddress {{\n"
             "  10.0.0.200\n }}\n}}\n")
-    confs = [conf.format(*one) for one in (("MASTER", 100), ("BACKUP", 90), ("MASTER", 80))]
-    script = source("x", "".join(f"sudo cat > /etc/keepalived/keepalived.conf <<EOF\n{one}EOF\n" for one in confs))
+    confs = [conf.format(*item) for item in (("MASTER", 100), ("BACKUP", 90), ("MASTER", 80))]
+    script = source("x", "".join(f"sudo cat > /etc/keepalived/keepalived.conf <<EOF\n{item}EOF\n" for item in confs))
     assert len(imported(script)[0].nodes) == 3
     assert len(imported(script, source("keepalived.conf", confs[0]))[0].nodes) == 2
     with pytest.raises(FencelineError, match="x.md:3 and x.md:25 are each the MASTER: the document shows several clusters"):
-        imported(source("x.md", "".join(f"\n```\n{one}```\n" for one in confs)))
+        imported(source("x.md", "".join(f"\n```\n{item}```\n" for item in confs)))
 
 
 SETUP = "pcs cluster setup {} {}\n" + CREATE
@@ -255,27 +255,27 @@ DIRECTOR = "vrrp_instance V {{\n state {}\n virtual_ipaddress {{\n  10.0.0.{}\n 
     ("x.rst", f"Option 1\n--------\n\n::\n\n  {CREATE}\n\nOption 2\n--------\n\n::\n\n  {CREATE}1\n"),
     ("x.adoc", f"Cluster A\n---------\n----\n{CREATE}\n----\n\nCluster B\n---------\n----\n{CREATE}1\n----\n"),
     ("x.md", f"```\n{SETUP.format('a', 'b')}\n```\nor\n```\n{SETUP.format('c', 'd')}\n```\n")])
-def test_a_page_that_shows_two_clusters_is_refused(name, text):
+def test_document_with_two_clusters_is_refused(name, text):
     with pytest.raises(FencelineError, match=rf"{name} .*a document that shows several clusters, for example at"):
         imported(COROSYNC, source(name, text))
 
 
-def test_headings_that_count_nodes_part_no_clusters():
+def test_headings_that_number_nodes_do_not_separate_clusters():
     text = f"## First cluster node\n```\npcs cluster setup x a b\n```\n## Second cluster node\n```\n{CREATE}\n```\n"
     assert list(imported(source("x.md", text))[0].services) == ["v"]
 
 
-def test_what_has_no_place_beside_the_cluster_that_a_page_shows_is_no_file_of_it():
+def test_unrelated_blocks_of_a_document_are_ignored():
     topology, _ = imported(COROSYNC, source("x.md", f"```\n{CREATE}\n```\n\n```\n$ dig @10.1.1.103 a.org\n```\n"))
     assert list(topology.services) == ["v"]
 
 
-def test_a_page_that_shows_a_mirror_alone_is_read():
+def test_document_with_only_drbd_is_read():
     topology, _ = imported(source("x.md", f"# Disks\n\n```\n{(DATA / 'single-primary.res').read_text()}```\n"))
     assert topology.storage.drbd
 
 
-def test_a_page_that_shows_nothing_or_several_ways_is_refused_by_that_name():
+def test_empty_or_ambiguous_document_is_refused_as_a_document():
     both = f"# Two ways\n\n```\n{CREATE}\n```\nor\n```\nprimitive v IPaddr2 params ip=192.168.50.200\n```\n"
     for text in ("# Setup\n\nRun pcs resource create.\n", both):
         with pytest.raises(FencelineError, match=r"README.md is a document: copy the commands"):
@@ -285,6 +285,6 @@ def test_a_page_that_shows_nothing_or_several_ways_is_refused_by_that_name():
 @pytest.mark.parametrize(("name", "text"), [
     ("notes.txt", "On Monday we put the\nnode beta in standby, then we look.\nThanks, Eva\n"),
     ("setup.ps1", "Import-Module FailoverClusters\nNew-Cluster -Node a,b -StaticAddress 10.0.0.5\nGet-Cluster\n")])
-def test_prose_and_other_peoples_scripts_are_none_of_heartbeats_files(name, text):
+def test_prose_and_unrelated_scripts_are_not_heartbeat_files(name, text):
     with pytest.raises(FencelineError, match=f"{name} is not recognised"):
         imported(source(name, text))

@@ -1,4 +1,4 @@
-"""crm shell text and pcs commands, by the same way in as a CIB."""
+"""crm shell text and pcs commands, which are converted through a CIB."""
 
 import pytest
 
@@ -19,7 +19,7 @@ def test_the_same_cluster_in_both(name):
     assert [part.kind for part in service.group] == ["filesystem", "vip", "daemon"]
     assert [part.monitor for part in service.group] == [20.0, 10.0, 15.0]
     assert (service.filesystem.drbd, service.filesystem.monitor_depth) == ("data", 20)
-    # 200 points are less than three parts that stick with 100 each
+    # A score of 200 is less than three resources with stickiness 100 each.
     assert (service.domain.nodes, service.domain.ordered, service.domain.failback) == (("alpha", "beta"), True, False)
     fencing = topology.fencing
     assert (fencing.method, fencing.timeout, fencing.delay) == ("ipmi", 90.0, {"alpha": 10.0})
@@ -32,13 +32,13 @@ def test_the_same_cluster_in_both(name):
     assert "no colocation" not in notes
 
 
-def test_what_crm_says_beyond_that_is_a_note_with_its_line():
+def test_unsupported_crm_statement_is_noted_with_its_line():
     _, draft = imported("crm.txt")
     for word in ("fencing-topology", "alerts"):
         assert any(f"<{word}>" in note for note in draft.notes), word
 
 
-def test_pcs_cluster_setup_says_votes_timing_and_links():
+def test_pcs_cluster_setup_sets_votes_timing_and_links():
     topology, draft = imported("pcs.sh")
     assert (topology.stack.token, topology.stack.quorum.policy, topology.stack.quorum.wait_for_all) == (
         5.0, "two_node", True)
@@ -72,8 +72,8 @@ ADDRESSES = "".join(f"primitive {name} IPaddr2 params ip=192.168.50.20{index}\n"
     ("tag some x y", {}, {}, ("<tags>: some: not expressed",))])
 def test_constraints_of_crm(text, after, together, notes):
     topology, draft = imported(source("crm", f"{NODES}{ADDRESSES}{text}\n"))
-    assert {name: one.after for name, one in topology.services.items() if one.after} == after
-    assert {name: one.colocated_with for name, one in topology.services.items() if one.colocated_with} == together
+    assert {name: item.after for name, item in topology.services.items() if item.after} == after
+    assert {name: item.colocated_with for name, item in topology.services.items() if item.colocated_with} == together
     for words in notes:
         assert any(note.startswith("crm:6: ") and words in note for note in draft.notes), draft.notes
 
@@ -86,7 +86,7 @@ def test_constraints_of_crm(text, after, together, notes):
     ("params ip=10.0.0.200 op monitor interval=9 op_params 2: rule #uname eq a foo=1 op_meta on-fail=block", 200, 9,
      ("foo=1: depends on a rule", "monitor on-fail=block"))])
 def test_sets_of_crm(more, address, monitor, notes):
-    """A primitive may have several of a kind, share them, and let a rule decide."""
+    """A primitive may have several sets of one kind, shared sets, and sets with a rule."""
     other = "primitive y nginx meta $id=m migration-threshold=2 operations $id=ops op monitor interval=7\n"
     topology, draft = imported(source("crm", f"{NODES}{other}primitive x IPaddr2 {more}\n"))
     assert (str(topology.services["x"].vip.address), topology.services["x"].vip.monitor) == (
@@ -95,31 +95,31 @@ def test_sets_of_crm(more, address, monitor, notes):
         assert any(words in note for note in draft.notes), draft.notes
 
 
-def test_crm_takes_a_text_in_any_order():
+def test_crm_statements_may_come_in_any_order():
     topology, _ = imported(source("crm", f"{NODES}clone c g\ngroup g x y\norder o x2 z\n{ADDRESSES}"
                                          "primitive x2 IPaddr2 params ip=192.168.50.210\n"))
     assert topology.services["z"].after == ("x2",) and "g" not in topology.services
 
 
-def test_what_is_between_the_parts_of_a_service_starts_after_all_of_them():
+def test_resource_between_those_of_a_service_starts_after_all_of_them():
     text = f"{NODES}{ADDRESSES}primitive w nginx\ncolocation c inf: w x\norder o x y w\n"
     topology, draft = imported(source("crm", text))
-    assert {name: one.after for name, one in topology.services.items()} == {"x": (), "y": ("x",), "z": ()}
+    assert {name: item.after for name, item in topology.services.items()} == {"x": (), "y": ("x",), "z": ()}
     assert any("w after y: not expressed: y starts after x already" in note for note in draft.notes)
 
 
 @pytest.mark.parametrize(("more", "says"), [("", True), ("rsc_defaults resource-stickiness=1", False), (
     "colocation c inf: y x\ncolocation d inf: z x", False)])
-def test_what_nothing_holds_is_spread_when_a_node_is_back(more, says):
-    """As crm_simulate has it."""
+def test_rebalancing_without_stickiness_is_noted(more, says):
+    """Verified with crm_simulate."""
     _, draft = imported(source("crm", f"{NODES}{ADDRESSES}{more}\n"))
     assert any("crm:3: x, y, z: resource-stickiness is 0" in note for note in draft.notes) is says
 
 
-def test_who_is_together_by_a_circle_is_so_once():
+def test_circular_colocation_is_converted_once():
     text = f"{NODES}{ADDRESSES}colocation c inf: y x\ncolocation d inf: z y\ncolocation e inf: x z\n"
     topology, _ = imported(source("crm", text))
-    assert {name: one.colocated_with for name, one in topology.services.items()} == {"x": (), "y": ("x",), "z": ("y",)}
+    assert {name: item.colocated_with for name, item in topology.services.items()} == {"x": (), "y": ("x",), "z": ("y",)}
 
 
 @pytest.mark.parametrize(("text", "nodes", "restricted", "failback"), [
@@ -136,7 +136,7 @@ def test_locations_of_crm(text, nodes, restricted, failback):
     assert (domain.nodes, domain.restricted, domain.failback) == (nodes, restricted, failback)
 
 
-def test_what_is_promoted_beside_is_said_by_a_chain():
+def test_colocation_with_promoted_is_transitive():
     text = CRM.replace("group g fs ip web\n", "").replace("location prefer-alpha g", "location prefer-alpha fs")
     text = text.replace("colocation g-with-data inf: g ms-data:Master", "colocation c inf: web ip fs ms-data:Master")
     text = text.replace("ms-data:promote g:start", "ms-data:promote fs:start ip:start web:start")
@@ -145,7 +145,7 @@ def test_what_is_promoted_beside_is_said_by_a_chain():
     assert not any("no colocation" in note or "no order" in note for note in draft.notes)
 
 
-def test_nobody_runs_what_no_node_may():
+def test_resource_banned_everywhere_is_left_out():
     text = f"{NODES}{ADDRESSES}location l x -inf: a\nlocation m x -inf: b\n"
     topology, draft = imported(source("crm", text))
     assert "x" not in topology.services
@@ -168,7 +168,7 @@ SETUP = "pcs cluster setup c a b\n" + "".join(
     ("pcs quorum device add model net host=q algorithm=lms tie_breaker=highest", {}, ("tie_breaker",))])
 def test_commands_of_pcs(text, after, notes):
     topology, draft = imported(source("pcs", f"{SETUP}{text}\n"))
-    assert {name: one.after for name, one in topology.services.items() if one.after} == after
+    assert {name: item.after for name, item in topology.services.items() if item.after} == after
     for words in notes:
         assert any(note.startswith("pcs:5: ") and words in note for note in draft.notes), draft.notes
 
@@ -190,7 +190,7 @@ def test_the_setup_of_pcs_0_9():
     (SETUP + "pcs resource create lonely\n", r"x:5: pcs: resource create lonely: it needs a name and an agent"),
     (SETUP + 'pcs property set a="b\n', r"x:5: a quotation mark is not closed"),
     (SETUP + "pcs constraint order x y then z\n", r"x:5: pcs: x y where a resource of an order should be")])
-def test_bad_texts_have_one_message_with_their_place(text, words):
+def test_invalid_texts_give_one_error_with_a_location(text, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("x", text))
 
@@ -221,29 +221,29 @@ def test_two_primaries_of_pcs(how):
     assert topology.storage.drbd[0].dual_primary
 
 
-def test_links_that_pcs_sets_up_have_their_options():
+def test_pcs_link_options_are_kept():
     _, setup = parse_pcs(NoteCollector(), source("pcs", "pcs cluster setup c a b link linknumber=1 link_priority=5 "
                                                 "mcastport=5410 link ping_interval=500 odd=1 totem token=4000\n"))
     links = next(setup.all("totem")).all("interface")
-    assert [[one.words for one in link.body] for link in links] == [
+    assert [[item.words for item in link.body] for link in links] == [
         [("linknumber", "1"), ("knet_link_priority", "5"), ("mcastport", "5410")], [("knet_ping_interval", "500")]]
 
 
-def test_a_resource_of_a_later_file_is_said_to_come_too_late():
+def test_resource_from_a_later_file_is_noted_as_missing():
     _, draft = imported(source("a.sh", "pcs resource clone x\n"), source("b.sh", SETUP))
     assert any(note.startswith("a.sh:1: ") and "in the order in which they are given" in note for note in draft.notes)
 
 
-def test_pcs_takes_roles_in_any_case_and_writes_them_as_pacemaker_has_them():
+def test_pcs_roles_are_case_insensitive_and_normalised():
     root, _ = parse_pcs(NoteCollector(), source("p.sh", (
         "pcs resource create d ocf:linbit:drbd drbd_resource=r --master\npcs resource create v IPaddr2 ip=10.0.0.9\n"
         "pcs constraint colocation add v with master d-master\npcs constraint colocation set v set d-master "
         "role=master\n")))
-    told = [one.attributes for one in root.walk() if one.tag in ("rsc_colocation", "resource_set")]
-    assert [one.get("with-rsc-role") or one.get("role") for one in told] == ["Master", None, None, "Master"]
+    told = [item.attributes for item in root.walk() if item.tag in ("rsc_colocation", "resource_set")]
+    assert [item.get("with-rsc-role") or item.get("role") for item in told] == ["Master", None, None, "Master"]
 
 
-def test_what_pcs_itself_writes_down_as_commands_is_read():
+def test_commands_exported_by_pcs_are_read():
     """pcs resource config --output-format=cmd, and the like."""
     topology, draft = imported(source("p.sh", (
         "pcs cluster setup c a b\npcs -- resource defaults set \\\n  id=x \\\n  meta resource-stickiness=9\n"
@@ -256,14 +256,14 @@ def test_what_pcs_itself_writes_down_as_commands_is_read():
 
 @pytest.mark.parametrize("way", ["cat > /tmp/x <<EOF", "cat << EOF > /tmp/x", "cat <<'EOF' >/tmp/x",
                                  "sudo tee /tmp/x > /dev/null <<EOF"])
-def test_what_a_script_writes_and_loads_is_read_however_it_writes_it(way):
+def test_file_written_and_loaded_by_a_script_is_read(way):
     topology, _ = imported(source("s.sh", (
         f"#!/bin/sh\n{way}\nnode a\nnode b\nprimitive v IPaddr2 params ip=192.168.50.200\nEOF\n"
         "crm configure load update /tmp/x\n")))
     assert list(topology.services) == ["v"]
 
 
-def test_what_a_script_writes_for_somebody_to_load_is_read():
+def test_file_written_for_manual_loading_is_read():
     topology, _ = imported(source("stack.crm", (
         "#!/bin/sh\ncat << EOF > /etc/corosync/stack.crm\nnode 1: a\nnode 2: b\n"
         "primitive v IPaddr2 \\\n\tparams ip=192.168.50.200\nEOF\n")))
@@ -277,13 +277,13 @@ def test_nodes_that_only_fencing_devices_name():
     assert any("the nodes that its fencing devices name: a, b" in note for note in draft.notes)
 
 
-def test_what_pcs_refuses_is_said_with_its_word():
+def test_keyword_that_pcs_refuses_is_named():
     _, draft = imported(source("p.sh", ("pcs cluster setup c a b\npcs resource create v IPaddr2 ip=192.168.50.200\n"
                                         "pcs constraint location v prefer a\n")))
     assert any(note.endswith("pcs refuses prefer: it knows prefers, avoids and rule") for note in draft.notes)
 
 
-def test_a_shared_volume_group_that_a_clone_brings_is_said():
+def test_cloned_shared_volume_group_is_noted():
     _, draft = imported(source("p.sh", (
         "pcs cluster setup c a b\npcs resource create c1 ocf:heartbeat:clvm clone\n"
         "pcs resource create f Filesystem device=/dev/sdb1 directory=/srv fstype=gfs2 clone\n")))
@@ -291,7 +291,7 @@ def test_a_shared_volume_group_that_a_clone_brings_is_said():
 
 
 @pytest.mark.parametrize(("first", "told"), [("c a b", False), ("other x y", True)])
-def test_two_clusters_in_one_script_are_said(first, told):
+def test_two_clusters_in_one_script_are_noted(first, told):
     topology, draft = imported(source("p.sh", (f"pcs cluster setup {first}\npcs cluster setup c a b --force\n"
                                                "pcs resource create v IPaddr2 ip=192.168.50.200\n")))
     assert topology.cluster_nodes == ("a", "b")

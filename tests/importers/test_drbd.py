@@ -1,4 +1,4 @@
-"""DRBD's files: with the cluster that uses them, and alone."""
+"""Conversion of DRBD files, alone and with the cluster that uses them."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.importers.files import DATA, imported, line_of, source
 TEXT = (DATA / "dual-primary.res").read_text()
 
 
-def test_r5_as_a_whole():
+def test_complete_r5_example():
     topology, draft = imported("r5-ha.cf", "r5-haresources", "r5-authkeys", "r5-drbd.conf")
     mirror, = topology.storage.drbd
     assert (mirror.name, mirror.protocol, mirror.filesystem, mirror.shared_secret) == ("r", "C", "ext3", True)
@@ -41,18 +41,18 @@ def test_two_primaries_and_fencing():
     mirror, = topology.storage.drbd
     assert (mirror.dual_primary, mirror.fencing, mirror.resync_rate) == (True, "resource-and-stonith", 40 * 2**20)
     notes = "\n".join(draft.notes)
-    assert "crm-fence-peer" not in notes  # the topology's own
+    assert "crm-fence-peer" not in notes  # Fenceline configures this handler
     assert f"{line_of('dual-primary.res', 'c-max-rate')}: disk: c-max-rate 100M: not expressed" in notes
 
 
-def test_fencing_that_the_cluster_has_not():
+def test_fencing_policy_that_the_cluster_cannot_support():
     text = (DATA / "r5-drbd.conf").read_text().replace("disk { resync", "disk { fencing resource-only; resync")
     topology, draft = imported("r5-ha.cf", "r5-haresources", source("d.conf", text))
     assert topology.storage.drbd[0].fencing == "dont-care"
     assert any("dont-care, because heartbeat" in note for note in draft.notes)
 
 
-def test_common_is_overruled_and_volumes_are_resources():
+def test_common_is_overridden_and_volumes_become_resources():
     text = '''common { protocol A; }
 resource x { net { protocol B; timeout 5; ping-int 300; }
   on a { volume 0 { device /dev/drbd_x0 minor 5; } volume 1 { device minor 6; } address 10.0.0.1:1; }
@@ -60,7 +60,7 @@ resource x { net { protocol B; timeout 5; ping-int 300; }
   volume 0 { disk /dev/sda; } volume 1 { disk /dev/sdb; } }
 '''
     topology, draft = imported(source("x.res", text))
-    assert [(one.name, one.protocol, one.timeout, one.ping_int) for one in topology.storage.drbd] == [
+    assert [(item.name, item.protocol, item.timeout, item.ping_int) for item in topology.storage.drbd] == [
         ("x-0", "B", 0.5, 120.0), ("x-1", "B", 0.5, 120.0)]
     assert any("x has 2 volumes" in note for note in draft.notes)
     assert draft.drbd_devices["/dev/drbd5"] == draft.drbd_devices["/dev/drbd_x0"] == "x-0"
@@ -79,7 +79,7 @@ CIB = '''<cib><configuration><crm_config/><nodes><node uname="guest1"/><node una
 
 
 @pytest.mark.parametrize("more", [(), ("single-primary.res",)])
-def test_a_cib_with_a_promoted_mirror(more):
+def test_cib_with_a_promoted_drbd_clone(more):
     topology, draft = imported(source("cib", CIB), *more)
     assert topology.services["g"].filesystem.drbd == "webdata"
     assert not any("not expressed" in note and note.startswith("cib") for note in draft.notes)
@@ -93,7 +93,7 @@ def test_a_cib_with_a_promoted_mirror(more):
     ("resource r {\n  syncer { rate fast; }\n}\n", r"x\.res:2: rate fast"),
     ("resource r {\n  protocol C\n}\n", r"x\.res:2: `protocol C` has no semicolon"),
     (TEXT[:300], r"x\.res:\d+: ")])
-def test_bad_files_have_one_message_with_their_place(text, words):
+def test_invalid_files_give_one_error_with_a_location(text, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("x.res", text))
 
@@ -110,7 +110,7 @@ NINE = """resource vm {
 """
 
 
-def test_volumes_may_stand_in_each_host_and_a_host_may_have_no_disk():
+def test_volumes_per_host_and_diskless_hosts():
     _, draft = imported(source("x.res", NINE))
     assert [draft.drbd_devices[name] for name in ("/dev/drbd10", "/dev/drbd11", "/dev/drbd/by-res/vm/1")] == [
         "vm-0", "vm-1", "vm-1"]
@@ -118,7 +118,7 @@ def test_volumes_may_stand_in_each_host_and_a_host_may_have_no_disk():
 
 
 @pytest.mark.parametrize("more", [(), (source("x.res", NINE.replace("resource vm", "resource webdata")),)])
-def test_a_third_node_makes_a_lun_of_a_mirror(more):
+def test_third_node_turns_drbd_into_a_lun(more):
     text = CIB.replace("</nodes>", '<node uname="guest3"/></nodes>').replace("/dev/drbd0", "/dev/drbd10")
     topology, draft = imported(source("cib", text), *more)
     lun, = topology.storage.iscsi.luns
@@ -126,14 +126,14 @@ def test_a_third_node_makes_a_lun_of_a_mirror(more):
     assert any("supports DRBD only on two nodes, and there are 3" in note for note in draft.notes)
 
 
-def test_an_include_is_read_where_it_is_handed_over():
+def test_include_is_read_if_the_file_is_given():
     _, draft = imported(source("drbd.conf", 'include "drbd.d/*.res";\ninclude "/etc/drbd.d/global.conf";\n'),
                         source("drbd.d/x.res", TEXT))
     assert [note for note in draft.notes if "include" in note] == [
         "drbd.conf:2: include /etc/drbd.d/global.conf: not read: give those files as well"]
 
 
-def test_a_drbd_conf_that_only_includes_others_does_not_keep_the_cluster_from_being_read():
+def test_drbd_conf_with_only_includes_does_not_block_conversion():
     text = 'include "drbd.d/global_common.conf";\ninclude "drbd.d/*.res";\n'
     crm = "node a\nnode b\nprimitive v IPaddr2 params ip=192.168.50.200\n"
     topology, draft = imported(source("drbd.conf", text), source("crm", crm))
@@ -143,7 +143,7 @@ def test_a_drbd_conf_that_only_includes_others_does_not_keep_the_cluster_from_be
         imported(source("drbd.conf", text))
 
 
-def test_a_host_that_only_decides_is_no_node_of_two_replicas():
+def test_diskless_tie_breaker_is_not_a_cluster_node():
     hosts = "".join(f" on w{number} {{\n  address 10.0.0.{number}:7000;\n{more} }}\n" for number, more in (
         (1, ""), (2, ""), (3, "  disk none;\n")))
     topology, draft = imported(source("r.res", f"resource web {{\n device minor 1;\n disk /dev/vg/web;\n{hosts}}}\n"))
@@ -157,7 +157,7 @@ def test_resources_without_hosts_are_refused():
 
 
 @pytest.mark.parametrize(("most", "both"), [("", False), (" master-max=1", False), (" master-max=2", True)])
-def test_who_is_primary_is_said_by_pacemaker(most, both):
+def test_pacemaker_determines_dual_primary(most, both):
     text = ("resource r0 {\n net { allow-two-primaries; }\n device /dev/drbd0;\n disk /dev/sdb1;\n"
             " meta-disk internal;\n on a { address 10.0.0.1:7788; }\n on b { address 10.0.0.2:7788; }\n}\n")
     crm = (f"node a\nnode b\nprimitive d ocf:linbit:drbd params drbd_resource=r0\nms m d meta notify=true{most}\n"
@@ -167,14 +167,14 @@ def test_who_is_primary_is_said_by_pacemaker(most, both):
     assert any("though DRBD would allow two" in note for note in draft.notes) is not both
 
 
-def test_a_mirror_of_three_that_nothing_mounts_is_said():
+def test_unmounted_resource_on_three_nodes_is_noted():
     hosts = "".join(f" on {name} {{ address 10.0.0.{index}:7788; }}\n" for index, name in enumerate("abc", 1))
     text = f"resource r0 {{\n device /dev/drbd0;\n disk /dev/sdb1;\n meta-disk internal;\n{hosts}}}\n"
     _, draft = imported(source("r0.res", text), source("crm", "primitive v IPaddr2 params ip=192.168.50.200\n"))
     assert any(note.startswith("r0.res:1: the resource r0 is mounted by no service") for note in draft.notes)
 
 
-def test_a_resource_that_is_there_again_with_other_volumes_is_refused():
+def test_redefinition_with_other_volumes_is_refused():
     volume = "  volume {0} {{\n    device /dev/drbd{0};\n    disk /dev/sd{0};\n  }}\n"
     files = [source(f"{count}.res", "resource r0 {\n" + "".join(map(volume.format, range(count))) +
                     "  on a {\n    address 10.0.0.1:7789;\n  }\n  on b {\n    address 10.0.0.2:7789;\n  }\n}\n")

@@ -1,4 +1,4 @@
-"""ha.cf and haresources as people published them (R2 and R5), as topologies."""
+"""Conversion of published ha.cf and haresources files (R2 and R5)."""
 
 import re
 
@@ -35,7 +35,7 @@ def test_r2():
         "r2-ha.cf", line_of("r2-ha.cf", "mcast "), line_of("r2-ha.cf", "ping "), *["r2-haresources:2"] * 3]
 
 
-def test_r5_says_what_it_can_not_express():
+def test_r5_notes_what_it_cannot_express():
     topology, draft = imported("r5-ha.cf", "r5-haresources", "r5-authkeys")
     assert (topology.stack.initdead, topology.stack.media, topology.stack.auth) == (60.0, "ucast", "sha1")
     assert topology.stack.ping_group == {"gateways": ("client",)}
@@ -51,19 +51,19 @@ def test_the_order_of_the_files_does_not_matter():
     assert imported("r2-haresources", "r2-ha.cf")[0].services == imported("r2-ha.cf", "r2-haresources")[0].services
 
 
-def test_stonith_of_another_kind_is_a_bmc():
+def test_other_stonith_plugins_become_a_bmc():
     topology, draft = _r2("stonith_host * baytech 10.0.0.3 mylogin notARealSecret\n")
     assert topology.fencing.method == "ipmi"
     assert any("STONITH by baytech" in note for note in draft.notes)
     assert not any("notARealSecret" in note for note in draft.notes)
 
 
-def test_crm_and_a_second_medium_are_said():
+def test_crm_and_a_second_medium_are_noted():
     _, draft = _r2("crm yes\nbcast eth1\nserial /dev/ttyS0\n")
     assert sum("crm" in note or "bcast" in note or "serial" in note for note in draft.notes) == 3
 
 
-def test_a_line_for_a_stranger_is_left_out():
+def test_line_for_an_unknown_node_is_left_out():
     topology, draft = _r2("", "node3 httpd\n")
     assert list(topology.services) == ["service-1"]
     assert any("node3 is not a node" in note for note in draft.notes)
@@ -75,7 +75,7 @@ def test_a_line_for_a_stranger_is_left_out():
     (R2_CF + "deadtime soon\n", R2_RESOURCES, r"ha\.cf:14: 'soon' is not a duration"),
     (R2_CF + "udpport high\n", R2_RESOURCES, r"ha\.cf:14: 'high' is not a number"),
     ("mcast eth0\n" + R2_CF.replace("mcast eth0", "#"), R2_RESOURCES, r"ha\.cf:1: mcast has no group")])
-def test_what_is_no_cluster_is_refused(ha_cf, resources, words):
+def test_incomplete_cluster_is_refused(ha_cf, resources, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("ha.cf", ha_cf), source("haresources", resources))
 
@@ -85,7 +85,7 @@ def test_authkeys_must_choose_a_method():
         imported("r2-ha.cf", "r2-haresources", source("keys", "auth 1\n1 rot13 x\n"))
 
 
-def test_a_mistake_that_a_topology_is_refused_for_is_kept_and_said():
+def test_known_mistake_is_kept_and_noted():
     draft = import_sources([source("ha.cf", f"{R2_CF}initdead 1\n"), source("r2-haresources")], "x")
     told = []
     topology = validate_topology(draft.raw, "ha.cf", told.append)
@@ -95,7 +95,7 @@ def test_a_mistake_that_a_topology_is_refused_for_is_kept_and_said():
 @pytest.mark.parametrize(("line", "words"), [
     ("node more", r"ha\.cf:\d+: haresources are for two nodes, and there are 3"),
     ("mcast eth1 everybody 694 1 0", r"ha\.cf:\d+: mcast: everybody is not a group address")])
-def test_what_heartbeat_can_not_have_is_refused_with_its_line(line, words):
+def test_invalid_directive_is_refused_with_its_line(line, words):
     text = re.sub(r"(?m)^(ucast|bcast|mcast).*\n", "", R2_CF)
     with pytest.raises(FencelineError, match=words):
         imported(source("ha.cf", f"{text}{line}\n"), "r2-haresources")
@@ -108,7 +108,7 @@ def test_ipfail_without_a_ping_node_does_nothing():
     assert not topology.stack.ipfail and any("ipfail: left out" in note for note in draft.notes)
 
 
-def test_what_stands_behind_a_script_and_two_mirrors_in_one_line():
+def test_script_arguments_and_two_drbd_resources_in_one_line():
     line = "node1 drbddisk::a drbddisk::b Filesystem::/dev/drbd0::/srv/x::ext4 192.168.50.200 nginx::-x\n"
     text = (DATA / "r2-ha.cf").read_text().replace("keepalive 1500ms", "keepalive 1500000us") + "ping 10.0.0.1\n"
     topology, draft = imported(source("ha.cf", text + "respawn hacluster /usr/lib/heartbeat/ipfail -v\n"),

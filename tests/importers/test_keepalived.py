@@ -1,4 +1,4 @@
-"""keepalived.conf as a topology (R8)."""
+"""Conversion of keepalived.conf (R8)."""
 
 import pytest
 
@@ -62,7 +62,7 @@ virtual_ipaddress {{
 
 @pytest.mark.parametrize(("line", "groups"), [("priority 150", {"G1": ("V1", "V2")}),
                                               ("priority 150\nnopreempt", {})])
-def test_what_moves_together_is_a_sync_group(line, groups):
+def test_sync_groups(line, groups):
     topology, draft = imported(source("k.conf", SYNC.format(line)))
     assert topology.stack.sync_groups == groups
     assert any("prefer different directors" in note for note in draft.notes) is not bool(groups)
@@ -71,7 +71,7 @@ def test_what_moves_together_is_a_sync_group(line, groups):
 @pytest.mark.parametrize(("state", "more", "first", "failback"), [
     ("MASTER", "", "lb1", True), ("BACKUP", "", "lb2", True), ("BACKUP", "nopreempt", "lb1", False),
     ("MASTER", "nopreempt", "lb1", True)])
-def test_who_takes_the_address_back(state, more, first, failback):
+def test_failback(state, more, first, failback):
     text = f"vrrp_instance V {{\nstate {state}\n{more}\nvirtual_ipaddress {{ 10.0.0.200 }}\n}}\n"
     topology, draft = imported(source("k.conf", text))
     domain = topology.services["V"].domain
@@ -79,7 +79,7 @@ def test_who_takes_the_address_back(state, more, first, failback):
     assert any("no effect" in note for note in draft.notes) is (state == "MASTER" and bool(more))
 
 
-def test_a_check_that_is_not_known_is_said():
+def test_unknown_check_is_noted():
     text = (DATA / "haproxy-lb1.conf").read_text().replace("killall -0 haproxy", "/etc/keepalived/check.sh").replace(
         "chk_haproxy", "chk_it")
     topology, draft = imported(source("k.conf", text))
@@ -89,7 +89,7 @@ def test_a_check_that_is_not_known_is_said():
 
 @pytest.mark.parametrize(("name", "command"), [
     ("chk_it", "killall -0 nginx"), ("chk_nginx", "/etc/keepalived/check.sh"), ("chk_it", "curl -f http://127.0.0.1")])
-def test_a_web_server_on_the_directors_is_a_proxy_there(name, command):
+def test_web_server_on_the_directors_becomes_a_proxy(name, command):
     text = (DATA / "haproxy-lb1.conf").read_text().replace("killall -0 haproxy", command).replace("chk_haproxy", name)
     topology, draft = imported(source("k.conf", text))
     assert topology.services["haproxy-vip"].daemon.real_servers
@@ -105,7 +105,7 @@ def test_a_web_server_on_the_directors_is_a_proxy_there(name, command):
     ("vrrp_instance V {\n}\n", "no vrrp_instance has a virtual_ipaddress"),
     ("vrrp_instance V {\npriority high\nvirtual_ipaddress {\n10.0.0.200\n}\n}\n", r"k\.conf:2: 'high' is not a number"),
     ("vrrp_instance V {\nvirtual_ipaddress {\n10.0.0.300\n}\n}\n", r"k\.conf:3: 10\.0\.0\.300 is not a valid address")])
-def test_bad_files_have_one_message_with_their_place(text, words):
+def test_invalid_files_give_one_error_with_a_location(text, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("k.conf", text))
 
@@ -113,7 +113,7 @@ def test_bad_files_have_one_message_with_their_place(text, words):
 VIP = "virtual_ipaddress {\n10.0.0.200\n}\n"
 
 
-def test_what_a_file_includes_is_read_where_it_is_included():
+def test_includes_are_expanded_in_place():
     topology, draft = imported(
         source("ha/keepalived.conf", "include /etc/keepalived/conf.d/*.conf\nvrrp_instance V {\ninclude vip.inc\n"
                                      "track_script {\nproxy\n}\nmcast_src_ip 10.0.0.1\nfoo\n}\n"),
@@ -133,7 +133,7 @@ def test_each_director_includes_its_own_files():
     assert imported(*files)[0].services["V"].domain.nodes == ("b", "a")
 
 
-def test_a_file_that_includes_itself_or_what_is_not_there():
+def test_recursive_or_missing_include():
     topology, draft = imported(source("k.conf", f"include k.conf\ninclude more.conf\nvrrp_instance V {{\n{VIP}}}\n"))
     assert [note for note in draft.notes if "include" in note] == ["k.conf:1: include k.conf: not read",
                                                                    "k.conf:2: include more.conf: not read"]
@@ -144,7 +144,7 @@ def test_a_file_whose_first_words_are_conditional():
     assert imported(source("k.conf", text))[0].services["V"].domain.nodes == ("b", "a")
 
 
-def test_how_real_servers_are_checked_is_said_where_it_is_otherwise():
+def test_different_health_checks_are_noted():
     text = f"vrrp_instance V {{\n{VIP}}}\nvirtual_server 10.0.0.200 80 {{\n" + "".join(
         f"real_server 10.0.0.{number} 80 {{\n{check}\n}}\n" for number, check in (
             (1, "HTTP_GET {\nurl {\npath /alive\nstatus_code 204\n}\n}"), (2, "MISC_CHECK {\nmisc_path /x\n}"))) + "}\n"
@@ -179,12 +179,12 @@ def test_a_process_that_is_tracked_is_a_check():
 
 
 @pytest.mark.parametrize("word", ["%PRIORITY%", "VRRP_PRIORITY", "__PRIORITY__"])
-def test_a_placeholder_is_refused_with_what_to_give(word):
+def test_placeholder_is_refused_with_advice(word):
     with pytest.raises(FencelineError, match=r"keepalived.conf:7: .* is not a number: it is a placeholder: give the file"):
         imported(source("keepalived.conf", PROCESS.replace("priority 100", f"priority {word}")))
 
 
-def test_a_block_that_one_director_has_is_said_once():
+def test_block_of_only_one_director_is_noted_once():
     text = PROCESS.replace("vrrp_track_process", "vrrp_script").replace("track_process", "track_script").replace(
         "process haproxy", "script /bin/check").replace("delay 2", "interval 2")
     other = text[text.index("vrrp_instance"):].replace("    track_script {\n        proxy\n    }\n", "")
@@ -193,12 +193,12 @@ def test_a_block_that_one_director_has_is_said_once():
         "a/keepalived.conf:1", "a/keepalived.conf:11"]
 
 
-def test_adverts_go_where_the_addresses_are_that_name_no_card():
+def test_adverts_use_the_service_network_if_addresses_name_no_device():
     text = PROCESS.replace("192.168.50.200\n", "192.168.50.200\n        172.16.0.9 dev eth1\n")
     assert imported(source("keepalived.conf", text))[0].stack.adverts_on == "service"
 
 
-def test_what_is_balanced_on_an_address_that_is_left_out_is_said():
+def test_virtual_server_of_a_dropped_address_is_noted():
     servers = "".join(f"virtual_server 10.0.0.{number} 80 {{\n real_server 10.0.1.1 80 {{\n }}\n}}\n"
                       for number in (200, 201))
     _, draft = imported(source("keepalived.conf", "vrrp_instance V {\n virtual_ipaddress {\n 10.0.0.200\n 10.0.0.201\n"
@@ -209,35 +209,35 @@ def test_what_is_balanced_on_an_address_that_is_left_out_is_said():
 @pytest.mark.parametrize(("weight", "says"), [("-20", "moves no address in the source, as 150 and 100"),
                                               ("-60", "releases its address"),
                                               ("60", "releases its address"), ("2", "moves no address in the source")])
-def test_a_weight_that_is_too_little_moves_nothing(weight, says):
+def test_too_small_a_weight_moves_nothing(weight, says):
     text = PROCESS.replace("delay 2", f"weight {weight}")
     _, draft = imported(source("a", text.replace("priority 100", "priority 150")), source("b", text))
     assert any(f"weight {weight}: " in note and says in note for note in draft.notes), draft.notes
 
 
-def test_a_weight_moves_nothing_to_who_has_nopreempt():
+def test_weight_moves_nothing_to_a_director_with_nopreempt():
     text = PROCESS.replace("delay 2", "weight -60").replace("priority", "nopreempt\n    priority")
     _, draft = imported(source("a", text.replace("priority 100", "priority 150")), source("b", text))
     assert any("moves no address in the source, as the next one has nopreempt" in note for note in draft.notes), draft.notes
-    # who begins as MASTER preempts all the same
+    # A director that starts as MASTER preempts anyway.
     _, draft = imported(source("a", text.replace("priority 100", "priority 150")), source(
         "b", text.replace("interface eth0", "interface eth0\n    state MASTER")))
     assert any("the instance releases its address when the check fails" in note for note in draft.notes), draft.notes
 
 
-def test_directors_behind_the_first_that_are_as_good_as_each_other():
+def test_backup_directors_with_equal_priority():
     topology, draft = imported(source("a", PROCESS.replace("priority 100", "priority 150")), source("b", PROCESS),
                                source("c", PROCESS))
     assert topology.services["V"].domain.failback
     assert any("lb2 and lb3 have the same priority 100" in note for note in draft.notes)
 
 
-def test_an_instance_that_is_there_twice_is_said():
+def test_duplicate_instance_is_noted():
     _, draft = imported(source("a", f"{PROCESS}{PROCESS[PROCESS.index('vrrp_instance'):]}"))
     assert "a:15: vrrp_instance V is defined twice: the first definition is used" in draft.notes
 
 
-def test_what_is_tracked_is_said_with_its_own_weight():
+def test_tracked_items_are_noted_with_their_weight():
     _, draft = imported(source("a.conf", (
         'vrrp_script chk {\nscript "/bin/x"\nweight 10\ninit_fail\n}\n'
         "vrrp_instance V {\nvirtual_ipaddress {\n10.0.0.200\n}\n"
@@ -249,7 +249,7 @@ def test_what_is_tracked_is_said_with_its_own_weight():
 
 @pytest.mark.parametrize(("told", "failback"), [("nopreempt", False), ("preempt\nnopreempt", False),
                                                 ("nopreempt\npreempt", True)])
-def test_the_last_word_about_preemption_counts(told, failback):
+def test_last_preemption_directive_wins(told, failback):
     text = "vrrp_instance {}{{\npriority 150\n{}\nvirtual_ipaddress {{\n10.0.0.{}\n}}\n}}\n"
     topology, _ = imported(source("a.conf", "vrrp_sync_group G { group { V W } }\n" + text.format(
         "V ", told, 200) + text.format("W ", told, 201)))

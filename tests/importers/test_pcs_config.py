@@ -1,4 +1,4 @@
-"""What pcs config prints, as pcs 0.9 and 0.11 write it: the same cluster in both."""
+"""The output of ``pcs config`` for one cluster, in the formats of pcs 0.9 and 0.11."""
 
 import pytest
 
@@ -139,7 +139,7 @@ Tags:
 
 
 @pytest.mark.parametrize("text", [OLD, NEW])
-def test_all_of_it_is_read(text):
+def test_every_line_is_understood(text):
     topology, draft = imported(source("config.txt", text))
     service = topology.services["g"]
     assert (service.filesystem.drbd, service.domain.nodes, service.domain.failback) == ("r0", ("b", "a"), True)
@@ -149,22 +149,22 @@ def test_all_of_it_is_read(text):
 
 
 @pytest.mark.parametrize("text", [OLD, NEW])
-def test_what_it_hides_is_found_at_its_line(text):
-    """The second node has no device; in the two the line of the delay is another."""
+def test_defect_is_reported_at_its_line(text):
+    """The second node has no device. The delay is on a different line in each format."""
     text = text.replace("(id:location-g-b)", "(id:cli-prefer-g)").replace("(id: location-g-b)", "(id: cli-prefer-g)")
     told = run_rules(read_source_config(classify_sources([source("config.txt", text)])), 60.0)
-    line = next(number for number, one in enumerate(text.splitlines(), 1) if "cli-prefer" in one)
-    assert [one.location for one in told if one.rule == "left-ban"] == [f"config.txt:{line}"]
-    assert any("no device fences b" in one.message for one in told)
+    line = next(number for number, item in enumerate(text.splitlines(), 1) if "cli-prefer" in item)
+    assert [item.location for item in told if item.rule == "left-ban"] == [f"config.txt:{line}"]
+    assert any("no device fences b" in item.message for item in told)
 
 
-def test_a_default_may_have_its_id_behind_it():
+def test_default_may_be_followed_by_its_id():
     """With --full."""
     text = NEW.replace("resource-stickiness=10", "resource-stickiness=10 (id: build-resource-stickiness)")
     assert read_source_config(classify_sources([source("config.txt", text)])).cib.defaults["resource-stickiness"][0] == "10"
 
 
-def test_what_is_not_understood_is_a_note():
+def test_unknown_line_gets_a_note():
     draft = NoteCollector()
     parse_pcs_config(draft, source("c", NEW.replace("resource 'g' prefers node 'b' with score 50", "'g' likes 'b'")))
     assert [note.partition(":")[2].partition(":")[2] for note in draft.notes] == [
@@ -172,13 +172,13 @@ def test_what_is_not_understood_is_a_note():
 
 
 @pytest.mark.parametrize("lost", ["        monitor: v-m\n", "    Resource: d (class=ocf provider=linbit type=drbd)\n"])
-def test_a_line_that_is_missing_is_no_traceback(lost):
-    """Found by spoilt texts."""
+def test_missing_line_does_not_crash(lost):
+    """Found by fuzzing."""
     assert make_project(classify_sources([source("c", NEW.replace(lost, ""))])).topology.services
 
 
 def test_constraints_without_roles():
-    """pcs 0.11.5 and later: a role or an action is there where it was given only."""
+    """pcs 0.11.5 and later print a role or action only if one was given."""
     text = NEW
     for place, more in (
             ("Colocation Constraints:\n", "  resource 'y' with resource 'g' (id: kk)\n    score=INFINITY\n"),
@@ -191,11 +191,11 @@ def test_constraints_without_roles():
     assert not any(note.startswith("c:") and ("kk" in note or "oo" in note) for note in draft.notes), draft.notes
 
 
-def test_the_token_is_said_once():
+def test_token_is_noted_once():
     topology, draft = imported(source("c", NEW))
     assert topology.stack.token == 1 and sum("token" in note for note in draft.notes) == 1
 
 
-def test_a_location_that_was_cut_off_is_no_traceback():
+def test_truncated_location_does_not_crash():
     _, draft = imported(source("pcs.txt", OLD.replace("  Resource: fence-a\n    Dis", "  Resource:\n    Dis")))
     assert any("Resource:" in note for note in draft.notes), draft.notes

@@ -1,4 +1,4 @@
-"""Shell scripts, read without being run: what their commands are told."""
+"""The shell interpreter: which arguments the commands of a script receive."""
 
 import random
 
@@ -11,11 +11,11 @@ from fenceline.config.formats.shell.variables import Status
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import imported, source
-from tests.importers.fuzz import spoil
+from tests.importers.fuzz import corrupt
 
 
 class Calls:
-    """Takes the calls of ``do``; `do ask X` ends well where X was made."""
+    """Records the calls of ``do``. ``do ask X`` succeeds if X was created."""
 
     commands = frozenset({"do-it"})
 
@@ -39,7 +39,7 @@ def read(text):
     return calls
 
 
-#: (a script, what its command is told)
+#: (script, the arguments that its command receives)
 KNOWN = [
     ("X='a b'\ndo-it $X \"$X\"", ["a b a b"]),
     ("for n in {1..3} {a,b}; do do-it n$n; done", ["n1", "n2", "n3", "na", "nb"]),
@@ -92,7 +92,7 @@ KNOWN = [
     ("do-it $(cd /x && cat y) z", ["$(cd /x && cat y) z"]),
     ("case \"$1\" in\n init) do-it a; do-it b ;;\n join) echo x ;;\nesac", ["a", "b"]),
     ("f() { ip addr; echo x; }\ndo-it a$(f)", ["a$ip x"]),
-    # what is quoted in a pattern means itself
+    # Quoted parts of a pattern match literally.
     *((f"x='# a'\n{text}", ["y"]) for text in (
         "[[ -z $x || $x == \\#* ]] && do-it y", "case $x in \\#*) do-it y;; *) do-it n;; esac",
         "case $x in \"#\"*) do-it y;; *) do-it n;; esac", "[[ $x =~ ^[[:space:]]*# ]] && do-it y",
@@ -124,7 +124,7 @@ KNOWN = [
     ("for i in $(seq -w 9 10); do do-it n$i; done", ["n09", "n10"]),
     ("x=abc\nset -- 1 2\ndo-it ${x^} ${x: -1} ${x:0:-1} \"${@: -1}\" $[1+1]", ["Abc c ab 2 2"]),
 ]
-#: (a script, the lines of it that nobody can follow)
+#: (script, the lines that cannot be interpreted)
 OPEN = [
     ("case $1 in\na) do-it a;;\nb) do-it b;;\nesac", [2, 3]),
     ("if [ -f /etc/x ]; then\ndo-it a\nfi", [2]),
@@ -141,17 +141,17 @@ OPEN = [
 
 
 @pytest.mark.parametrize(("text", "told"), KNOWN)
-def test_what_a_command_is_told(text, told):
+def test_command_arguments(text, told):
     calls = read(text)
     assert (calls.peer_views, calls.left) == (told, [])
 
 
 @pytest.mark.parametrize(("text", "left"), OPEN)
-def test_what_only_the_machine_knows_is_said(text, left):
+def test_run_time_dependent_commands_are_reported(text, left):
     assert read(text).left == left
 
 
-def test_a_command_has_the_line_of_who_wrote_its_words():
+def test_command_has_the_line_of_its_arguments():
     calls = read("f() {\n  do-it \"$@\"\n}\ng() {\n  do-it made $1\n}\nf a \\\n  b\ng c\n")
     assert calls.lines == [7, 5]
 
@@ -160,7 +160,7 @@ def test_a_command_has_the_line_of_who_wrote_its_words():
     ("do-it a\ndo-it \"b\ndo-it c\n", "x.sh:2: a quotation mark"), ("do-it a 'b\n", "x.sh:1: a quotation mark"),
     ("if true; then\ndo-it a\n", "x.sh:1: there is no `fi`"),
     ("true\ndo-it order o 0: ( a b ) c\n", "x.sh:2: bash refuses this line: put parentheses")])
-def test_a_script_that_is_cut_off_is_refused(text, words):
+def test_truncated_script_is_refused(text, words):
     with pytest.raises(FencelineError, match=words):
         read(text)
 
@@ -169,13 +169,13 @@ def test_an_endless_script_ends():
     assert len(read("i=0\nwhile true; do i=$((i+1)); do-it $i; done").peer_views) == 512
 
 
-def test_a_spoilt_script_is_read_or_refused_with_its_line():
-    """``python -m tests.importers.fuzz`` spoils whole scripts, thousands of them."""
+def test_corrupt_script_is_read_or_refused_with_its_line():
+    """``python -m tests.importers.fuzz`` does this with thousands of complete scripts."""
     rng = random.Random(5)
     for text, *_ in KNOWN + OPEN:
         for _ in range(12):
             try:
-                read(spoil(rng, text))
+                read(corrupt(rng, text))
             except FencelineError as error:
                 assert error.message.startswith("x.sh:")
 
@@ -192,20 +192,20 @@ PRIMITIVE = "primitive x IPaddr2 params ip=192.168.50.200"
     f"ssh a <<EOF\ncrm configure {PRIMITIVE}\nEOF", f"echo '{PRIMITIVE}' | ssh a crm configure",
     f"ssh a 'crm configure' <<EOF\n{PRIMITIVE}\nEOF", f"crm configure edit <<EOF\n{PRIMITIVE}\nEOF",
     f"if ! out=$(sudo crm configure {PRIMITIVE} 2>&1); then exit 1; fi", f"echo $(crm configure {PRIMITIVE}) >log"])
-def test_who_hands_a_command_on_does_not_hide_it(call):
+def test_wrapped_command_is_found(call):
     draft = NoteCollector()
     found = extract_statements(Source("s", f"#!/bin/bash\nyum install -y pcs crm\n{call}\n"), draft)
     assert [text for _, text in found] == [PRIMITIVE] and not draft.notes
 
 
-def test_what_a_filter_makes_of_a_text_is_said_where_nobody_knows_it():
+def test_output_of_an_unsupported_filter_is_noted():
     draft = NoteCollector()
     assert not extract_statements(Source("s", f"#!/bin/bash\ncat <<EOF | envsubst | crm configure\n{PRIMITIVE}\nEOF\n"), draft)
     assert any(note.startswith("s:2: crm configure ...: not read") for note in draft.notes), draft.notes
 
 
 @pytest.mark.parametrize("line", [". ./vars.sh", 'source "$(dirname "$0")/vars.sh"', "[ -r vars.sh ] && . vars.sh"])
-def test_a_file_of_variables_that_is_given_along_is_read_where_the_script_reads_it(line):
+def test_sourced_variable_file_is_inlined(line):
     script = f"#!/bin/bash\n{line}\npcs cluster setup c $A $B\npcs resource create v IPaddr2 ip=$VIP\n"
     topology, draft = imported(source("make.sh", script), source("vars.sh", "A=alpha\nB=beta\nVIP=192.168.50.200\n"))
     assert (topology.cluster_nodes, list(topology.services)) == (("alpha", "beta"), ["v"])
@@ -213,5 +213,5 @@ def test_a_file_of_variables_that_is_given_along_is_read_where_the_script_reads_
 
 
 @pytest.mark.parametrize("label", ["[node1,node2] ", "[a] ", "    [db-1.example.com]\t"])
-def test_a_label_that_says_where_a_command_is_run_is_no_bracket_of_bash(label):
+def test_host_label_before_a_command_is_not_a_test(label):
     assert read(f"{label}yum install -y pcs\n{label}do-it x\n").peer_views == ["x"]

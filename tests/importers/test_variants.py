@@ -1,4 +1,4 @@
-"""The kinds of the cases in other spellings, at other places and several at once."""
+"""Variations of the regression cases: other spellings, other positions, and combinations."""
 
 import pytest
 
@@ -33,7 +33,7 @@ def _cib(resources: str, constraints: str = "", properties: str = "", nodes: str
                   f'<constraints>{constraints}</constraints></configuration></cib>')
 
 
-def _said(draft, words: str) -> bool:
+def _has_note(draft, words: str) -> bool:
     return any(words in note for note in draft.notes)
 
 
@@ -45,10 +45,10 @@ def _said(draft, words: str) -> bool:
     (_device("s", ip="10.0.0.1", pcmk_delay_base="9s"), {}),
     (_device("s", pcmk_host_list="alpha", pcmk_delay_base="0") + _device("t", hostname="beta", delay="7"),
      {"beta": 7.0})])
-def test_whose_fencing_waits(devices, delay):
+def test_fencing_delays(devices, delay):
     topology, draft = imported(_cib(devices + _vip("v")))
     assert topology.fencing.delay == delay
-    assert _said(draft, "its delay") is not bool(delay)
+    assert _has_note(draft, "its delay") is not bool(delay)
 
 
 @pytest.mark.parametrize(("properties", "method", "action"), [
@@ -59,16 +59,16 @@ def test_properties_of_other_versions(properties, method, action):
     assert (topology.fencing.method, topology.fencing.action) == (method, action)
 
 
-def test_only_where_a_location_lets_it_run():
+def test_opt_in_cluster():
     topology, draft = imported(_cib(
         _vip("v") + _vip("w", 201), '<rsc_location id="l" rsc="v" node="beta" score="100"/>',
         _pairs(**{"symmetric-cluster": "false"})))
     assert (topology.services["v"].domain.nodes, topology.services["v"].domain.restricted) == (("beta",), True)
     assert "w" not in topology.services
-    assert _said(draft, "w: no node may run it, as symmetric-cluster is false")
+    assert _has_note(draft, "w: no node may run it, as symmetric-cluster is false")
 
 
-def test_sets_refer_to_others_and_templates_give_what_is_not_there():
+def test_id_refs_and_templates_are_resolved():
     resources = ('<template id="t" class="ocf" provider="heartbeat" type="IPaddr2"><meta_attributes id="shared">'
                  f'{_pairs(priority="7")}</meta_attributes><operations><op id="o" name="monitor" interval="7s"/>'
                  '</operations></template><primitive id="v" template="t"><instance_attributes id="i">'
@@ -77,16 +77,16 @@ def test_sets_refer_to_others_and_templates_give_what_is_not_there():
     topology, draft = imported(_cib(resources))
     assert topology.services["v"].vip.monitor == 7.0
     for words in ("v: priority=7", "w: priority=7", "id-ref=nowhere: there is no such element"):
-        assert _said(draft, words)
+        assert _has_note(draft, words)
 
 
-def test_a_rule_makes_an_attribute_conditional_and_the_highest_set_counts():
+def test_conditional_attributes_and_set_scores():
     more = (f'<meta_attributes id="a" score="1">{_pairs(**{"resource-stickiness": "5"})}</meta_attributes>'
             f'<meta_attributes id="b" score="9">{_pairs(**{"resource-stickiness": "500"})}</meta_attributes>'
             f'<meta_attributes id="c"><rule id="r"/>{_pairs(priority="3")}</meta_attributes>')
     topology, draft = imported(_cib(_vip("v", more=more), '<rsc_location id="l" rsc="v" node="beta" score="100"/>'))
     assert not topology.services["v"].domain.failback
-    assert _said(draft, "priority=3: depends on a rule")
+    assert _has_note(draft, "priority=3: depends on a rule")
 
 
 DRBD = ('<clone id="c"><meta_attributes id="m">' + _pairs(promotable="true", **{"promoted-max": "2"})
@@ -94,7 +94,7 @@ DRBD = ('<clone id="c"><meta_attributes id="m">' + _pairs(promotable="true", **{
         + _pairs(drbd_resource="r0") + "</instance_attributes></primitive></clone>")
 
 
-def test_promoted_by_another_name_and_in_a_set():
+def test_promoted_role_synonyms_and_sets():
     topology, _ = imported(_cib(
         DRBD + _vip("v") + _vip("w", 201),
         '<rsc_colocation id="a" score="INFINITY"><resource_set id="s"><resource_ref id="v"/><resource_ref id="w"/>'
@@ -112,12 +112,12 @@ def test_promoted_by_another_name_and_in_a_set():
     ('<rsc_location id="l" rsc="c" role="Promoted" node="alpha" score="9"/>',
      "c has a promotion score on alpha"),
     ('<rsc_order id="o" first="v" then="c"/>', "rsc_order o (v, c): not expressed")])
-def test_what_else_is_said_of_a_mirror_is_a_note(constraint, words):
+def test_other_constraints_on_a_drbd_clone_are_noted(constraint, words):
     _, draft = imported(_cib(DRBD + _vip("v"), constraint))
-    assert _said(draft, words)
+    assert _has_note(draft, words)
 
 
-def test_sets_that_are_apart_and_in_no_order():
+def test_unordered_anti_colocation_sets():
     topology, draft = imported(_cib(
         _vip("a") + _vip("b", 201) + _vip("c", 202),
         '<rsc_colocation id="k" score="-INFINITY"><resource_set id="s"><resource_ref id="a"/><resource_ref id="b"/>'
@@ -126,7 +126,7 @@ def test_sets_that_are_apart_and_in_no_order():
         '<resource_set id="2"><resource_ref id="c"/></resource_set></rsc_order>'))
     assert topology.services["a"].apart_from == ("b", "c")
     assert topology.services["c"].after == ("a", "b")
-    assert _said(draft, "require-all=false")
+    assert _has_note(draft, "require-all=false")
 
 
 def _corosync(nodes: str, rest: str = ""):
@@ -143,24 +143,24 @@ def _corosync(nodes: str, rest: str = ""):
 def test_a_node_has_one_name(nodes, cib_nodes):
     topology, draft = imported(_cib(_vip("v"), nodes=cib_nodes), _corosync(nodes))
     assert topology.cluster_nodes == ("alpha", "beta")
-    assert not _said(draft, "not a node of the CIB")
+    assert not _has_note(draft, "not a node of the CIB")
 
 
 @pytest.mark.parametrize(("addresses", "says"), [(("beta-hb", "alpha-hb"), False), (("10.0.0.1", "10.0.0.2"), True)])
-def test_nodes_without_ids_are_those_of_the_list(addresses, says):
+def test_nodes_without_ids_are_matched_to_the_nodelist(addresses, says):
     nodes = "".join(f"node {{\n ring0_addr: {address}\n nodeid: {number}\n}}\n"
                     for number, address in enumerate(addresses, 1))
     topology, draft = imported(source("crm", "node alpha\nnode beta\nprimitive v IPaddr2 params ip=10.0.0.200\n"),
                                _corosync(nodes, "  two_node: 1\n"))
     assert (topology.cluster_nodes, topology.stack.quorum.policy) == (("alpha", "beta"), "two_node")
-    assert _said(draft, "10.0.0.1 is assumed to be alpha") is says
+    assert _has_note(draft, "10.0.0.1 is assumed to be alpha") is says
 
 
-def test_a_node_that_is_none_of_the_cib_is_said():
+def test_node_missing_from_the_cib_is_noted():
     nodes = "".join(f"node {{\n ring0_addr: 10.9.9.{number}\n nodeid: {number}\n}}\n" for number in (2, 3, 4))
     topology, draft = imported(_cib(_vip("v")), _corosync(nodes))
     assert topology.cluster_nodes == ("alpha", "beta")
-    assert _said(draft, "10.9.9.3 is not a node of the CIB")
+    assert _has_note(draft, "10.9.9.3 is not a node of the CIB")
 
 
 @pytest.mark.parametrize(("rest", "policy", "wait"), [
@@ -184,27 +184,27 @@ def _keepalived(*lines: str, name: str = "k.conf"):
     return source(name, text + "\n")
 
 
-def test_directors_without_priorities_are_what_their_states_make_of_them():
+def test_default_priority_follows_the_state():
     """keepalived derives a priority that is not given from the state: a MASTER owns the address."""
     topology, draft = imported(_keepalived("state MASTER", name="a"), _keepalived("state BACKUP", name="b"))
-    assert topology.services["V"].domain.failback and not _said(draft, "the same priority")
+    assert topology.services["V"].domain.failback and not _has_note(draft, "the same priority")
     topology, draft = imported(_keepalived("state BACKUP", name="a"), _keepalived("state BACKUP", name="b"))
     assert not topology.services["V"].domain.failback
-    assert _said(draft, "the same priority 100")
+    assert _has_note(draft, "the same priority 100")
 
 
-def test_what_only_one_director_has_is_said():
+def test_option_of_only_one_director_is_noted():
     _, draft = imported(_keepalived("priority 150", name="a"),
                         _keepalived("nopreempt", "garp_master_delay 3", name="b"))
-    assert _said(draft, "b:3: garp_master_delay 3: only lb2 has it")
-    assert _said(draft, "nopreempt of lb2: without effect")
+    assert _has_note(draft, "b:3: garp_master_delay 3: only lb2 has it")
+    assert _has_note(draft, "nopreempt of lb2: without effect")
 
 
 @pytest.mark.parametrize(("devices", "action"), [
     ('<device name="x" option="off"/><device name="y" option="off"/><device name="x" option="on"/>', "reboot"),
     ('<device name="x" action="OFF"/><device name="y" action="off"/>', "off"), ('<device name="z"/>', "off"),
     ('<device name="x"/>', "reboot")])
-def test_what_the_fencing_of_rhcs_comes_to(devices, action):
+def test_rhcs_fencing_action(devices, action):
     nodes = "".join(f'<clusternode name="{name}"><fence><method name="1">{devices}</method></fence></clusternode>'
                     for name in ("a", "b"))
     topology, _ = imported(source("c", (
@@ -221,14 +221,14 @@ def test_what_the_fencing_of_rhcs_comes_to(devices, action):
     ("ha.cf", b"node stra\xdfe\n", r"ha\.cf:1: byte 9 is not valid UTF-8"), ("ha.cf", b" \n", "is empty"),
     ("cib.xml", b"<cib a='\xdf'/>", r"cib\.xml:1: byte 8 is not valid UTF-8"), ("ha.cf", b"node a\0\n", r"ha\.cf:1: a NUL"),
     ("cib.xml", b"<?xml version='1.0' encoding='klingon'?><cib/>", "unknown encoding")])
-def test_what_is_no_text_of_a_configuration_is_refused(tmp_path, name, content, words):
+def test_non_text_input_is_refused(tmp_path, name, content, words):
     path = tmp_path / name
     path.write_bytes(content)
     with pytest.raises(FencelineError, match=words):
         detect_kind(read_source(str(path)))
 
 
-def test_a_script_whose_calls_stand_behind_a_function_is_known():
+def test_calls_through_a_wrapper_function_are_recognised():
     text = "#!/bin/bash\nrun() {{ echo \"$@\" >&2; \"$@\"; }}\nrun {} 10.0.0.200\n"
     assert detect_kind(source("x.sh", text.format("pcs resource create v IPaddr2 ip="))).name == "pcs"
     assert detect_kind(source("x.sh", text.format("crm configure primitive v IPaddr2 params ip="))).name == "crm"
@@ -244,34 +244,34 @@ def test_a_comment_may_have_any_bytes(tmp_path, content):
 
 
 @pytest.mark.parametrize(("notify", "says"), [("yes", False), ("1", False), ("TRUE", False), ("no", True), ("", True)])
-def test_a_truth_in_another_word_is_the_same(notify, says):
+def test_boolean_synonyms_are_equal(notify, says):
     _, draft = imported(_cib(DRBD.replace('<nvpair id="n" name="promotable"', f'<nvpair id="n" name="notify" value="'
                                           f'{notify}"/><nvpair id="n" name="promotable"') + _vip("v")))
-    assert _said(draft, "c: notify=") is says
+    assert _has_note(draft, "c: notify=") is says
 
 
-def test_a_mirror_that_is_never_promoted_is_said():
+def test_never_promoted_drbd_clone_is_noted():
     _, draft = imported(_cib(DRBD.replace('name="promotable"', 'name="target-role" value="Slave"/><nvpair '
                                           'id="n" name="promotable"') + _vip("v")))
-    assert _said(draft, "c is never promoted (target-role=Slave)")
+    assert _has_note(draft, "c is never promoted (target-role=Slave)")
 
 
-def test_what_a_daemon_is_told_and_what_a_mirror_does_is_said():
+def test_daemon_parameters_and_drbd_operations_are_noted():
     _, draft = imported(source("c", (
         '<cluster><clusternodes><clusternode name="a"/><clusternode name="b"/></clusternodes><rm><service name="s">'
         '<ip address="192.168.50.200"/><apache name="w" config_file="conf/x.conf"/></service></rm></cluster>')))
-    assert _said(draft, "w: config_file=conf/x.conf: not expressed")
+    assert _has_note(draft, "w: config_file=conf/x.conf: not expressed")
     ops = '<operations><op id="o" name="monitor" interval="29s" role="Master"/></operations></primitive></clone>'
     _, draft = imported(_cib(DRBD.replace("</primitive></clone>", ops) + _vip("v")))
-    assert _said(draft, "d: its operations use Fenceline's defaults")
+    assert _has_note(draft, "d: its operations use Fenceline's defaults")
 
 
 @pytest.mark.parametrize(("options", "left", "told"), [
     ("rw,hard,vers=3", "rw", {"hard": True, "version": "3"}), ("defaults", "defaults", {}),
     ("nfsvers=4.2,soft,timeo=150,retrans=5", "", {"version": "4.2", "hard": False, "timeo": "15s", "retrans": 5}),
     ("noatime,vers=4,minorversion=1,nolock", "noatime", {"version": "4.1"})])
-def test_what_an_nfs_client_is_told_is_the_servers_too(options, left, told):
-    """Twice a version, and nothing is mounted."""
+def test_nfs_client_options_also_configure_the_server(options, left, told):
+    """A mount with the version given twice would fail."""
     assert nfs_options(options) == (left, told)
 
 
@@ -294,12 +294,12 @@ def test_options_of_another_file_system_are_not_given_to_ext4(disk, options, wor
     found = topology.services["g"].filesystem
     assert (found.options if found else None) == options
     assert found is None or found.mountpoint == "/srv/x"
-    assert _said(draft, words) and "Pea-7" not in "".join(draft.notes)
+    assert _has_note(draft, words) and "Pea-7" not in "".join(draft.notes)
 
 
-def test_what_is_there_twice_and_what_a_constraint_says_beside_is_said():
+def test_duplicates_and_extra_constraint_attributes_are_noted():
     _, draft = imported(_cib(_vip("v") + _vip("w"), '<rsc_colocation id="c" rsc="v" with-rsc="w" influence="false"/>'))
-    assert _said(draft, "192.168.50.200 is used twice") and _said(draft, "influence=false: not expressed")
+    assert _has_note(draft, "192.168.50.200 is used twice") and _has_note(draft, "influence=false: not expressed")
 
 
 def _two(kind: str, more: str = "") -> str:
@@ -319,32 +319,32 @@ def test_levels_of_fencing(second, expressed):
     text = _cib(_two("bmc") + UNITS + _vip("v")).text
     topology, draft = imported(source("cib", text.replace("</constraints>", "</constraints><fencing-topology>"
                                                           f"{levels}</fencing-topology>")))
-    assert _said(draft, "<fencing-topology>: level 1 of alpha") is not expressed
+    assert _has_note(draft, "<fencing-topology>: level 1 of alpha") is not expressed
     assert (topology.fencing.method, topology.fencing.levels) == (
         ("levels", (("ipmi",), ("pdu-a", "pdu-b"))) if expressed else ("ipmi", ()))
     if expressed:
         assert topology.fencing.pdus["pdu-a"].outlets == {1: "alpha", 2: "beta", 3: "beta"}
-        assert _said(draft, "pdu-b: fence_apc: replaced by a virtual PDU") and not _said(draft, "pdu-a")
+        assert _has_note(draft, "pdu-b: fence_apc: replaced by a virtual PDU") and not _has_note(draft, "pdu-a")
 
 
 @pytest.mark.parametrize(("priority", "wait", "delay"), [("10", "15s", 15.0), ("0", "15s", 0.0), ("10", "0", 0.0)])
-def test_who_matters_more_is_fenced_later(priority, wait, delay):
+def test_priority_fencing_delay(priority, wait, delay):
     more = f'<meta_attributes id="m">{_pairs(priority=priority)}</meta_attributes>'
     topology, draft = imported(_cib(_two("s", _pairs(pcmk_delay_max="4s")) + _vip("v", more=more),
                                     properties=_pairs(**{"priority-fencing-delay": wait})))
     assert (topology.fencing.priority_delay, topology.fencing.delay_max) == (delay, 4.0)
     assert topology.services["v"].meta == ({"priority": "10"} if delay else {})
-    assert _said(draft, "priority-fencing-delay=") is not bool(delay)
+    assert _has_note(draft, "priority-fencing-delay=") is not bool(delay)
 
 
-def test_parameters_of_a_group_are_its_members_where_they_have_none_of_their_own():
+def test_group_parameters_are_inherited_by_members():
     inner = _vip("v") + '<primitive id="w" class="ocf" provider="heartbeat" type="IPaddr2"/>'
     told = f'<instance_attributes id="i" score="9">{_pairs(ip="192.168.50.209")}</instance_attributes>'
     topology, _ = imported(_cib(f'<group id="g">{told}{inner}</group>'))
     assert [str(part.address) for part in topology.services["g"].group] == ["192.168.50.200", "192.168.50.209"]
 
 
-def test_how_often_fencing_devices_are_looked_at():
+def test_fence_device_monitor_interval():
     def op(interval: str, more: str = "") -> str:
         return f'<operations><op id="o" name="monitor" interval="{interval}"{more}/></operations></primitive>'
     devices = _device("s").replace("</primitive>", op("5min")) + _device("t").replace(
@@ -352,10 +352,10 @@ def test_how_often_fencing_devices_are_looked_at():
     topology, draft = imported(_cib(devices + _vip("v")))
     assert topology.fencing.watch == 60.0
     for words in ("s: monitor interval 300s", "t: monitor timeout=9", "monitor on-fail=ignore"):
-        assert _said(draft, words), words
+        assert _has_note(draft, words), words
 
 
-def test_a_priority_counts_for_each_part():
+def test_priority_is_summed_over_resources():
     more = f'<meta_attributes id="m">{_pairs(priority="7")}</meta_attributes>'
     topology, _ = imported(_cib(f'{_two("s")}<group id="g">{more}{_vip("v")}{_vip("w", 201)}</group>',
                                 properties=_pairs(**{"priority-fencing-delay": "15s"})))

@@ -1,5 +1,4 @@
-"""What a script of pcs commands says and takes back, and what Corosync, heartbeat and keepalived make of what is said
-otherwise."""
+"""pcs commands that undo earlier ones, and the defaults and corner cases of Corosync, Heartbeat and keepalived."""
 
 import pytest
 
@@ -30,23 +29,23 @@ def _pcs(*lines: str):
     ("pcs property set stonith-enabled=false", "pcs property unset stonith-enabled"),
     ("pcs property set no-quorum-policy=freeze", "pcs property set no-quorum-policy="),
     ("pcs quorum device add model net host=q algorithm=lms", "pcs quorum device remove")])
-def test_what_pcs_takes_back_was_never_said(lines):
+def test_undone_pcs_commands_leave_no_trace(lines):
     def told(draft):
-        return ({name: one["group"] for name, one in draft.raw["services"].items()},
-                {name: one["domain"] for name, one in draft.raw["services"].items()}, draft.raw["stack"],
+        return ({name: item["group"] for name, item in draft.raw["services"].items()},
+                {name: item["domain"] for name, item in draft.raw["services"].items()}, draft.raw["stack"],
                 draft.raw["fencing"])
     (_, without), (_, with_them) = _pcs(), _pcs(*lines)
     assert told(with_them) == told(without)
     assert not any("not expressed" in note and "quorum device" not in note for note in with_them.notes)
 
 
-def test_a_device_that_is_stopped_and_all_nodes_in_standby_are_said():
+def test_stopped_device_and_standby_nodes_are_noted():
     _, draft = _pcs("pcs stonith create s fence_ipmilan", "pcs stonith disable s", "pcs node standby --all")
     for words in ("s is stopped (target-role)", "standby=on of the node alpha", "standby=on of the node beta"):
         assert any(words in note for note in draft.notes), words
 
 
-def test_defaults_by_a_rule_are_for_some_only():
+def test_defaults_with_a_rule_are_not_global():
     topology, draft = _pcs("pcs constraint location v prefers beta=50",
                            "pcs resource defaults set create meta resource-stickiness=100 rule resource ::pgsql")
     assert topology.services["v"].domain.failback
@@ -71,8 +70,8 @@ DEVICE = "device {\n model: net\n net {\n  host: q\n }\n }\n"
     (3, 2, "", "majority", True, "gamma is not in the nodelist"),
     (2, 2, "auto_tie_breaker: 1\n", "majority", True, "because auto_tie_breaker is set"),
     (2, 2, DEVICE, "qdevice", True, "refuses to start with both this and a quorum device")])
-def test_two_node_where_votequorum_does_not_heed_it(nodes, listed, more, policy, wait, words):
-    """exec/votequorum.c: it counts for two nodes only, but brings wait_for_all along anyway."""
+def test_two_node_where_votequorum_ignores_it(nodes, listed, more, policy, wait, words):
+    """exec/votequorum.c: two_node applies only to two nodes, but always enables wait_for_all."""
     nodelist = "".join(f"node {{\n name: {name}\n nodeid: {number}\n}}\n"
                        for number, name in enumerate(("alpha", "beta", "gamma")[:listed], 1))
     topology, draft = imported(source("cib", CIB.format("".join(NODES[:nodes]))), source(
@@ -83,7 +82,7 @@ def test_two_node_where_votequorum_does_not_heed_it(nodes, listed, more, policy,
     assert any(words in note for note in draft.notes)
 
 
-def test_a_word_of_quorum_is_told_once():
+def test_quorum_option_is_noted_once():
     _, draft = imported(source("cib", CIB.format("".join(NODES[:2]))), source("corosync.conf", (
         "totem {\n token: 3000\n}\nquorum {\n provider: corosync_votequorum\n two_node: 1\n"
         " auto_tie_breaker_node: lowest\n}\n")))
@@ -91,7 +90,7 @@ def test_a_word_of_quorum_is_told_once():
         "corosync.conf:7: quorum: auto_tie_breaker_node: lowest: not expressed"]
 
 
-def test_interfaces_of_corosync_2_say_what_the_nodelist_does_not():
+def test_corosync_2_interfaces_supplement_the_nodelist():
     rings = "".join(f"interface {{\n ringnumber: {number}\n bindnetaddr: 10.{number}.0.0\n}}\n" for number in (0, 1))
     topology, _ = imported(source("cib", CIB.format("".join(NODES[:2]))), source(
         "corosync.conf", f"totem {{\n token: 3000\n rrp_mode: passive\n{rings}}}\nnodelist {{\nnode {{\n ring0_addr: "
@@ -99,7 +98,7 @@ def test_interfaces_of_corosync_2_say_what_the_nodelist_does_not():
     assert len(topology.networks_with("heartbeat")) == 2
 
 
-def test_words_in_another_case_and_names_as_they_stand_there():
+def test_keywords_are_case_insensitive_and_names_are_kept():
     pairs = "".join(f'<nvpair id="{name}" name="{name}" value="{value}"/>' for name, value in {
         "no-quorum-policy": "Freeze", "fencing-reaction": "panic"}.items())
     topology, draft = imported(source("cib", CIB.replace("<nodes>", f'<crm_config><cluster_property_set id="p">{pairs}'
@@ -115,13 +114,13 @@ HA_CF = "".join(line for line in (DATA / "r2-ha.cf").read_text().splitlines(True
 @pytest.mark.parametrize(("line", "failback"), [
     ("auto_failback ON", True), ("auto_failback 1", True), ("auto_failback y", True), ("auto_failback Legacy", True),
     ("auto_failback Off", False), ("nice_failback on", False), ("nice_failback off", True), ("", True)])
-def test_heartbeats_truths(line, failback):
+def test_heartbeat_booleans(line, failback):
     topology, draft = imported(source("ha.cf", f"{HA_CF}{line}\n"), "r2-haresources")
-    assert {one.domain.failback for one in topology.services.values()} == {failback}
+    assert {item.domain.failback for item in topology.services.values()} == {failback}
     assert not any("failback" in note and "ipfail" not in note for note in draft.notes)
 
 
-def test_who_alone_can_fence_is_said():
+def test_one_sided_fencing_is_noted():
     _, draft = imported(source("ha.cf", f"{HA_CF}stonith_host node1 external/ipmi node2 10.0.0.1 a b lan\n"),
                         "r2-haresources")
     assert any("only node1 can fence" in note for note in draft.notes)
@@ -135,7 +134,7 @@ def test_who_alone_can_fence_is_said():
     ("x", "bfd_instance b {\n neighbor_ip 1.1.1.1\n}\nvrrp_instance V {\n}\n", "keepalived.conf"),
     ("x", "SSL {\n ca 1.1.1.1\n}\nvrrp_instance V {\n}\n", "keepalived.conf"),
     ("x", "crm(live)configure# node alpha\ncrm(live)configure# primitive v IPaddr2 params ip=10.0.0.1\n", "crm")])
-def test_what_a_file_is(name, text, kind):
+def test_file_kind_detection(name, text, kind):
     assert detect_kind(source(name, text)).name == kind
 
 
@@ -144,7 +143,7 @@ def _director(name: str, priority: int, router_id: int = 51, more: str = "") -> 
             f"  10.0.0.200\n }}\n}}\n{more}")
 
 
-def test_directors_know_instances_by_their_id_not_by_their_names():
+def test_instances_are_matched_by_router_id():
     topology, draft = imported(source("a", _director("VI_1", 100)), source("b", _director("VI_2", 150)))
     service, = topology.services.values()
     assert service.domain.nodes == ("lb2", "lb1")
@@ -158,7 +157,7 @@ def test_a_virtual_server_for_every_port_is_left_out(port):
     assert any("for every port: left out" in note for note in draft.notes)
 
 
-def test_a_connection_of_drbd_9_has_settings_of_its_own():
+def test_drbd_9_connection_settings():
     hosts = "".join(f" on {name} {{\n  node-id {number};\n }}\n" for number, name in enumerate(("alpha", "beta")))
     topology, draft = imported(source("r0.res", f"resource r0 {{\n device /dev/drbd0;\n disk /dev/sda1;\n{hosts}"
                                       " connection {\n  host alpha port 7000;\n  host beta port 7000;\n  net {\n"
@@ -172,8 +171,8 @@ def test_a_connection_of_drbd_9_has_settings_of_its_own():
 @pytest.mark.parametrize(("above", "inside", "interval", "timeout"), [
     ("", "", 60.0, 5.0), (" delay_loop 6\n connect_timeout 2\n", "", 6.0, 2.0),
     (" connect_timeout 2\n", "connect_timeout 3\n", 60.0, 3.0)])
-def test_how_often_keepalived_asks_by_itself(above, inside, interval, timeout):
-    """check_data.c: each 60 s, and 5 s for an answer."""
+def test_keepalived_default_check_interval(above, inside, interval, timeout):
+    """check_data.c: every 60 s, with a timeout of 5 s."""
     server = (f"virtual_server 10.0.0.200 80 {{\n{above} real_server 10.0.0.1 80 {{\n  TCP_CHECK {{\n   {inside}  }}\n"
               " }\n}\n")
     topology, _ = imported(source("a", _director("V", 100, more=server)))
@@ -181,14 +180,14 @@ def test_how_often_keepalived_asks_by_itself(above, inside, interval, timeout):
     assert (balanced.interval, balanced.timeout) == (interval, timeout)
 
 
-def test_a_priority_that_keepalived_does_not_take():
+def test_priority_out_of_range():
     topology, draft = imported(source("a", _director("V", 0)), source("b", _director("V", 90)))
     assert topology.services["V"].domain.nodes == ("lb1", "lb2")
     assert any("priority 0: the range is 1 to 255: keepalived uses 100" in note for note in draft.notes)
 
 
 @pytest.mark.parametrize(("deadtime", "warntime", "initdead"), [(4, 2, 12), (8, 4, 16), (10, 5, 20), (40, 20, 41)])
-def test_times_that_heartbeat_takes_by_itself(deadtime, warntime, initdead):
+def test_heartbeat_default_times(deadtime, warntime, initdead):
     """heartbeat/config.c, init_config."""
     topology, _ = imported(source("ha.cf", f"node node1 node2\nudp eth0\ndeadtime {deadtime}\n"), "r2-haresources")
     stack = topology.stack
@@ -205,7 +204,7 @@ def test_flags_of_rgmanager_are_numbers(flag, ordered):
     assert topology.services["s"].domain.ordered is ordered
 
 
-def test_another_setup_takes_the_first_ones_place():
+def test_second_setup_replaces_the_first():
     topology, _ = imported(source("p.sh", "pcs cluster setup --name a x.lan y.lan\n"
                                           f"pcs cluster setup --force x.lan y.lan --name a\n{VIPS}"))
     assert topology.cluster_nodes == ("x", "y")
@@ -228,7 +227,7 @@ def test_a_token_is_longer_with_more_nodes(nodes, totem, token):
 @pytest.mark.parametrize(("nodes", "more", "expected", "says"), [
     (2, "device {\n model: net\n net {\n host: q\n }\n }\n", 3, False),
     (3, "device {\n model: net\n votes: 2\n net {\n host: q\n algorithm: lms\n }\n }\n", 5, False), (3, "", 4, True)])
-def test_the_votes_that_are_expected(nodes, more, expected, says):
+def test_expected_votes(nodes, more, expected, says):
     _, draft = imported(source("cib", CIB.format("".join(NODES[:nodes]))), source(
         "corosync.conf", f"{_members(nodes)}quorum {{\n provider: corosync_votequorum\n expected_votes: {expected}\n"
                          f"{more}}}\n"))
@@ -245,13 +244,13 @@ def test_ties_and_losses_without_a_quorum_device():
     assert topology.nodes["alpha"].votes == 2
 
 
-def test_a_pacemaker_on_heartbeat_has_heartbeats_own_deadtime():
+def test_pacemaker_on_heartbeat_has_the_default_deadtime():
     topology, _ = imported(source("ha.cf", "node alpha beta\nbcast eth0\ncrm respawn\n"),
                            source("cib", CIB.format("".join(NODES[:2]))))
     assert topology.stack.token == 30
 
 
-def test_votes_are_their_own_nodes_where_the_nodelist_has_no_ids():
+def test_votes_match_their_nodes_without_ids():
     nodes = "".join(f"node {{\n name: {name}\n quorum_votes: {votes}\n}}\n" for name, votes in (
         ("alpha", 2), ("beta", 1), ("gamma", 1)))
     topology, _ = imported(source("cib", CIB.format("".join(NODES))), source(
@@ -274,7 +273,7 @@ def test_a_setup_that_pcs_changes(line, token, links):
     ("crm_resource --ban -r v -N alpha", True), ("cibadmin -C -o constraints -X '<rsc_location/>'", True),
     ("crm configure location l v 100: beta", True), ("crm_resource --cleanup -r v", False), ("cibadmin -Ql", False),
     ("# crm_standby -v on", False)])
-def test_what_a_script_changes_past_pcs_is_said(line, says):
+def test_changes_by_other_tools_are_noted(line, says):
     _, draft = imported(source("x.sh", "pcs cluster setup c alpha beta\n"
                                        f"pcs resource create v IPaddr2 ip=10.0.0.200\n{line}\n"))
     assert any(note.startswith("x.sh:3: c") and "not read: give the resulting CIB" in note for note in draft.notes) is says

@@ -1,4 +1,4 @@
-"""What configurations that people published showed: on another node, in another layer, from the other end."""
+"""Cases derived from published configurations, and variations of them."""
 
 import pytest
 
@@ -18,19 +18,19 @@ VIP = "pcs resource create v IPaddr2 ip=192.168.50.200\n"
     f'me=$(uname -n)\nif [ "$me" = alpha ]; then\n{VIP}fi\n', f'[ "$(hostname)" != alpha ] && exit 0\n{VIP}',
     f'if [ "$(hostname)" != alpha ]; then\n exit 0\nfi\n{VIP}', f'[ "$HOSTNAME" = alpha ] && {VIP}',
     f"case $(hostname) in\n alpha)\n {VIP} ;;\n beta) : ;;\nesac\n"])
-def test_a_script_runs_on_every_node_and_one_of_them_tells_the_cluster(text):
+def test_hostname_branches_all_configure_the_cluster(text):
     topology, draft = imported(source("p.sh", SETUP + text))
     assert list(topology.services) == ["v"]
     assert not any("not read" in note for note in draft.notes)
 
 
 @pytest.mark.parametrize("question", ["[[ $REPLY =~ ^[Yy]$ ]]", '[ "$answer" = "yes" ]', '[[ "${REPLY}" == [yY] ]]'])
-def test_who_is_asked_says_yes(question):
+def test_confirmation_prompt_is_answered_with_yes(question):
     topology, _ = imported(source("p.sh", f'{SETUP}read -p "Sure? " answer\nif {question}; then\n{VIP}fi\n'))
     assert list(topology.services) == ["v"]
 
 
-def test_what_differs_between_the_nodes_is_not_known():
+def test_per_node_values_are_unknown():
     branches = "if [ $(hostname) = alpha ]; then\nip=192.168.50.1\nelse\nip=192.168.50.2\nfi\n"
     _, draft = imported(source("p.sh", f"{SETUP}{VIP}{branches}pcs resource create w IPaddr2 ip=$ip\n"))
     assert any("ip=$ip: unknown variable" in note for note in draft.notes)
@@ -39,9 +39,9 @@ def test_what_differs_between_the_nodes_is_not_known():
 @pytest.mark.parametrize(("order", "after"), [
     ("v:stop w:stop", {"v": ("w",), "w": ()}), ("v:stop w:stop symmetrical=false", {"v": (), "w": ()}),
     ("v:stop w:start", {"v": (), "w": ()})])
-def test_who_stops_first_starts_last(order, after):
+def test_stop_order_is_the_reverse_start_order(order, after):
     topology, draft = imported(source("crm", f"{NODES}{VIPS}order o inf: {order}\n"))
-    assert {name: one.after for name, one in topology.services.items()} == after
+    assert {name: item.after for name, item in topology.services.items()} == after
     assert any("rsc_order o" in note for note in draft.notes) is not any(after.values())
 
 
@@ -49,7 +49,7 @@ MIRROR = "primitive d ocf:linbit:drbd params drbd_resource=r0\nms m d meta notif
 
 
 @pytest.mark.parametrize("device", ["/dev/data-vg/www", "/dev/mapper/data--vg-www"])
-def test_a_volume_on_a_mirror_is_on_the_mirror(device):
+def test_logical_volume_on_drbd_maps_to_the_drbd_resource(device):
     topology, draft = imported(source("crm", (
         f"{NODES}{MIRROR}{VIPS}primitive g LVM params volgrpname=data-vg\nprimitive f Filesystem params "
         f"device={device} directory=/srv/www fstype=ext4\ngroup s g f v\ncolocation c inf: s m:Master\n"
@@ -62,13 +62,13 @@ def test_a_volume_on_a_mirror_is_on_the_mirror(device):
     assert topology.services["service"].filesystem.drbd == "r0"
 
 
-def test_a_mirror_that_nothing_here_is_on_is_said():
+def test_drbd_resource_without_convertible_users_is_noted():
     _, draft = imported(source("crm", (f"{NODES}{MIRROR}{VIPS}primitive t iSCSITarget params iqn=x\ngroup s t v\n"
                                        "colocation c inf: s m:Master\norder o inf: m:promote s:start\n")))
     assert any("m: none of the resources on the DRBD resource r0 can be converted" in note for note in draft.notes)
 
 
-def test_who_is_refused_for_want_of_nodes_is_told_what_was_not_read():
+def test_missing_nodes_error_lists_skipped_commands():
     text = "#!/bin/sh\nif [ -e /etc/x ]; then\n crm configure node alpha\nfi\ncrm configure primitive v IPaddr2\n"
     with pytest.raises(FencelineError, match=r"names no node(.|\n)*crm configure node alpha"):
         imported(source("crm", text))
@@ -77,8 +77,8 @@ def test_who_is_refused_for_want_of_nodes_is_told_what_was_not_read():
 
 
 @pytest.mark.parametrize("resource", ["c", "d"])
-def test_two_masters_are_said_of_the_clone_and_its_device_is_the_mirrors(resource):
-    """cib-two-primaries: the file system must not be put on a disk of its own."""
+def test_two_masters_are_noted_and_the_device_stays_on_drbd(resource):
+    """See cib-two-primaries: the file system must not get a separate disk."""
     meta = {"c": "", "d": "", resource: " meta master-max=2"}
     topology, draft = imported(source("crm", (
         f"{NODES}primitive d ocf:linbit:drbd params drbd_resource=r0{meta['d']}\nms c d{meta['c']}\nprimitive f "
@@ -91,13 +91,13 @@ def test_two_masters_are_said_of_the_clone_and_its_device_is_the_mirrors(resourc
 
 @pytest.mark.parametrize("location", ["l t 100: beta", "l /^[vw]$/ 100: beta", "l { v w } 100: beta",
                                       "l t rule 10: #uname eq alpha rule 20: #uname eq beta"])
-def test_what_a_location_is_about(location):
+def test_location_target_forms(location):
     topology, _ = imported(source("crm", f"{NODES}{VIPS}tag t v w\nlocation {location}\n"))
-    assert {one.domain.nodes for one in topology.services.values()} == {("beta", "alpha")}
+    assert {item.domain.nodes for item in topology.services.values()} == {("beta", "alpha")}
 
 
 @pytest.mark.parametrize("resource", ["v", "resource%v", "regexp%^v$"])
-def test_how_pcs_names_what_a_location_is_about(resource):
+def test_pcs_location_target_forms(resource):
     topology, _ = imported(source("p.sh", f"{SETUP}{VIP}pcs constraint location {resource} prefers beta\n"))
     assert topology.services["v"].domain.nodes == ("beta", "alpha")
 
@@ -107,7 +107,7 @@ PCMK = ('<cluster name="c"><cman two_node="1" expected_votes="1"/><totem token="
         '<altname name="b2"/></clusternode></clusternodes>{}</cluster>')
 
 
-def test_cman_below_pacemaker_has_the_members_votes_and_times():
+def test_cman_under_pacemaker_sets_members_votes_and_times():
     topology, _ = imported(source("crm", VIPS), source("cluster.conf", PCMK.format("")))
     assert topology.cluster_nodes == ("alpha", "beta") and len(topology.networks_with("heartbeat")) == 2
     assert (topology.stack.token, topology.stack.quorum.policy, topology.stack.quorum.wait_for_all) == (
@@ -116,7 +116,7 @@ def test_cman_below_pacemaker_has_the_members_votes_and_times():
         imported(source("crm", VIPS), source("cluster.conf", PCMK.format('<rm><service name="s"/></rm>')))
 
 
-def test_two_node_of_cman_is_for_two():
+def test_cman_two_node_needs_two_nodes():
     text = PCMK.format('<rm><service name="s"><ip address="10.0.0.200"/></service></rm>')
     topology, draft = imported(source("c", text.replace("<clusternodes>", '<clusternodes><clusternode name="c"/>')))
     assert topology.stack.quorum.policy == "majority"
@@ -133,13 +133,13 @@ MIRRORED = "resource r0 {\n device /dev/drbd0;\n disk /dev/sdb;\n on db1 { addre
 @pytest.mark.parametrize("files", [
     [source("crm", ADDRESS + RULES)], [source("crm", ADDRESS + RULES), source("corosync.conf", MULTICAST)],
     [source("crm", ADDRESS), source("corosync.conf", MULTICAST), source("r0.res", MIRRORED)]])
-def test_nodes_that_nobody_lists_are_those_that_are_spoken_of(files):
+def test_unlisted_nodes_are_inferred(files):
     topology, draft = imported(*files)
     assert topology.cluster_nodes == ("db1", "db2")
     assert any("the CIB lists no node: using the nodes" in note for note in draft.notes)
 
 
-def test_one_node_that_is_spoken_of_is_no_cluster():
+def test_single_inferred_node_is_not_a_cluster():
     with pytest.raises(FencelineError, match="names no node"):
         imported(source("crm", f"{ADDRESS}location l x 50: db1\n"))
 
@@ -155,7 +155,7 @@ def test_a_web_server_that_is_cloned_runs_on_every_node():
     assert not any("<clone>" in note or "interleave" in note for note in draft.notes)
 
 
-def test_what_is_everywhere_is_bound_to_nobody():
+def test_all_active_service_has_no_constraints():
     topology, draft = imported(source("crm", f"{WEB}colocation c inf: everywhere x\norder o x everywhere\n"
                                              "location l everywhere -inf: alpha\n"))
     assert topology.services["everywhere"].after == topology.services["everywhere"].colocated_with == ()
@@ -163,7 +163,7 @@ def test_what_is_everywhere_is_bound_to_nobody():
 
 
 @pytest.mark.parametrize(("score", "apart", "together"), [("-inf", ("g",), ()), ("inf", (), ("g",))])
-def test_what_is_on_two_mirrors_is_where_they_are_promoted(score, apart, together):
+def test_colocation_of_two_drbd_clones_applies_to_their_services(score, apart, together):
     text = NODES + "".join(
         f"primitive d{name} ocf:linbit:drbd params drbd_resource=r{name}\nms m{name} d{name}\n"
         f"primitive f{name} Filesystem params device=/dev/drbd/by-res/r{name} directory=/srv/{name} fstype=ext4\n"
@@ -175,28 +175,28 @@ def test_what_is_on_two_mirrors_is_where_they_are_promoted(score, apart, togethe
     assert not any("both" in note for note in draft.notes)
 
 
-def test_what_is_so_anyway_is_no_note():
+def test_default_values_get_no_note():
     text = (f"{NODES}{ADDRESS.rstrip()} op monitor interval=10s on-fail=restart meta is-managed=true "
             "allow-migrate=false\nproperty startup-fencing=true stop-all-resources=false\n")
     _, draft = imported(source("crm", text))
     assert not any("not expressed" in note for note in draft.notes), draft.notes
 
 
-def test_a_script_may_ask_docker_with_a_template_of_its_own():
+def test_go_template_in_a_script_is_allowed():
     text = f"#!/bin/bash\nIP=$(docker inspect -f '{{{{ .NetworkSettings.IPAddress }}}}' a)\ncrm configure {ADDRESS}"
     assert detect_kind(source("setup.sh", text)).name == "crm"
     with pytest.raises(FencelineError, match="setup.sh:2: {{ vip }}: it is a template"):
         detect_kind(source("setup.sh", "#!/bin/bash\npcs resource create x IPaddr2 ip={{ vip }}\n"))
 
 
-def test_a_file_that_nothing_here_knows_does_not_keep_the_others_from_being_read():
+def test_unrecognised_file_does_not_block_conversion():
     _, draft = imported(source("crm", NODES + ADDRESS), source("install.sh", "#!/bin/sh\nyum install pacemaker\n"))
     assert "install.sh: not recognised: the file is ignored" in draft.notes
     with pytest.raises(FencelineError, match="there is only ha.cf .ha.cf., x .not recognised.: give"):
         imported(source("ha.cf", "node a b\nkeepalive 1\n"), source("x", "hello you\n"))
 
 
-def test_heartbeats_quicker_than_they_can_be_here():
+def test_keepalive_below_the_minimum():
     topology, draft = imported(source("ha.cf", "node a b\nkeepalive 10ms\ndeadtime 200ms\nbcast eth0\n"),
                                source("haresources", "a 192.168.50.200 nginx\n"))
     assert topology.stack.keepalive == 0.05
@@ -216,14 +216,14 @@ PING = (f"{NODES}{ADDRESS}primitive p ocf:pacemaker:ping params host_list=10.0.0
 @pytest.mark.parametrize(("rule", "how"), [
     ("-inf: not_defined pingd or pingd lte 0", "must"), ("-inf: pingd lt 100", "must"),
     ("pingd: defined pingd", "prefer")])
-def test_who_keeps_away_from_where_nobody_is_reached(rule, how):
+def test_connectivity_rules(rule, how):
     topology, draft = imported(source("crm", f"{PING}location l x rule {rule}\n"))
     ping = topology.stack.ping
     assert (ping.hosts, ping.rule, ping.services, ping.monitor, ping.dampen) == (("client",), how, ("x",), 10, 5)
     assert not any("rsc_location" in note for note in draft.notes), draft.notes
 
 
-def test_each_rule_of_a_location_counts_for_itself():
+def test_each_rule_of_a_location_applies_independently():
     topology, draft = imported(source("crm", f"{PING}location l x rule 200: #uname eq beta \\\n  "
                                              "rule -inf: not_defined pingd or pingd lt 100\n"))
     assert (topology.stack.ping.rule, topology.services["x"].domain.nodes) == ("must", ("beta", "alpha"))
@@ -232,13 +232,13 @@ def test_each_rule_of_a_location_counts_for_itself():
 
 @pytest.mark.parametrize("more", ["", "location l x rule -inf: not_defined pingd and pingd lte 0\n",
                                   "location l x rule 200: pingd gt 0\n"])
-def test_a_ping_that_keeps_nobody_away_is_said(more):
+def test_ping_without_a_rule_is_noted(more):
     topology, draft = imported(source("crm", PING + more))
     assert topology.stack.ping is None
     assert any("ps: not expressed: no service has a connectivity rule" in note for note in draft.notes)
 
 
-def test_mirrors_with_nothing_on_them_are_mounted_somewhere():
+def test_unused_drbd_resources_get_a_mount_point():
     topology, draft = imported(source("crm", f"{NODES}primitive d ocf:linbit:drbd params drbd_resource=www\nms m d\n"))
     assert topology.services["www"].filesystem.drbd == "www"
     assert any("nothing is on the DRBD resource www" in note for note in draft.notes)
@@ -248,7 +248,7 @@ def test_mirrors_with_nothing_on_them_are_mounted_somewhere():
                                "clone c f\n"))
 
 
-def test_an_agent_that_moves_an_address_is_one():
+def test_custom_address_agent_becomes_a_vip():
     topology, draft = imported(source("crm", f"{NODES}primitive x ocf:suse:aws-vpc-move-ip params ip=192.168.50.200 "
                                              "routing_table=r op monitor interval=60s\n"))
     assert str(topology.services["x"].vip.address) == "192.168.50.200"
@@ -263,7 +263,7 @@ EXPORT = "primitive e exportfs params directory=/srv/x fsid=7 clientspec=*\n"
     (f"{SERVED}{EXPORT}primitive n systemd:nfs-server\nclone c n\ngroup g f e x\norder o c g\n", "runs on every node"),
     (f"{SERVED}{EXPORT}group g f e x\n", "runs on every node"),
     (f"{SERVED}primitive n nfsserver\ngroup g f n x\n", "/etc/exports is not read")])
-def test_an_nfs_server_is_whole_whoever_starts_its_parts(text, words):
+def test_nfs_server_is_completed(text, words):
     topology, draft = imported(source("crm", NODES + text))
     assert [part.kind for part in topology.services["g"].group] == ["filesystem", "daemon", "export", "vip"]
     assert any(words in note for note in draft.notes) and not any("rsc_order" in note for note in draft.notes)
@@ -277,7 +277,7 @@ MIRRORED_GROUP = (f"{NODES}{MIRROR}primitive f Filesystem params device=/dev/drb
     ("l m rule $role=Master 50: #uname eq beta", ("beta", "alpha"), ""),
     ("l m role=Promoted -inf: alpha", ("beta",), ""), ("l m 50: beta", ("alpha", "beta"), "it is about m"),
     ("drbd-fence-by-handler-r0-m m rule $role=Master -inf: #uname ne beta", ("alpha", "beta"), "left over from an outage")])
-def test_what_is_on_a_mirror_is_where_that_would_rather_be_promoted(location, nodes, words):
+def test_promotion_preference_applies_to_the_service(location, nodes, words):
     topology, draft = imported(source("crm", f"{MIRRORED_GROUP}location {location}\n"))
     assert topology.services["f"].domain.nodes == nodes
     assert any("rsc_location" in note and words in note for note in draft.notes) is bool(words)
@@ -286,7 +286,7 @@ def test_what_is_on_a_mirror_is_where_that_would_rather_be_promoted(location, no
 @pytest.mark.parametrize(("rule", "nodes"), [
     ("-inf: site ne south", ("beta",)), ("50: site eq south and defined site", ("beta", "alpha")),
     ("-inf: not_defined site", ("alpha", "beta")), ("-inf: load ne 3", ("alpha", "beta"))])
-def test_rules_about_what_the_nodes_have_for_good(rule, nodes):
+def test_rules_on_permanent_node_attributes(rule, nodes):
     listed = "node 1: alpha attributes site=north\nnode 2: beta attributes site=south\n"
     topology, draft = imported(source("crm", f"{listed}{ADDRESS}location l x rule {rule}\n"))
     assert topology.services["x"].domain.nodes == nodes
@@ -309,14 +309,14 @@ def test_sbd_without_a_disk_fences():
     assert not any("would start no resource" in note for note in draft.notes)
 
 
-def test_truths_and_names_as_older_versions_have_them():
+def test_booleans_and_names_of_older_versions():
     text = f"{NODES}{ADDRESS.rstrip()} meta is_managed=1 allow-migrate=no resource_stickiness=100\n"
     topology, draft = imported(source("crm", f"{text}location l x 50: beta\n"))
     assert not topology.services["x"].domain.failback
     assert not any("x: " in note and "not expressed" in note for note in draft.notes), draft.notes
 
 
-def test_a_session_of_crm_is_read_without_its_answers():
+def test_crm_transcript_is_read_without_its_output():
     text = (f"ha1:~ # crm configure property stonith-enabled=false\n[root@ha1 ~]# crm configure\ncrm(live)configure# "
             f"{ADDRESS}WARNING: x: default timeout 20s for start is smaller than the advised 90\n"
             "crm(live)configure# primitive w nginx \\\n    op monitor interval=9s\ncrm(live)configure# commit\n"
@@ -341,14 +341,14 @@ DISK = "primitive f{0} Filesystem params device={1} directory=/{0} fstype=ext4\n
     (DISK.format("a", "/dev/drbd/by-res/web/0"), ["web"]), (DISK.format("a", "/dev/drbd4"), ["drbd4"]),
     (DISK.format("a", "/dev/drbd0") + DISK.format("b", "/dev/drbd1") + f"{MIRROR}group g fa fb\n"
      "colocation c inf: g m:Master\norder o m:promote g:start\n", ["r0", "drbd1"])])
-def test_what_is_on_drbd_is_so_without_a_clone_of_it(text, mirrors):
-    """DRBD 9 promotes a resource by itself, and a resource may have several volumes."""
+def test_drbd_device_without_a_clone_is_still_drbd(text, mirrors):
+    """DRBD 9 promotes resources automatically, and a resource may have several volumes."""
     topology, _ = imported(source("crm", NODES + text))
-    assert [part.drbd for one in topology.services.values() for part in one.filesystems] == mirrors
+    assert [part.drbd for item in topology.services.values() for part in item.filesystems] == mirrors
     assert topology.storage.iscsi is None
 
 
-def test_what_a_promotion_waits_for_starts_first():
+def test_predecessor_of_a_promotion_starts_first():
     text = f"{MIRRORED_GROUP}{ADDRESS}colocation d inf: m:Master x\norder p x m:promote\n"
     topology, draft = imported(source("crm", text))
     service, = topology.services.values()
@@ -356,7 +356,7 @@ def test_what_a_promotion_waits_for_starts_first():
     assert not any("rsc_order" in note or "no order" in note for note in draft.notes), draft.notes
 
 
-def test_devices_that_switch_off_whatever_they_are_asked_for():
+def test_devices_that_always_switch_off():
     text = "".join(f"primitive s{node} stonith:fence_ipmilan params pcmk_host_list={node} pcmk_reboot_action=off\n"
                    for node in ("alpha", "beta"))
     topology, draft = imported(source("crm", NODES + ADDRESS + text))
@@ -378,7 +378,7 @@ def test_a_cluster_file_system_is_mounted_on_every_node(text, fstype):
     assert (shared.active, shared.filesystem.options, topology.services["x"].after) == ("all", "acl", ("c",))
     assert topology.filesystem_type(shared.filesystem) == fstype
     assert topology.stack.quorum.without_quorum == "freeze"
-    assert all(one.dual_primary for one in topology.storage.drbd)
+    assert all(item.dual_primary for item in topology.storage.drbd)
     assert not any("rsc_" in note or "<clone>" in note or "master-max" in note for note in draft.notes), draft.notes
 
 
@@ -389,13 +389,13 @@ def test_the_lock_manager_takes_one_link():
     assert len(topology.networks_with("heartbeat")) == 1 and any("2 links: only one is kept" in note for note in draft.notes)
 
 
-def test_options_of_pcs_may_stand_before_the_agent():
+def test_pcs_options_may_precede_the_agent():
     topology, _ = imported(source("p.sh", f"{SETUP}pcs resource create v --group g IPaddr2 ip=10.0.0.200\n"
                                           "pcs resource create w --group g nginx op monitor interval=7s\n"))
     assert [part.kind for part in topology.services["g"].group] == ["vip", "daemon"]
 
 
-def test_who_is_never_where_a_mirror_is_promoted():
+def test_anti_colocation_with_a_promoted_clone():
     topology, _ = imported(source("crm", f"{MIRRORED_GROUP}{ADDRESS}colocation n -inf: x m:Master\n"))
     assert topology.services["x"].apart_from == ("f",)
 
@@ -403,7 +403,7 @@ def test_who_is_never_where_a_mirror_is_promoted():
 @pytest.mark.parametrize(("scores", "sticky", "failback", "says"), [
     ((300, 200, 100), 50, True, False), ((300, 200, 100), 150, False, True), ((300, 200, 100), 250, False, False),
     ((0, 0, -500), 0, False, False), ((100, 0, 0), 0, True, False), ((0, 0, 0), 0, False, False)])
-def test_the_first_takes_a_service_back_from_the_second(scores, sticky, failback, says):
+def test_failback_depends_on_the_lead_over_the_second_node(scores, sticky, failback, says):
     locations = "".join(f"location l{node} x {points}: {node}\n" for node, points in zip("abc", scores, strict=True))
     topology, draft = imported(source("crm", f"node a\nnode b\nnode c\n{ADDRESS}{locations}"
                                              f"rsc_defaults resource-stickiness={sticky}\n"))
@@ -424,19 +424,19 @@ def test_an_address_has_the_prefix_of_its_network(told, prefix):
 
 @pytest.mark.parametrize(("operation", "monitor"), [("interval=0s timeout=9s", 0), ("timeout=9s", 0),
                                                     ("interval=5s", 5)])
-def test_a_monitor_without_an_interval_is_the_first_look_alone(operation, monitor):
+def test_monitor_without_an_interval_is_only_a_probe(operation, monitor):
     topology, draft = imported(source("crm", f"{NODES}primitive v IPaddr2 params ip=10.0.0.200 op monitor {operation}"))
     assert topology.services["v"].vips[0].monitor == monitor
     assert any("v has no monitor operation" in note for note in draft.notes) is not bool(monitor)
 
 
-def test_what_a_rule_in_parameters_says_is_no_parameter():
+def test_rule_condition_is_not_a_parameter():
     rule = "rule role=Started date in start=2009-05-26 end=2010-05-26 or date gt 2014-01-01"
     _, draft = imported(source("crm", f"{NODES}primitive v IPaddr2 params ip=10.0.0.200 params {rule} nic=eth2\n"))
     assert [note for note in draft.notes if "depends on a rule" in note] == ["crm:3: nic=eth2: depends on a rule: not expressed"]
 
 
-def test_a_quorum_device_that_a_runbook_names_first_is_there():
+def test_quorum_device_added_before_setup_is_kept():
     topology, draft = imported(source("p.sh", f"pcs quorum device add model net host=q algorithm=lms\n{SETUP}{VIP}"
                                               "pcs stonith level\n"))
     assert topology.stack.quorum.policy == "qdevice"
@@ -453,7 +453,7 @@ def test_a_clone_that_is_not_interleaved_waits_for_all_nodes(meta):
     assert any("s: power_wait=4: not expressed" in note for note in draft.notes)
 
 
-def test_a_terminals_answers_are_no_commands():
+def test_terminal_output_is_not_read_as_commands():
     _, draft = imported(source("session.txt", (
         "[root@a ~]# pcs cluster setup c a b\nDestroying cluster on hosts: 'a', 'b'...\n[root@a ~]# pcs resource "
         "create v IPaddr2 \\\n  ip=192.168.50.200\nAssumed agent name 'ocf:heartbeat:IPaddr2' (deduced)\n"
@@ -464,7 +464,7 @@ def test_a_terminals_answers_are_no_commands():
         "session.txt:6: x: none of its resources can be converted, so it is left out"]
 
 
-def test_an_operation_of_its_own_takes_the_place_of_the_templates():
+def test_own_operation_overrides_the_templates():
     text = (f"{NODES}rsc_template t IPaddr2 op monitor interval=10s op monitor interval=11s role=Stopped\n"
             "primitive v @t params ip=10.0.0.200 op monitor interval=30s role=Started\n")
     topology, draft = imported(source("crm", text))
@@ -473,13 +473,13 @@ def test_an_operation_of_its_own_takes_the_place_of_the_templates():
 
 
 @pytest.mark.parametrize(("hosts", "says"), [("alpha", True), ("alpha,beta", False), ("", False)])
-def test_a_node_that_no_device_fences_is_said(hosts, says):
+def test_node_without_a_fence_device_is_noted(hosts, says):
     device = f"primitive s stonith:fence_virsh params {f'pcmk_host_list={hosts}' if hosts else 'ip=x'}\n"
     _, draft = imported(source("crm", f"{NODES}{ADDRESS}{device}"))
     assert any("no fencing device is for beta" in note for note in draft.notes) is says
 
 
-def test_nodes_that_are_listed_by_their_addresses_are_called_as_the_others_call_them():
+def test_nodes_listed_by_address_get_inferred_names():
     nodes = "".join(f"node {{\n ring0_addr: 10.1.1.{number}\n nodeid: {number}\n}}\n" for number in (1, 2))
     corosync = source("corosync.conf", f"totem {{\n version: 2\n}}\nnodelist {{\n{nodes}}}\n")
     topology, draft = imported(corosync, source("crm", f"{VIPS}location here v 50: beta\nlocation there w 50: alpha\n"))
@@ -488,7 +488,7 @@ def test_nodes_that_are_listed_by_their_addresses_are_called_as_the_others_call_
 
 
 @pytest.mark.parametrize("where", ["which", "command -v"])
-def test_a_program_that_is_looked_for_is_that_program(where):
+def test_looked_up_program_path_is_recognised(where):
     topology, draft = imported(source("p.sh", f"{SETUP}PCS=$({where} pcs)\n{VIP.replace('pcs', '$PCS')}"))
     assert list(topology.services) == ["v"] and not any("not read" in note for note in draft.notes)
 
@@ -496,37 +496,37 @@ def test_a_program_that_is_looked_for_is_that_program(where):
 @pytest.mark.parametrize(("name", "text"), [
     ("status.conf", "<Location /server-status>\nSetHandler server-status\n</Location>\n"),
     ("edit.php", "<?php\n$x = 1;\n?>\n<!DOCTYPE html>\n<html>\n"), ("settings.yaml", "virtual_ip: 192.168.50.200\n")])
-def test_what_lies_beside_a_clusters_files_is_not_taken_for_one(name, text):
+def test_neighbouring_files_are_not_mistaken_for_cluster_files(name, text):
     topology, draft = imported(source("crm", NODES + VIPS), source(name, text))
     assert list(topology.services) == ["v", "w"]
     assert any(name in note and "the file is ignored" in note for note in draft.notes)
 
 
-def test_quotation_marks_and_dashes_of_a_page_are_those_that_were_typed():
+def test_typographic_quotes_and_dashes_are_undone():
     text = "pcs property set –f cib stonith-enabled=“false” # – as „typed“\npcs cluster setup –name ‘x’ a b\n"
     assert decode_source("p.sh", text.encode()).text == (
         'pcs property set -f cib stonith-enabled="false" # – as "typed"\npcs cluster setup --name \'x\' a b\n')
     assert "“" in decode_source("cib.xml", "<cib a='“'/>".encode()).text
 
 
-def test_the_prompt_before_what_crm_shows_is_no_statement():
+def test_prompt_before_crm_output_is_ignored():
     _, draft = imported(source("crm.txt", f"alpha:~ # crm configure show\n{NODES}{VIPS}"))
     assert not any("not expressed" in note for note in draft.notes)
 
 
-def test_options_of_pcs_may_have_their_values_behind_a_sign():
+def test_pcs_options_accept_an_equals_sign():
     web = "pcs resource create w nginx --group=g --before=v\n"
     topology, _ = imported(source("p.sh", f"{SETUP}{VIP[:-1]} --group=g\n{web}"))
     assert [part.kind for part in topology.services["g"].group] == ["daemon", "vip"]
 
 
-def test_what_a_terminal_shows_before_a_line_that_goes_on_is_no_redirection():
+def test_continuation_prompt_is_not_a_redirection():
     topology, _ = imported(source("p.sh", f"pcs cluster setup demo --start \\\n> alpha \\\n> beta\n{VIP}"))
     assert (topology.cluster_nodes, list(topology.services)) == (("alpha", "beta"), ["v"])
 
 
-def test_all_that_a_menu_offers_is_chosen_at_its_time():
-    """Who runs it sets the cluster up first, and comes back for the rest."""
+def test_every_menu_entry_is_run():
+    """The user sets up the cluster first, and runs the script again for the other entries."""
     menu = "read -p 'choice: ' n\ncase $n in\n1)\n {} ;;\n2)\n {} ;;\n*)\n echo 1 or 2\n exit ;;\nesac\n"
     topology, _ = imported(source("p.sh", menu.format("pcs cluster setup demo alpha beta", VIP)))
     assert (topology.cluster_nodes, list(topology.services)) == (("alpha", "beta"), ["v"])
