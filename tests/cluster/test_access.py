@@ -1,4 +1,4 @@
-"""What other people's tools get a standing cluster by: read by OpenSSH itself."""
+"""The access files for other tools, checked with OpenSSH itself."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ def test_openssh_reads_the_machines_names(folder):
     assert (folder / "known_hosts").read_text().splitlines()[0] == "rs-01,10.71.4.11 ssh-ed25519 AAAA"
 
 
-def test_nobody_elses_machine_is_meant(folder):
+def test_the_options_do_not_apply_to_other_hosts(folder):
     asked = subprocess.run(["ssh", "-G", "-F", folder / "ssh_config", "example"], capture_output=True, text=True,
                            check=True)
     assert "proxycommand" not in asked.stdout and "id_ed25519" not in asked.stdout.split("identityfile")[0]
 
 
-def test_a_command_runs_where_the_machines_are(folder):
+def test_enter_runs_a_command_in_the_fabric(folder):
     ran = subprocess.run([folder / "enter", "X=a b", "env"], capture_output=True, text=True, check=True)
     assert ran.stdout == "X=a b\n"
     assert "10.71.4.12 rs-02\n" in (folder / "hosts").read_text()
 
 
-def test_connections_that_are_gone_are_no_trouble(folder):
+def test_closing_dead_connections_is_harmless(folder):
     (folder / "ssh-rs-01").touch()
     close_ssh_connections(folder)

@@ -1,4 +1,4 @@
-"""What a cluster's machines are made of, before any of them runs."""
+"""The secrets, folder and machine specifications of a cluster."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def plan(tmp_path):
     return SimpleNamespace(plan=made, seeded=seeded)
 
 
-def test_all_secrets_come_from_one():
+def test_all_secrets_derive_from_one():
     assert Secrets(b"one") == Secrets(b"one")
     one, other = Secrets(b"one"), Secrets(b"other")
     assert {one.key, one.host_key, one.bmc_password, one.storage}.isdisjoint(
@@ -35,7 +35,7 @@ def test_all_secrets_come_from_one():
     assert one.key != one.host_key
 
 
-def test_every_machine_has_its_cards_its_seed_and_its_disks(plan):
+def test_every_machine_has_its_interfaces_seed_and_disks(plan):
     specs = {spec.name: spec for spec in plan.plan.specs()}
     assert list(specs) == list(plan.plan.topology.nodes)
     assert [path.name for path in specs["san-01"].disks] == ["lun-www.raw"] and specs["rs-01"].disks == ()
@@ -44,7 +44,7 @@ def test_every_machine_has_its_cards_its_seed_and_its_disks(plan):
     assert plan.seeded == [("member", "rs-01"), ("member", "rs-02"), ("helper", "san-01")]
 
 
-def test_a_seed_is_of_all_who_have_something_to_say(plan):
+def test_every_plug_in_contributes_to_the_seed(plan):
     spec = next(plan.plan.specs())
     with tarfile.open(spec.seed) as archive, \
             tarfile.open(fileobj=archive.extractfile("etc/fenceline/first.tar")) as first:
@@ -53,7 +53,7 @@ def test_a_seed_is_of_all_who_have_something_to_say(plan):
     assert {"etc/hostname", "etc/fenceline/agent.json", "etc/iscsi/initiatorname.iscsi"} <= names
 
 
-def test_the_folder_goes_with_the_cluster_and_is_written_down(tmp_path):
+def test_the_folder_is_journalled_and_removed_with_the_cluster(tmp_path):
     journal = Journal(tmp_path / "journal.jsonl")
     with contextlib.ExitStack() as undo:
         folder = make_folder(load_topology("web-iscsi"), "0badcafe-test", journal, Secrets(bytes(32)), undo)

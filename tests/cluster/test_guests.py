@@ -1,4 +1,4 @@
-"""What a cluster's guests are made of, before and after an upgrade."""
+"""A cluster's guest images, before and after an upgrade."""
 
 import pytest
 
@@ -12,7 +12,7 @@ from tests.fakes import fake_image
 
 
 def guests(tmp_path, release=None):
-    """Those of web-iscsi, whose nodes may be upgraded to ``release``."""
+    """Return the guests of web-iscsi, with an upgrade to ``release``."""
     def ensure(progress, guest) -> GuestImage:
         image = fake_image(tmp_path / guest.release, guest.release)
         image.folder.mkdir(exist_ok=True)
@@ -22,7 +22,7 @@ def guests(tmp_path, release=None):
     return Guests(load_topology("web-iscsi").model_copy(update=newer), (), Progress(lambda line: None), ensure)
 
 
-def test_nodes_of_two_releases_are_told_as_such(tmp_path):
+def test_versions_of_two_releases_are_both_listed(tmp_path):
     made = guests(tmp_path, "trixie")
     assert [image.key for image in made.all_images()] == ["bookworm", "trixie"]
     assert made.are_as_built and made.versions("uml")["pacemaker"] == "bookworm"
@@ -41,19 +41,19 @@ def test_there_must_be_something_to_upgrade_to(tmp_path, release, said):
         made.upgrade_image("rs-01")
 
 
-def test_an_upgrade_promises_what_it_changes(tmp_path):
+def test_an_upgrade_reports_the_changed_versions(tmp_path):
     made = guests(tmp_path, "trixie")
     assert changed_versions(made.images["rs-01"], made.upgrade_image("rs-01"), "uml") == {"image": "trixie", "pacemaker": "trixie"}
 
 
-def test_a_disk_of_ones_own_boots_on_libvirt_only(tmp_path):
+def test_a_custom_disk_image_needs_libvirt(tmp_path):
     made = guests(tmp_path)
     topology = load_topology("web-iscsi")
     made.check(topology, "uml")
     made.images["rs-02"] = GuestImage("mine", tmp_path / "mine.img", None, None, None)
     made.check(topology, "libvirt")
     for driver in ("uml", "virtual"):
-        with pytest.raises(ClusterError, match="rs-02 has a disk of its own .*--driver=libvirt only"):
+        with pytest.raises(ClusterError, match="rs-02 uses your own disk image .*only with --driver=libvirt"):
             made.check(topology, driver)
     with pytest.raises(ClusterError, match="a database's tables"):
         made.check(load_topology("mysql-iscsi"), "libvirt")

@@ -1,4 +1,4 @@
-"""Whether a cluster is whole: each thing that can be wrong is seen."""
+"""Health checks: every kind of problem is detected."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def resource(**changes):
     return ResourceState(**{**values, **changes})
 
 
-def test_nothing_is_wrong(cluster):
+def test_a_healthy_cluster(cluster):
     assert health_problems(cluster) == []
 
 
@@ -37,21 +37,21 @@ def test_a_machine_that_does_not_run(cluster, node, power, said):
     assert health_problems(cluster) == [f"{node} is {said}"]
 
 
-def test_a_fault_in_force(cluster):
+def test_an_active_fault(cluster):
     cluster.faults.inject(make_fault("standby", node="rs-02"))
-    assert health_problems(cluster) == ["the fault standby is still in force"]
+    assert health_problems(cluster) == ["the fault standby is still active"]
 
 
 @pytest.mark.parametrize(("name", "parameters"), [
     ("move", {"service": "web", "node": "rs-02"}), ("config-change", {"key": "batch-limit", "value": "9"})])
-def test_a_fault_in_force_that_takes_nothing_away(cluster, name, parameters):
+def test_an_active_fault_without_impact(cluster, name, parameters):
     cluster.faults.inject(make_fault(name, **parameters))
     assert health_problems(cluster) == []
 
 
 def test_a_machine_that_its_fencing_has_switched_on_again(cluster):
     cluster.faults.inject(make_fault("power-off", node="rs-02"))
-    assert health_problems(cluster) == ["rs-02 is off", "the fault power-off is still in force"]
+    assert health_problems(cluster) == ["rs-02 is off", "the fault power-off is still active"]
     cluster.machines["rs-02"].start()
     assert health_problems(cluster) == []
 
@@ -64,7 +64,7 @@ def test_a_node_that_has_not_joined(cluster, quorum):
     assert health_problems(cluster) == ["rs-02 has not joined: its agent reports no quorum"]
 
 
-def test_the_cause_comes_without_its_effects(cluster):
+def test_a_cause_is_reported_without_its_effects(cluster):
     cluster.machines["rs-01"].state = Power.OFF
     cluster.quorum["rs-02"] = None
     cluster.answering["web"] = False
@@ -73,7 +73,7 @@ def test_the_cause_comes_without_its_effects(cluster):
     assert health_problems(cluster) == ["rs-02 has not joined: its agent reports no quorum"]
 
 
-def test_a_cluster_that_does_not_tell_its_state(cluster):
+def test_a_cluster_that_does_not_report_its_state(cluster):
     cluster.stack.broken = ClusterError("no member reports the cluster's state")
     assert health_problems(cluster) == ["no member reports the cluster's state"]
 
@@ -100,13 +100,13 @@ def test_a_service_that_does_not_answer(cluster):
     ({"fencing": ({"target": "rs-01", "status": "pending"},)}, ["the fencing of rs-01 is pending"]),
     ({"fencing": ({"target": "rs-01", "status": "success"}, {"target": "rs-01", "status": "failed"})}, []),
 ])
-def test_what_the_cluster_itself_says(cluster, changes, wanted):
+def test_problems_in_the_reported_state(cluster, changes, wanted):
     cluster.stack.changes = changes
     assert health_problems(cluster) == wanted
 
 
-def test_who_wanted_to_fence_is_asked_too(cluster, monkeypatch):
-    """Seen: a node that had hung said that all was well, and was fenced half a second later, in the next episode."""
+def test_a_node_that_requested_fencing_is_queried_too(cluster, monkeypatch):
+    """A node that resumes after a hang can report good health just before it is fenced."""
     well = cluster.stack.state()
     other = replace(well, seen_by="rs-02", members=(member(unclean=True), member(name="rs-02")))
     monkeypatch.setattr(cluster.stack, "state", lambda node=None: other if node == "rs-02" else well)
@@ -115,8 +115,8 @@ def test_who_wanted_to_fence_is_asked_too(cluster, monkeypatch):
     assert health_problems(cluster) == ["rs-01 is unclean"]
 
 
-def test_what_a_configuration_of_its_own_leaves_alone_is_not_waited_for(cluster, monkeypatch):
-    """An adopted cluster whose mistake is a maintenance mode that somebody left on is to come up with it."""
+def test_unmanaged_resources_of_a_users_configuration_are_no_problem(cluster, monkeypatch):
+    """An adopted cluster that was left in maintenance mode must still come up."""
     cluster.stack.changes = {"maintenance": True, "resources": (resource(managed=False),)}
     monkeypatch.setattr(type(cluster.topology.stack), "runs_own_configuration", True)
     assert health_problems(cluster) == []
@@ -128,7 +128,7 @@ def test_a_service_outside_of_its_domain(cluster):
     assert health_problems(cluster) == ["web runs on san-01, outside of its failover domain"]
 
 
-def test_all_that_is_wrong_is_said(cluster):
+def test_all_problems_are_reported(cluster):
     cluster.stack.changes = {"quorate": False, "failures": ("x",), "resources": (resource(failed=True),)}
     cluster.answering["web"] = False
     assert health_problems(cluster) == ["the partition of the DC has no quorum", "web-vip is Started (failed)",
@@ -138,8 +138,8 @@ def test_all_that_is_wrong_is_said(cluster):
 FAILED = ("web-filesystem_monitor_30000 on rs-01: error: Resource agent did not complete within 20s",)
 
 
-def forgets(cluster, monkeypatch, *more: str) -> list[str]:
-    """A cluster with a failed action until it is cleaned up, and ``more`` that stays wrong; what was cleaned up."""
+def with_failed_action(cluster, monkeypatch, *more: str) -> list[str]:
+    """Give the cluster a failed action until a cleanup, plus the lasting problems ``more``. Return the cleanups."""
     found = [f"{FAILED_ACTION}{failure}" for failure in FAILED]
     cleaned: list[str] = []
     monkeypatch.setattr(cluster, "problems", lambda: [*(() if cleaned else found), *more], raising=False)
@@ -147,34 +147,34 @@ def forgets(cluster, monkeypatch, *more: str) -> list[str]:
     return cleaned
 
 
-def test_what_failed_while_the_machines_booted_is_cleaned_up_once(cluster, monkeypatch):
-    """Seen on emulated machines: the first monitor was slower than its timeout, and nothing would have ended that."""
-    cleaned = forgets(cluster, monkeypatch)
+def test_failures_during_boot_are_cleaned_up_once(cluster, monkeypatch):
+    """On emulated machines the first monitor can time out, and that failure never expires."""
+    cleaned = with_failed_action(cluster, monkeypatch)
     Waits(cluster).healthy(5, may_clean_up=True)
     assert cleaned == ["all"]
 
 
-def test_a_cluster_that_stands_is_not_cleaned_up_behind_its_back(cluster, monkeypatch):
-    cleaned = forgets(cluster, monkeypatch)
+def test_a_running_cluster_is_not_cleaned_up(cluster, monkeypatch):
+    cleaned = with_failed_action(cluster, monkeypatch)
     with pytest.raises(ClusterError, match="did not complete within 20s"):
         Waits(cluster).healthy(0.3)
     assert cleaned == []
 
 
-def test_where_more_is_wrong_nothing_is_cleaned_up(cluster, monkeypatch):
-    cleaned = forgets(cluster, monkeypatch, "rs-02 is not online")
+def test_no_cleanup_while_other_problems_remain(cluster, monkeypatch):
+    cleaned = with_failed_action(cluster, monkeypatch, "rs-02 is not online")
     with pytest.raises(ClusterError, match="rs-02 is not online"):
         Waits(cluster).healthy(0.3, may_clean_up=True)
     assert cleaned == []
 
 
 @pytest.mark.parametrize(("waited", "told"), [(0.2, True), (0.02, False)])
-def test_a_host_that_has_too_much_to_do_is_named(cluster, monkeypatch, waited, told):
-    """Seen on two cores with a load of 14: every agent timed out, and nothing said why."""
+def test_an_overloaded_host_is_reported(cluster, monkeypatch, waited, told):
+    """On an overloaded host every agent times out, and the error must say why."""
     def problems():
         cluster.log.record("host", None, "host.waited", {"over": 0.2, "seconds": {"rs-01": waited}})
         return ["web-vip is Started (failed)"]
     monkeypatch.setattr(cluster, "problems", problems, raising=False)
     with pytest.raises(ClusterError, match="web-vip is Started") as caught:
         Waits(cluster).healthy(0.5)
-    assert ("this host has too much else to do" in caught.value.message) is told
+    assert ("the host is overloaded" in caught.value.message) is told

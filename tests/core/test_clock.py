@@ -1,4 +1,4 @@
-"""The clock that is handed in: what waits, waits by it, and by no other."""
+"""The injected clock: flags, deadlines and polls wait on it and on no other clock."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from fenceline.observe.log import EventLog
 from tests.clocks import PATIENCE, FakeClock
 
 
-def test_the_hosts_clock_goes_on_by_itself():
+def test_the_host_clock_advances():
     before = HOST_CLOCK.now_ns()
     HOST_CLOCK.sleep(0.01)
     assert (HOST_CLOCK.now_ns() - before) / 1e9 >= 0.01
-    HOST_CLOCK.sleep(-1)  # past already: at once
+    HOST_CLOCK.sleep(-1)  # a negative duration returns at once
 
 
-def test_a_flag_is_waited_for_as_long_as_the_clock_says():
+def test_a_flag_times_out_on_its_clock():
     clock = FakeClock()
     flag = Flag(clock)
     assert not flag.wait(3600) and clock.now() == pytest.approx(3600)
@@ -28,7 +28,7 @@ def test_a_flag_is_waited_for_as_long_as_the_clock_says():
     assert flag.wait(3600) and flag.is_set() and clock.now() == pytest.approx(3600)
 
 
-def test_a_flag_wakes_who_waits_for_it():
+def test_a_flag_wakes_its_waiters():
     flag = Flag(HOST_CLOCK)
     woken = threading.Event()
     HOST_CLOCK.thread(lambda: flag.wait() and woken.set(), "waits")
@@ -37,7 +37,7 @@ def test_a_flag_wakes_who_waits_for_it():
     assert woken.wait(PATIENCE)
 
 
-def test_a_deadline_is_by_its_own_clock():
+def test_a_deadline_uses_its_clock():
     clock = FakeClock()
     deadline = Deadline(clock, 2)
     clock.sleep(1.5)
@@ -46,17 +46,17 @@ def test_a_deadline_is_by_its_own_clock():
     assert (deadline.remaining_s, deadline.has_passed) == (0.0, True)
 
 
-def test_what_is_so_already_takes_no_time():
+def test_a_true_condition_takes_no_time():
     clock = FakeClock()
     assert poll_until(clock, lambda: True, 0, "it") == 0 == clock.now()
 
 
-def test_what_comes_to_be_so_takes_the_time_that_it_took():
+def test_polling_returns_the_time_waited():
     clock = FakeClock()
     assert poll_until(clock, lambda: clock.now() >= 0.95, 5, "it") == pytest.approx(1.0)
 
 
-def test_what_does_not_is_asked_until_the_end_and_told():
+def test_a_false_condition_is_polled_until_the_timeout():
     clock, asked = FakeClock(), []
     with pytest.raises(Timeout, match=r"waited 2 s for the cup to be full") as caught:
         poll_until(clock, lambda: asked.append(clock.now()), 2, "the cup to be full", interval_s=0.5)
@@ -65,7 +65,7 @@ def test_what_does_not_is_asked_until_the_end_and_told():
         poll_until(clock, lambda: False, 1, "the cup", lambda text, waited: FaultError(text))
 
 
-def test_what_costs_more_the_longer_it_takes_is_asked_more_rarely():
+def test_backoff_reduces_the_number_of_polls():
     clock, asked = FakeClock(), []
     with pytest.raises(Timeout):
         poll_until(clock, lambda: asked.append(clock.now()), 150, "it", backoff=0.1)

@@ -1,4 +1,4 @@
-"""Which project the command stands in, and what that says."""
+"""Finding the current project and reading its settings."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ def root(tmp_path):
     return tmp_path
 
 
-def test_the_nearest_folder_upwards(root):
+def test_the_nearest_enclosing_project_wins(root):
     for start in (root, root / "features", root / "features" / "storage"):
         found = current_project(start)
         assert (found.root, found.topologies) == (root, (root / "topologies",))
         assert found.runs == root / "reports" / "runs"
 
 
-def test_where_there_is_none_it_is_the_folder_itself(tmp_path):
+def test_without_a_project_the_folder_itself_is_used(tmp_path):
     (tmp_path / "deep").mkdir()
     assert current_project(tmp_path / "deep").root == tmp_path / "deep"
 
 
-def test_the_working_directory_is_where_one_stands(root, monkeypatch):
+def test_the_search_starts_in_the_working_directory(root, monkeypatch):
     monkeypatch.chdir(root / "features")
     assert current_project().root == root
 
@@ -44,7 +44,7 @@ def test_folders_are_named_as_in_pytest(root, name, text, wanted):
 
 
 @pytest.mark.parametrize(("name", "text"), [("pytest.ini", "fenceline_topologies = a\n"), ("pyproject.toml", "[tool")])
-def test_what_is_no_setting_is_said_with_its_file(root, name, text):
+def test_invalid_settings_are_reported_with_their_file(root, name, text):
     (root / name).write_text(text)
     with pytest.raises(ProjectError, match=name) as error:
         current_project(root)

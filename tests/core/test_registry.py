@@ -1,4 +1,4 @@
-"""One registry for everything of which there may be more than one."""
+"""The plug-in registries."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from fenceline.model.stack import STACKS, default_stack
 
 @pytest.fixture
 def plug_in(tmp_path, monkeypatch):
-    """A package of modules that are found as entry points; call it with their texts."""
+    """Return a function that installs modules, given as source text, as entry points."""
     folder = tmp_path / "coffee"
     folder.mkdir()
     monkeypatch.syspath_prepend(str(tmp_path))
@@ -37,20 +37,20 @@ def plug_in(tmp_path, monkeypatch):
         del sys.modules[name]
 
 
-def test_what_the_modules_of_an_entry_point_register_is_found_by_name(plug_in):
+def test_registered_items_are_found_by_name(plug_in):
     found = plug_in(one="from coffee_registry import FOUND\nFOUND.register('spilled', 1)",
                     two="from coffee_registry import FOUND\nFOUND.register('cold', 2)")
     assert list(found) == ["cold", "spilled"]
     assert found["spilled"] == found.find("spilled") == 1
 
 
-def test_nothing_is_imported_before_it_is_asked_for(plug_in):
+def test_entry_points_are_imported_lazily(plug_in):
     found = plug_in(one="raise RuntimeError")
     assert found.register("here", 1) == 1
     assert "coffee" not in sys.modules
 
 
-def test_two_of_one_name_are_refused_and_both_are_named(plug_in):
+def test_a_duplicate_name_is_refused_with_both_sources(plug_in):
     text = "from coffee_registry import FOUND\nFOUND.register('spilled', 1)"
     found = plug_in(points=("coffee.one", "coffee.two"), one=text, two=text)
     with pytest.raises(HostError, match=r"'spilled' is there twice: from coffee.one and from coffee.two"):
@@ -59,12 +59,12 @@ def test_two_of_one_name_are_refused_and_both_are_named(plug_in):
 
 def test_a_plug_in_that_cannot_be_imported_is_named_with_its_error(plug_in):
     found = plug_in(one="import nothing_of_that_name")
-    for _ in range(2):  # asked again, it is not forgotten
+    for _ in range(2):  # the error is raised again on a second access
         with pytest.raises(HostError, match="plug-in 'coffee' of coffee can't be imported: ModuleNotFoundError"):
             len(found)
 
 
-def test_one_that_asks_for_another_is_not_blamed_for_it(plug_in):
+def test_a_plug_in_is_not_blamed_for_its_dependencys_error(plug_in):
     plug_in(one="from fenceline.core.errors import HostError\nraise HostError('the fault of another')")
     with pytest.raises(HostError, match="^the fault of another$"):
         registry.modules("step")
@@ -90,8 +90,8 @@ def test_a_module_that_cannot_be_imported_is_named_with_its_error(plug_in):
         registry.modules("step")
 
 
-def test_a_checkout_whose_entry_points_were_not_installed_says_so_wherever_something_is_missing(plug_in):
-    assert registry.stale_checkout() == ""  # of this one
+def test_a_stale_checkout_is_named_in_every_error(plug_in):
+    assert registry.stale_checkout() == ""  # this checkout is up to date
     found = plug_in(one="from coffee_registry import FOUND\nFOUND.register('cold', 2)")
     root = registry.Path(registry.__file__).parents[2]
     stale = rf"the entry points of {root} are not installed .+ \(missing: .*iscsi.*\): pip install -e {root}$"
@@ -103,7 +103,7 @@ def test_a_checkout_whose_entry_points_were_not_installed_says_so_wherever_somet
         len(plug_in(points=()))
 
 
-def test_a_stack_for_a_topology_that_names_none_is_a_plug_in_too(monkeypatch):
-    monkeypatch.setattr(STACKS, "_there", {})
-    with pytest.raises(HostError, match="no installed plug-in provides the stack of a topology that says nothing of"):
+def test_the_default_stack_is_a_plug_in_too(monkeypatch):
+    monkeypatch.setattr(STACKS, "_items", {})
+    with pytest.raises(HostError, match="no installed plug-in provides the default stack"):
         default_stack()

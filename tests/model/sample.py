@@ -1,4 +1,4 @@
-"""A topology as a mapping, and changes to it."""
+"""A sample topology as a mapping, with overrides."""
 
 from __future__ import annotations
 
@@ -14,19 +14,22 @@ GONE = object()
 
 
 def raw(**changes: Any) -> dict[str, Any]:
-    """web-iscsi with ``changes``: a path with __ between its parts (numbers are indices, rs_01 is the node), and its
-    value or GONE."""
-    made = copy.deepcopy(yaml.safe_load((TOPOLOGY_DIR / "web-iscsi.yaml").read_text()))
+    """Return web-iscsi with ``changes``.
+
+    Each key is a field path joined with ``__``, in which numbers are indices and rs_01 is the node rs-01. Each value is
+    the new value, or GONE to delete the field.
+    """
+    topology = copy.deepcopy(yaml.safe_load((TOPOLOGY_DIR / "web-iscsi.yaml").read_text()))
     for path, value in changes.items():
-        place: Any = made
-        words = [re.sub("^rs_", "rs-", word) for word in path.split("__")]
-        *parents, last = [int(word) if word.isdigit() else word for word in words]
-        for part in parents:
-            place = place.setdefault(part, {}) if isinstance(place, dict) else place[part]
-        if isinstance(place, list) and last == len(place):
-            place.append(value)
+        parent: Any = topology
+        keys = [re.sub("^rs_", "rs-", key) for key in path.split("__")]
+        *parents, last = [int(key) if key.isdigit() else key for key in keys]
+        for step in parents:
+            parent = parent.setdefault(step, {}) if isinstance(parent, dict) else parent[step]
+        if isinstance(parent, list) and last == len(parent):
+            parent.append(value)
         elif value is GONE:
-            del place[last]
+            del parent[last]
         else:
-            place[last] = value
-    return made
+            parent[last] = value
+    return topology

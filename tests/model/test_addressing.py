@@ -1,4 +1,4 @@
-"""Addresses: nobody has another's."""
+"""The address plan: every address is unique."""
 
 from __future__ import annotations
 
@@ -21,33 +21,34 @@ from fenceline.model.load import TOPOLOGY_DIR, load_topology, parse_topology
 from tests.model.sample import raw
 
 
-def _with(name: str, others: dict, prefix: int, **roles: int) -> dict:
-    """The shipped topology ``name`` with ``others`` and so many machines of each of ``roles``, in larger subnets."""
-    made = yaml.safe_load((TOPOLOGY_DIR / f"{name}.yaml").read_text())
-    made["nodes"] = others | {f"{role}-{number}": {"role": role}
+def _scaled_topology(name: str, others: dict, prefix: int, **roles: int) -> dict:
+    """Return the shipped topology ``name`` with the nodes ``others``, a count of machines per role, and larger subnets.
+    """
+    settings = yaml.safe_load((TOPOLOGY_DIR / f"{name}.yaml").read_text())
+    settings["nodes"] = others | {f"{role}-{number}": {"role": role}
                               for role, count in roles.items() for number in range(count)}
-    for number, network in enumerate(made["networks"].values()):
+    for number, network in enumerate(settings["networks"].values()):
         network["subnet"] = f"10.{number}.4.0/{prefix}"
-    made["services"], made["fencing"] = {}, {"method": "ipmi"}
-    made["stack"]["quorum"] = {}
-    return made
+    settings["services"], settings["fencing"] = {}, {"method": "ipmi"}
+    settings["stack"]["quorum"] = {}
+    return settings
 
 
-STORES = {"san-01": {"role": "storage"}, "san-02": {"role": "storage"}, "qd-01": {"role": "quorum-device"}}
+HELPER_NODES = {"san-01": {"role": "storage"}, "san-02": {"role": "storage"}, "qd-01": {"role": "quorum-device"}}
 TOPOLOGIES = {**{path.stem: None for path in TOPOLOGY_DIR.glob("*.yaml")},
-              "as many as a /24 has room for": _with("web-iscsi", STORES, 24, cluster=16),
-              "one more": _with("web-iscsi", STORES, 23, cluster=17),
-              "remote nodes, too": _with("web-remote", {}, 22, cluster=MAX_OF_ROLE["cluster"],
+              "as many as a /24 has room for": _scaled_topology("web-iscsi", HELPER_NODES, 24, cluster=16),
+              "one more": _scaled_topology("web-iscsi", HELPER_NODES, 23, cluster=17),
+              "remote nodes, too": _scaled_topology("web-remote", {}, 22, cluster=MAX_OF_ROLE["cluster"],
                                          remote=MAX_OF_ROLE["remote"])}
 
 
 @pytest.fixture(params=TOPOLOGIES)
 def topology(request):
-    made = TOPOLOGIES[request.param]
-    return parse_topology(made, "x") if made else load_topology(request.param)
+    settings = TOPOLOGIES[request.param]
+    return parse_topology(settings, "x") if settings else load_topology(request.param)
 
 
-def test_no_two_have_the_same_address(topology):
+def test_addresses_are_unique(topology):
     for network, settings in topology.networks.items():
         members = [node for node in topology.nodes if network in topology.networks_of(node)]
         used = [address(topology, node, network) for node in members] + [harness_address(topology, network)]
@@ -56,28 +57,28 @@ def test_no_two_have_the_same_address(topology):
         if settings.role == "service":
             used += [service.vip.address for service in topology.services.values() if service.vip]
         assert len(used) == len(set(used)), network
-        assert all(one in settings.subnet for one in used)
+        assert all(used_address in settings.subnet for used_address in used)
         assert not {settings.subnet.network_address, settings.subnet.broadcast_address} & set(used)
 
 
-def test_no_two_cards_have_the_same_mac_and_each_leads_to_its_node(topology):
+def test_macs_are_unique_and_map_to_their_node(topology):
     macs = {(node, network): mac(topology, node, network)
             for node in topology.nodes for network in topology.networks_of(node)}
     assert len(set(macs.values())) == len(macs)
-    for (node, _), one in macs.items():
-        assert node_of_mac(topology, one) == node_of_mac(topology, one.upper()) == node
-        first = int(one[:2], 16)
+    for (node, _), node_mac in macs.items():
+        assert node_of_mac(topology, node_mac) == node_of_mac(topology, node_mac.upper()) == node
+        first = int(node_mac[:2], 16)
         assert first & 2 and not first & 1  # locally administered, unicast
     assert node_of_mac(topology, "00:16:3e:00:00:66") is None
 
 
-def test_cards_are_counted_without_a_gap(topology):
+def test_interfaces_are_numbered_without_gaps(topology):
     for node in topology.nodes:
         names = [device(topology, node, network) for network in topology.networks_of(node)]
         assert names == [f"eth{number}" for number in range(len(names))]
 
 
-def test_the_plan_of_the_documentation(web):
+def test_addresses_match_the_documented_plan(web):
     assert str(management_address(web, "rs-02")) == "10.71.4.12"
     assert str(bmc_address(web, "rs-01")) == "10.71.4.111"
     assert str(address(web, "san-01", "storage")) == "10.71.3.41"

@@ -1,4 +1,4 @@
-"""What a guest is made of: how a topology says it, and how a node's own is laid over that."""
+"""The ``guest`` section of a topology, and how a node's guest overrides it."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ def changed(**changes):
     return load_with_overrides("web-iscsi", (), changes, "the test")
 
 
-def test_all_guests_are_debian_12_unless_it_is_said():
+def test_guests_default_to_debian_12():
     topology = load_topology("web-iscsi")
     assert all(topology.guest_of(node) == Guest() for node in topology.nodes)
     assert Guest().release == "bookworm"
 
 
-def test_a_nodes_guest_is_laid_over_the_topologys():
+def test_a_nodes_guest_is_merged_over_the_topologys():
     topology = changed(guest={"release": "trixie", "packages": ["a1"], "files": {"/x": "1", "/y": "1"}},
                        nodes={"rs-01": {"guest": {"release": "bookworm", "packages": ["b1"], "files": {"/y": "2"}}},
                               "rs-02": {"guest": {"run": ["true"]}}})
@@ -35,16 +35,16 @@ def test_a_nodes_guest_is_laid_over_the_topologys():
     ("web-iscsi", {"guest": {"image": "own.qcow2"}}, "bookworm"),
     ("web-upgrade", None, "bookworm"),
 ])
-def test_the_release_that_is_asked_for_is_that_of_who_says_nothing(name, changes, release):
+def test_the_release_option_applies_only_if_the_topology_sets_none(name, changes, release):
     topology = load_with_overrides(name, (), changes, "the test", "trixie")
     assert {topology.guest_of(node).release for node in topology.nodes} == {release}
 
 
-def test_what_its_services_need_is_in_it():
+def test_a_guest_has_the_packages_that_the_topology_needs():
     assert load_topology("web-iscsi-levels").guest_of("rs-01").packages == ("snmp",)
 
 
-def test_debs_are_said_from_where_the_file_is(tmp_path):
+def test_debs_are_relative_to_the_topology_file(tmp_path):
     raw = yaml.safe_load(dump_topology(load_topology("web-iscsi")))
     raw["guest"] = {"debs": "build"}
     raw["nodes"]["rs-01"]["guest"] = {"debs": ["one.deb", str(tmp_path / "two.deb")]}
@@ -60,6 +60,6 @@ def test_debs_are_said_from_where_the_file_is(tmp_path):
 @pytest.mark.parametrize(("guest", "words"), [
     ({"release": "woody"}, "guest.release.*bookworm.*trixie.*sid"), ({"packages": ["A b"]}, "guest.packages"),
     ({"sources": ["http://x"]}, "guest.sources"), ({"files": {"x": "y"}}, "guest.files"), ({"deb": "x"}, "guest.deb")])
-def test_what_can_not_be_is_said_with_its_place(guest, words):
+def test_invalid_values_are_reported_with_their_field(guest, words):
     with pytest.raises(TopologyError, match=words):
         changed(guest=guest)

@@ -1,4 +1,4 @@
-"""Wrong values: refused with the place and the way out, taken where they are planted."""
+"""Known misconfigurations are refused with a remedy, and accepted as seeded defects."""
 
 from __future__ import annotations
 
@@ -26,24 +26,24 @@ MISTAKES = {
 }
 
 
-def mistaken(name: str) -> dict:
-    """The sample with one mistake, such as it is for that stack."""
-    made = raw(**MISTAKES[name])
-    if made["stack"]["kind"] == "keepalived":
-        service = made["services"]["web"]
-        service["group"] = [part for part in service["group"] if part["kind"] == "vip"]
+def with_mistake(name: str) -> dict:
+    """Return the sample topology with the mistake ``name``, adapted to its stack."""
+    settings = raw(**MISTAKES[name])
+    if settings["stack"]["kind"] == "keepalived":
+        service = settings["services"]["web"]
+        service["group"] = [resource for resource in service["group"] if resource["kind"] == "vip"]
         service["domain"] |= {"failback": name == "two-masters"}
-    return made
+    return settings
 
 
 @pytest.mark.parametrize("name", MISTAKES)
-def test_it_is_refused_unless_it_is_planted(name):
-    with pytest.raises(TopologyError, match=re.escape(f"; to plant that mistake say mistakes: [{name}]")) as caught:
-        parse_topology(mistaken(name), "x")
+def test_a_mistake_is_refused_unless_it_is_listed(name):
+    with pytest.raises(TopologyError, match=re.escape(f"; to seed this defect on purpose, set mistakes: [{name}]")) as caught:
+        parse_topology(with_mistake(name), "x")
     assert len(str(caught.value).splitlines()) == 2, "one message"
-    assert parse_topology(mistaken(name) | {"mistakes": [name]}, "x").mistakes == (name,)
+    assert parse_topology(with_mistake(name) | {"mistakes": [name]}, "x").mistakes == (name,)
 
 
-def test_one_that_is_planted_and_not_there_is_refused():
-    with pytest.raises(TopologyError, match="mistakes: two-masters: no such mistake is in this topology"):
+def test_a_listed_mistake_that_is_absent_is_refused():
+    with pytest.raises(TopologyError, match="mistakes: two-masters: this topology does not have that mistake"):
         parse_topology(raw(mistakes=["two-masters"]), "x")

@@ -1,4 +1,4 @@
-"""Remote nodes: who they are to the rest of the topology, and what they can't be part of."""
+"""Remote nodes: their place in a topology, and the configurations that do not support them."""
 
 import pytest
 
@@ -22,8 +22,8 @@ def test_a_remote_node_runs_services_and_is_no_member():
 @pytest.mark.parametrize(("changes", "words"), [
     ({"stack": {"kind": "heartbeat", "quorum": None, "token": None}}, "remote"),
     ({"nodes": {"san": {"role": "storage"}}, "networks": {"storage": {"role": "storage", "subnet": "10.78.3.0/24"}},
-      "storage": {"nfs": {"server": "san", "exports": [{"name": "x"}]}}}, "leave storage out")])
-def test_what_it_can_not_be_part_of(changes, words):
+      "storage": {"nfs": {"server": "san", "exports": [{"name": "x"}]}}}, "remove the storage section")])
+def test_unsupported_configurations_are_refused(changes, words):
     raw = merged(BASE, changes)
     if "stack" in changes:
         raw["stack"] = {"kind": "heartbeat"}
@@ -31,7 +31,7 @@ def test_what_it_can_not_be_part_of(changes, words):
         parse_topology(raw, "x")
 
 
-def test_its_seed():
+def test_the_seed_of_a_remote_node():
     stack = make_stack(TOPOLOGY, {}, "secret", lambda node: True)
     key = make_key(bytes(32))
     seeds = {node: base_seed(TOPOLOGY, node, key, key) for node in ("node1", "remote1")}

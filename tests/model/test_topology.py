@@ -1,4 +1,4 @@
-"""Topology files: every error at once, each with its path; what is loaded can be dumped and loaded again."""
+"""Topology files: all errors are reported at once with their paths, and a loaded topology survives a dump."""
 
 from __future__ import annotations
 
@@ -34,16 +34,16 @@ from tests.model.wrong_values import WRONG_VALUES
 
 SHIPPED = sorted(path.stem for path in TOPOLOGY_DIR.glob("*.yaml"))
 MANY = {f"n{number}": {} for number in range(101)}
-PART = "services__web__group__"
+GROUP = "services__web__group__"
 HEARTBEAT = {"stack": {"kind": "heartbeat"}, "fencing": {"method": "none"}}
 KEEPALIVED = {"stack": {"kind": "keepalived"}, "fencing": {"method": "none"}}
 #: The sample's file system, exported by a server that is the group's daemon; app is the client.
 SERVER = {"nodes__app": {"role": "client"}, "services__web__client": {"node": "app"},
-          PART + "2": {"kind": "daemon", "name": "nfs-server"}, PART + "3": {"kind": "export"}}
+          GROUP + "2": {"kind": "daemon", "name": "nfs-server"}, GROUP + "3": {"kind": "export"}}
 
 
 def errors(**changes) -> list[str]:
-    """The lines of what is said of the sample with ``changes``."""
+    """Return the error lines for the sample with ``changes``."""
     with pytest.raises(TopologyError) as caught:
         parse_topology(raw(**changes), "x.yaml")
     first, *lines = str(caught.value).splitlines()
@@ -51,36 +51,36 @@ def errors(**changes) -> list[str]:
     return [line.strip() for line in lines]
 
 
-# one for every line of consistency.py that finds something
+# one case for every message of the validation modules
 SBD = {"fencing__method": "sbd", "fencing__sbd": {"luns": ["sbd"]},
        "storage__iscsi__luns__1": {"name": "sbd", "size": "4M", "filesystem": None}}
 INCONSISTENT = {
     "remote for keepalived": ({"nodes__far": {"role": "remote"}, "stack": {"kind": "keepalived"}},
                               "nodes.far.role: remote nodes are for the stack pacemaker"),
-    "remote with a disk": ({"nodes__far": {"role": "remote"}}, "nodes.far.role: no disk is shared with a remote node"),
-    "remote with sbd": ({**SBD, "nodes__far": {"role": "remote"}}, "nodes.far.role: a remote node has no SBD here"),
+    "remote with a disk": ({"nodes__far": {"role": "remote"}}, "nodes.far.role: remote nodes cannot use shared storage"),
+    "remote with sbd": ({**SBD, "nodes__far": {"role": "remote"}}, "nodes.far.role: SBD is not supported on remote nodes"),
     "sbd without sbd": ({"fencing__method": "sbd"}, "fencing.sbd: the method sbd needs its luns"),
     "sbd of another method": ({"fencing__sbd": {}}, "fencing.sbd: has no meaning with the method ipmi"),
     "sbd of another stack": ({**SBD, "stack": {"kind": "keepalived"}}, "fencing.method: sbd is for the stack"),
-    "sbd switches nothing off": ({**SBD, "fencing__action": "off"}, "fencing.action: a watchdog can't leave"),
+    "sbd switches nothing off": ({**SBD, "fencing__action": "off"}, "fencing.action: a watchdog cannot leave"),
     "sbd on a LUN that is not there": ({**SBD, "fencing__sbd": {"luns": ["pills"]}},
                                        "fencing.sbd.luns: there is no LUN 'pills'"),
     "sbd on a LUN with files": ({**SBD, "fencing__sbd": {"luns": ["www"]}},
                                 "fencing.sbd.luns: the LUN 'www' has a file system"),
-    "sbd on two LUNs": ({**SBD, "fencing__sbd": {"luns": ["sbd", "www"]}}, "fencing.sbd.luns: take one or three"),
+    "sbd on two LUNs": ({**SBD, "fencing__sbd": {"luns": ["sbd", "www"]}}, "fencing.sbd.luns: use one, three or none"),
     "sbd on the same LUN twice": ({**SBD, "fencing__sbd": {"luns": ["sbd", "sbd", "sbd"]}},
                                   "fencing.sbd.luns: 'sbd' is there twice"),
-    "a watchdog alone for two": ({**SBD, "fencing__sbd": {}}, "fencing.sbd: without luns a node must know by quorum"),
-    "a head start of nobody": ({**SBD, "fencing__sbd": {}}, "fencing.delay: nobody shoots"),
+    "a watchdog alone for two": ({**SBD, "fencing__sbd": {}}, "fencing.sbd: without luns a node must detect the loss of quorum"),
+    "a head start of nobody": ({**SBD, "fencing__sbd": {}}, "fencing.delay: has no effect without luns"),
     "a watchdog faster than the quorum device": (
         {**SBD, "nodes__q": {"role": "quorum-device"}, "stack__quorum": {"policy": "qdevice", "device": "q"}},
         "fencing.sbd.watchdog_timeout: 5 s is less than the quorum device may take"),
     "reservations of another stack": ({"fencing": {"method": "scsi"}, "stack": {"kind": "heartbeat"}},
                                       "fencing.method: scsi is for the stack"),
     "reservations without a disk": ({"fencing": {"method": "scsi"}, "storage__iscsi": None},
-                                    "fencing.method: scsi takes the disks from a lost node, and there is no LUN"),
+                                    "fencing.method: scsi cuts a lost node off from its disks, but there is no LUN"),
     "sbd in split seconds": ({**SBD, "fencing__sbd": {"luns": ["sbd"], "watchdog_timeout": "2500ms"}},
-                             "fencing.sbd.watchdog_timeout: whole seconds"),
+                             "fencing.sbd.watchdog_timeout: must be whole seconds"),
     "msgwait too short": ({**SBD, "fencing__sbd": {"luns": ["sbd"], "watchdog_timeout": 5, "msgwait": 5}},
                           "fencing.sbd.msgwait: 5 s is not longer than watchdog_timeout, 5 s"),
     "fencing gives up before msgwait": ({**SBD, "fencing__timeout": "11s"},
@@ -105,7 +105,7 @@ INCONSISTENT = {
     "subnet too small for so many": (
         {"nodes": {**dict(list(MANY.items())[:17]), "san-01": {"role": "storage"}}, "services": {}, "fencing": {},
          "stack": {"kind": "pacemaker"}},
-        "networks.heartbeat.subnet: 10.71.1.0/24 is too small, take a /23"),
+        "networks.heartbeat.subnet: 10.71.1.0/24 is too small, use a /23"),
     "subnet not private": (
         {"networks__heartbeat__subnet": "8.8.8.0/24"}, "networks.heartbeat.subnet: 8.8.8.0/24 is not a private"),
     "subnet loopback": (
@@ -149,10 +149,10 @@ INCONSISTENT = {
     "delay of a stranger": (
         {"fencing__delay": {"san-01": "1s"}}, "fencing.delay.san-01: there is no cluster node 'san-01'"),
     "VIP elsewhere": (
-        {PART + "1__address": "10.0.0.200"},
+        {GROUP + "1__address": "10.0.0.200"},
         "services.web.group.1.address: 10.0.0.200 is not in the service network 192.168.98.0/24"),
     "VIP among the machines": (
-        {PART + "1__address": "192.168.98.11"}, "services.web.group.1.address: 192.168.98.11 is rs-01's own"),
+        {GROUP + "1__address": "192.168.98.11"}, "services.web.group.1.address: 192.168.98.11 is the fixed address of rs-01"),
     "address in another network": (
         {"nodes__rs-01": {"addresses": {"service": "10.0.0.1"}}},
         "nodes.rs-01.addresses.service: 10.0.0.1 is not in 192.168.98.0/24"),
@@ -162,24 +162,24 @@ INCONSISTENT = {
     "BMC in another network": (
         {"nodes__rs-01": {"bmc": "10.0.0.1"}}, "nodes.rs-01.bmc: 10.0.0.1 is not in 10.71.4.0/24"),
     "BMC with a machine's address": (
-        {"nodes__rs-01": {"bmc": "10.71.4.12"}}, "nodes.rs-01.bmc: 10.71.4.12 is rs-02's already"),
+        {"nodes__rs-01": {"bmc": "10.71.4.12"}}, "nodes.rs-01.bmc: 10.71.4.12 is already used by rs-02"),
     "address of another machine": (
         {"nodes__rs-01": {"addresses": {"service": "192.168.98.12"}}},
-        "nodes.rs-02.addresses.service: 192.168.98.12 is rs-01's already"),
+        "nodes.rs-02.addresses.service: 192.168.98.12 is already used by rs-01"),
     "ids without a configuration": (
         {"stack__ids": {"web": "g-web"}}, "stack.ids: have no meaning without stack.config"),
     "ids of no service": (
         {"stack__ids": {"wbe": "g-web"}, "stack__config": "own"}, "stack.ids.wbe: there is no service 'wbe'"),
     "VIP of another service": (
         {"services__second": {"group": [{"kind": "vip", "address": "192.168.98.244"}]}},
-        "services.second.group.0.address: 192.168.98.244 is web's already"),
+        "services.second.group.0.address: 192.168.98.244 is already used by web"),
     "unknown LUN": (
-        {PART + "0__lun": "moon"}, "services.web.group.0.lun: there is no LUN 'moon' in storage.iscsi.luns"),
+        {GROUP + "0__lun": "moon"}, "services.web.group.0.lun: there is no LUN 'moon' in storage.iscsi.luns"),
     "LUN without file system": (
         {"storage__iscsi__luns": [{"name": "www", "filesystem": None}]},
         "services.web.group.0.lun: the LUN 'www' has no file system"),
     "daemon without root": (
-        {"services__web__group": [{"kind": "daemon"}]}, "services.web.group.0.document_root: needed"),
+        {"services__web__group": [{"kind": "daemon"}]}, "services.web.group.0.document_root: required"),
     "database without file system": (
         {"services__web__group": [{"kind": "daemon", "name": "mariadb"}]},
         "services.web.group.0: mariadb keeps its data on the group's file system, and there is none"),
@@ -187,26 +187,26 @@ INCONSISTENT = {
         {"services__web__group": [{"kind": "daemon", "name": "mariadb"}, {"kind": "filesystem", "lun": "www"}]},
         "services.web.group.0: mariadb must start after the file system"),
     "database elsewhere": (
-        {PART + "2": {"kind": "daemon", "name": "mariadb", "document_root": "/srv/www"}},
+        {GROUP + "2": {"kind": "daemon", "name": "mariadb", "document_root": "/srv/www"}},
         "services.web.group.2.document_root: mariadb keeps its data on the group's file system"),
     "database by nginx's agent": (
-        {PART + "2": {"kind": "daemon", "name": "mariadb", "agent": "ocf:heartbeat:nginx"}},
+        {GROUP + "2": {"kind": "daemon", "name": "mariadb", "agent": "ocf:heartbeat:nginx"}},
         "services.web.group.2.agent: ocf:heartbeat:nginx does not start mariadb; use one of ocf:heartbeat:mysql"),
     "two databases": (
-        {PART + "2": {"kind": "daemon", "name": "mariadb"},
+        {GROUP + "2": {"kind": "daemon", "name": "mariadb"},
          "services__db": {"group": [{"kind": "filesystem", "lun": "www", "mountpoint": "/data"},
                                     {"kind": "daemon", "name": "mariadb"}]}},
         "services: web and db each have a mariadb, but a node has only one configuration for it"),
     "database on a small LUN": (
-        {PART + "2": {"kind": "daemon", "name": "mariadb"}},
+        {GROUP + "2": {"kind": "daemon", "name": "mariadb"}},
         "services.web.group.0.lun: mariadb needs a file system of 128M at least, 'www' has 64M"),
     "two VIPs": (
         {**HEARTBEAT, "services__web__group": [{"kind": "vip", "address": "192.168.98.244"},
                                                {"kind": "vip", "address": "192.168.98.245"}]},
-        "services.web.group: more than one vip: the stack pacemaker can, heartbeat can't here"),
+        "services.web.group: more than one vip: this is supported with pacemaker, not with heartbeat"),
     "two file systems": (
         {**HEARTBEAT, "storage__iscsi__luns__1": {"name": "more", "size": "64M", "filesystem": "ext4"},
-         PART + "3": {"kind": "filesystem", "lun": "more", "mountpoint": "/srv/more"}},
+         GROUP + "3": {"kind": "filesystem", "lun": "more", "mountpoint": "/srv/more"}},
         "services.web.group: more than one filesystem"),
     "two daemons": (
         {"services__web__group": [{"kind": "daemon", "document_root": "/a"},
@@ -217,21 +217,21 @@ INCONSISTENT = {
         "services.web.domain.nodes: there is no cluster node 'san-01'"),
     "restricted to nothing": (
         {"services__web__domain": {"restricted": True}}, "services.web.domain.restricted: needs nodes"),
-    "a node called client": ({"nodes__client": {"role": "storage"}}, "nodes.client: this name means Fenceline's own"),
+    "a node called client": ({"nodes__client": {"role": "storage"}}, "nodes.client: this name is reserved for Fenceline's own"),
     "NFS server is the target": (
         {"storage__nfs": {"server": "san-01", "exports": [{"name": "www"}]}},
-        "storage.nfs.server: 'san-01' is the iSCSI target already"),
+        "storage.nfs.server: 'san-01' is already the iSCSI target"),
     "an export twice": (
         {"nodes__nas": {"role": "storage"},
          "storage__nfs": {"server": "nas", "exports": [{"name": "a"}, {"name": "a"}]}},
         "storage.nfs.exports: 'a' is there twice"),
     "mountpoint of another service": (
         {"services__second": {"group": [{"kind": "filesystem", "lun": "www"}]}},
-        "services.second.group.0.mountpoint: /srv/www is web's already"),
+        "services.second.group.0.mountpoint: /srv/www is already used by web"),
     "neither LUN nor export": (
-        {PART + "0__lun": GONE}, "services.web.group.0: say one of lun, export and drbd"),
+        {GROUP + "0__lun": GONE}, "services.web.group.0: set exactly one of lun, export and drbd"),
     "LUN and export": (
-        {PART + "0__export": "www"}, "services.web.group.0: say one of lun, export and drbd"),
+        {GROUP + "0__export": "www"}, "services.web.group.0: set exactly one of lun, export and drbd"),
     "a DRBD resource twice": ({"storage__drbd": [{"name": "r0"}, {"name": "r0"}]}, "storage.drbd: 'r0' is there twice"),
     "DRBD on three nodes": (
         {"nodes__rs_03": {}, "storage__drbd": [{"name": "r0"}]},
@@ -258,17 +258,17 @@ INCONSISTENT = {
         {"fencing": {"method": "none"}, "storage__drbd": [{"name": "r0", "fencing": "resource-and-stonith"}]},
         "storage.drbd.0.fencing: resource-and-stonith waits for fencing, but"),
     "unknown DRBD resource": (
-        {PART + "0": {"kind": "filesystem", "drbd": "moon"}},
+        {GROUP + "0": {"kind": "filesystem", "drbd": "moon"}},
         "services.web.group.0.drbd: there is no resource 'moon' in storage.drbd"),
     "DRBD without a file system": (
-        {"storage__drbd": [{"name": "r0", "filesystem": None}], PART + "0": {"kind": "filesystem", "drbd": "r0"}},
+        {"storage__drbd": [{"name": "r0", "filesystem": None}], GROUP + "0": {"kind": "filesystem", "drbd": "r0"}},
         "services.web.group.0.drbd: the resource 'r0' has no file system"),
     "DRBD of two services": (
-        {"storage__drbd": [{"name": "r0"}], PART + "0": {"kind": "filesystem", "drbd": "r0"},
+        {"storage__drbd": [{"name": "r0"}], GROUP + "0": {"kind": "filesystem", "drbd": "r0"},
          "services__second": {"group": [{"kind": "filesystem", "drbd": "r0", "mountpoint": "/srv/second"}]}},
-        "services.second.group.0.drbd: 'r0' is web's already"),
+        "services.second.group.0.drbd: 'r0' is already used by web"),
     "unknown export": (
-        {PART + "0": {"kind": "filesystem", "export": "moon"}},
+        {GROUP + "0": {"kind": "filesystem", "export": "moon"}},
         "services.web.group.0.export: there is no export 'moon'"),
     "heartbeat of three": (
         {**HEARTBEAT, "nodes__rs_03": {}}, "nodes: heartbeat's haresources are for two cluster nodes, there are 3"),
@@ -301,7 +301,7 @@ INCONSISTENT = {
         {**HEARTBEAT, "services__web__domain__ordered": False},
         "services.web.domain.ordered: in haresources every service has its preferred node"),
     "heartbeat and systemd": (
-        {**HEARTBEAT, PART + "2__agent": "systemd:nginx"},
+        {**HEARTBEAT, GROUP + "2__agent": "systemd:nginx"},
         "services.web.group.2.agent: heartbeat has no class systemd"),
     "heartbeat's fencing action": (
         {**HEARTBEAT, "fencing": {"action": "off"}}, "fencing.action: heartbeat's own STONITH can only reset"),
@@ -311,7 +311,7 @@ INCONSISTENT = {
         {**HEARTBEAT, "fencing": {"watch": 5}}, "fencing.watch: heartbeat monitors its fence devices"),
     "mistakes of another stack": (
         {**HEARTBEAT, "services__web__mistakes": ["not-sticky"]},
-        "services.web.mistakes: only the stack pacemaker can be told of these"),
+        "services.web.mistakes: these can only be seeded with the stack pacemaker"),
     "a service that stays anyway": (
         {"services__web__mistakes": ["sticky"]}, "services.web.mistakes: sticky needs domain.failback: true"),
     "a VIP that is first anyway": (
@@ -354,41 +354,41 @@ INCONSISTENT = {
         {**KEEPALIVED, "services__web__domain": {"nodes": ["rs-01"], "restricted": True}},
         "services.web.domain.restricted: every keepalived here is a candidate for every service"),
     "a stranger as real server": (
-        {**KEEPALIVED, PART + "2": {"kind": "virtual-server", "real_servers": ["moon"]}},
+        {**KEEPALIVED, GROUP + "2": {"kind": "virtual-server", "real_servers": ["moon"]}},
         "services.web.group.2.real_servers: there is no machine 'moon' with the role real-server; there are none"),
     "no real server": (
-        {**KEEPALIVED, PART + "2": {"kind": "daemon", "name": "haproxy"}},
+        {**KEEPALIVED, GROUP + "2": {"kind": "daemon", "name": "haproxy"}},
         "services.web.group.2.real_servers: needs at least one machine with the role real-server"),
     "nginx with real servers": (
-        {PART + "2__real_servers": ["rs-01"]}, "services.web.group.2.real_servers: nginx answers itself"),
+        {GROUP + "2__real_servers": ["rs-01"]}, "services.web.group.2.real_servers: nginx is not a proxy"),
     "an export on heartbeat": (
-        {**HEARTBEAT, PART + "3": {"kind": "export"}},
+        {**HEARTBEAT, GROUP + "3": {"kind": "export"}},
         "services.web.group.3: an export is for the stack pacemaker"),
     "an export without a server": (
-        {PART + "3": {"kind": "export"}}, "services.web.group.3: needs a daemon nfs-server in the group"),
+        {GROUP + "3": {"kind": "export"}}, "services.web.group.3: needs a daemon nfs-server in the group"),
     "an export before its server": (
-        {**SERVER, PART + "2": {"kind": "export"}, PART + "3": {"kind": "daemon", "name": "nfs-server"}},
+        {**SERVER, GROUP + "2": {"kind": "export"}, GROUP + "3": {"kind": "daemon", "name": "nfs-server"}},
         "services.web.group.2: starts after the nfs-server that exports it"),
     "an export of nothing": (
-        {**SERVER, PART + "0": {"kind": "vip", "address": "192.168.98.245"}},
+        {**SERVER, GROUP + "0": {"kind": "vip", "address": "192.168.98.245"}},
         "services.web.group.3: there is no file system in the group that could be exported"),
     "a server without a place": (
-        {**SERVER, PART + "0": {"kind": "vip", "address": "192.168.98.245"}},
+        {**SERVER, GROUP + "0": {"kind": "vip", "address": "192.168.98.245"}},
         "services.web.group.2: nfs-server keeps its state on the group's file system, and there is none"),
     "an export of an export": (
         {**SERVER, "nodes__nas": {"role": "storage"},
          "storage__nfs": {"server": "nas", "exports": [{"name": "www"}]},
-         PART + "0": {"kind": "filesystem", "export": "www"}},
+         GROUP + "0": {"kind": "filesystem", "export": "www"}},
         "services.web.group.3: what is mounted by NFS can't be exported again"),
     "two file systems, one of them an export": (
         {"nodes__nas": {"role": "storage"}, "storage__nfs": {"server": "nas", "exports": [{"name": "docs"}]},
-         PART + "3": {"kind": "filesystem", "export": "docs", "mountpoint": "/srv/docs"}},
-        "services.web.group: more than one filesystem: all of them on disks (lun, drbd), please"),
+         GROUP + "3": {"kind": "filesystem", "export": "docs", "mountpoint": "/srv/docs"}},
+        "services.web.group: more than one filesystem: all of them must be on disks (lun, drbd)"),
     "a server without export": (
-        {PART + "2": {"kind": "daemon", "name": "nfs-server"}},
+        {GROUP + "2": {"kind": "daemon", "name": "nfs-server"}},
         "services.web.group: an nfs-server needs an export beside it"),
     "a server without client": (
-        {PART + "2": {"kind": "daemon", "name": "nfs-server"}},
+        {GROUP + "2": {"kind": "daemon", "name": "nfs-server"}},
         "services.web.client: is required, because only a machine can be the client of an nfs-server"),
     "a client of nginx": (
         {"nodes__app": {"role": "client"}, "services__web__client": {"node": "app"}},
@@ -403,20 +403,20 @@ INCONSISTENT = {
         {**SERVER, "nodes__app": {"role": "client", "networks": ["management"]}},
         "services.web.client.node: app is not plugged into the service network"),
     "a client without address": (
-        {**SERVER, PART + "1": {"kind": "daemon", "name": "nfs-server"}},
+        {**SERVER, GROUP + "1": {"kind": "daemon", "name": "nfs-server"}},
         "services.web.client: the group has no vip that it could mount from"),
     "a virtual server under Pacemaker": (
-        {PART + "2": {"kind": "virtual-server", "real_servers": ["moon"]}},
+        {GROUP + "2": {"kind": "virtual-server", "real_servers": ["moon"]}},
         "services.web.group.2: a virtual-server is for the stack keepalived"),
     "haproxy under Pacemaker": (
-        {PART + "2": {"kind": "daemon", "name": "haproxy"}},
+        {GROUP + "2": {"kind": "daemon", "name": "haproxy"}},
         "services.web.group.2.name: haproxy is for the stack keepalived"),
     "the broadcast address as VIP": (
-        {PART + "1__address": "192.168.98.255"},
+        {GROUP + "1__address": "192.168.98.255"},
         "services.web.group.1.address: 192.168.98.255 is the broadcast address of the service network"),
     "one LUN in two services": (
         {"services__other": {"group": [{"kind": "filesystem", "lun": "www", "mountpoint": "/srv/other"}]}},
-        "services.other.group.0.lun: 'www' is web's already"),
+        "services.other.group.0.lun: 'www' is already used by web"),
     "too many storage hosts": (
         {f"nodes__san-{number}": {"role": "storage"} for number in range(10, 21)},
         "nodes: 12 machines with the role storage, at most 10 are supported"),
@@ -425,20 +425,20 @@ INCONSISTENT = {
             {"kind": "daemon", "name": "nginx", "port": 80}]},
         "services.web.mistakes: not-announced needs a vip"),
     "daemon and virtual server": (
-        {**KEEPALIVED, PART + "0": {"kind": "virtual-server", "real_servers": ["moon"]}},
-        "services.web.group: either a daemon or a virtual-server"),
+        {**KEEPALIVED, GROUP + "0": {"kind": "virtual-server", "real_servers": ["moon"]}},
+        "services.web.group: use either a daemon or a virtual-server"),
     **WRONG_VALUES,
 }
 
 
 @pytest.mark.parametrize("name", INCONSISTENT)
-def test_what_is_inconsistent_is_found(name):
+def test_inconsistencies_are_reported(name):
     changes, wanted = INCONSISTENT[name]
     assert any(line.startswith(wanted) for line in errors(**changes)), errors(**changes)
 
 
 def messages(module) -> list[str]:
-    """A pattern for each message in ``module``: its text, with anything where a value is put in."""
+    """Return a pattern for each message in ``module``, with a wildcard for each interpolated value."""
     found = []
     for node in ast.walk(ast.parse(Path(module.__file__).read_text())):
         if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "Mistake":
@@ -451,7 +451,8 @@ def messages(module) -> list[str]:
             text = node.value
         else:
             continue
-        if not isinstance(text, ast.JoinedStr | ast.Constant) or (  # a word of its own is part of a message
+        # text without a field path is only a fragment of a message
+        if not isinstance(text, ast.JoinedStr | ast.Constant) or (
                 isinstance(text, ast.JoinedStr) and not any(
                     ": " in part.value for part in text.values if isinstance(part, ast.Constant))):
             continue
@@ -461,8 +462,8 @@ def messages(module) -> list[str]:
 
 
 @functools.cache
-def all_said() -> tuple[str, ...]:
-    """Every message that some wrong topology gets."""
+def all_messages() -> tuple[str, ...]:
+    """Return all messages of all invalid topologies."""
     return tuple(line for changes, _ in INCONSISTENT.values() for line in errors(**changes))
 
 
@@ -470,71 +471,71 @@ def all_said() -> tuple[str, ...]:
     consistency, fencing_rules, stack_rules, pacemaker_rules, heartbeat_rules, keepalived_rules, haproxy, mariadb,
     nfs_server],
     ids=lambda module: module.__name__)
-def test_every_message_has_its_red_test(module):
+def test_every_message_has_a_test_case(module):
     patterns = messages(module)
     assert patterns
     assert [pattern for pattern in patterns
-            if not any(re.fullmatch(pattern + "(; to plant .+)?", line) for line in all_said())] == []
+            if not any(re.fullmatch(pattern + "(; to seed this defect .+)?", line) for line in all_messages())] == []
 
 
 @pytest.mark.parametrize(("changes", "wanted"), [
     ({"nodes__rs_01": {"rolle": "cluster"}}, "nodes.rs-01.rolle: there is no such field; there are role, "),
     ({"nodes__rs_01": {"maintenance": True}}, "nodes.rs-01.maintenance: there is no such field; there are role, "),
     ({"services__web__migration_threshold": 1},
-     "services.web.migration_threshold: there is no such field; say services.*.meta: {migration-threshold: ...}"),
-    ({PART + "0__stop_timeout": "10s"}, "services.web.group.0.filesystem.stop_timeout: there is no such field; say "
+     "services.web.migration_threshold: there is no such field; use services.*.meta: {migration-threshold: ...}"),
+    ({GROUP + "0__stop_timeout": "10s"}, "services.web.group.0.filesystem.stop_timeout: there is no such field; use "
                                         "services.*.group.*.extra: {operations: {stop: {timeout: ...}}}"),
-    ({PART + "1__parameters": {"nic": "eth1"}}, "services.web.group.1.vip.parameters: there is no such field; say "
+    ({GROUP + "1__parameters": {"nic": "eth1"}}, "services.web.group.1.vip.parameters: there is no such field; use "
                                                 "services.*.group.*.extra: {parameters: {...}}"),
-    ({"fencing__pcmk_delay_max": "5s"}, "fencing.pcmk_delay_max: there is no such field; say fencing.delay_max"),
-    ({"stack__stonith_enabled": False}, "stack.pacemaker.stonith_enabled: there is no such field; say fencing.method"),
+    ({"fencing__pcmk_delay_max": "5s"}, "fencing.pcmk_delay_max: there is no such field; use fencing.delay_max"),
+    ({"stack__stonith_enabled": False}, "stack.pacemaker.stonith_enabled: there is no such field; use fencing.method"),
     ({"services__web__meta": {"failure_timeout": "30s"}},
-     "services.web.meta.failure_timeout: Pacemaker has failure-timeout, and would take no notice of this"),
-    ({"fencing__delay": "5s"}, "fencing.delay: is said by node: {NODE: 5s}"),
+     "services.web.meta.failure_timeout: Pacemaker would ignore this: write failure-timeout"),
+    ({"fencing__delay": "5s"}, "fencing.delay: must be set per node: {NODE: 5s}"),
     ({"stack__token": "soon"}, "stack.pacemaker.token: 'soon' is not a duration"),
     ({"stack__token": "50ms"}, "stack.pacemaker.token: Input should be greater than or equal to 0.1"),
     ({"storage__iscsi__luns__0__size": "64"}, "storage.iscsi.luns.0.size: '64' is not a size"),
     ({"storage__iscsi__luns": []}, "storage.iscsi.luns: Tuple should have at least 1 item"),
-    ({PART + "2__port": 0}, "services.web.group.2.daemon.port: Input should be greater than or equal to 1"),
-    ({PART + "2__agent": "x; reboot"}, "services.web.group.2.daemon.agent: String should match pattern"),
-    ({PART + "0__mountpoint": "/srv/$(reboot)"}, "services.web.group.0.filesystem.mountpoint: String should match"),
-    ({PART + "0__kind": "tape"}, "services.web.group.0: Input tag 'tape'"),
+    ({GROUP + "2__port": 0}, "services.web.group.2.daemon.port: Input should be greater than or equal to 1"),
+    ({GROUP + "2__agent": "x; reboot"}, "services.web.group.2.daemon.agent: String should match pattern"),
+    ({GROUP + "0__mountpoint": "/srv/$(reboot)"}, "services.web.group.0.filesystem.mountpoint: String should match"),
+    ({GROUP + "0__kind": "tape"}, "services.web.group.0: Input tag 'tape'"),
     ({"name": "web; reboot"}, "name: String should match pattern"),
-    ({"stack__ping": {"hosts": ["192.168.98.9"]}}, "stack.pacemaker.ping.hosts.0: 192.168.98.9 is an address: say the "
+    ({"stack__ping": {"hosts": ["192.168.98.9"]}}, "stack.pacemaker.ping.hosts.0: 192.168.98.9 is an address: use the "
                                                    "machine's name, or client"),
     ({"networks__heartbeat__subnet": "10.71.1.1/24"}, "networks.heartbeat.subnet: Input is not a valid IPv4 network"),
     ({"stack__kind": "magic"}, "stack: no installed plug-in provides the stack 'magic'; there are heartbeat, "),
     ({"storage__tapes": {}}, "storage.tapes: no installed plug-in provides the storage 'tapes'; there are drbd, iscsi, "
-                             "nfs; install the one that does, by its entry point of fenceline.storage"),
+                             "nfs; install a plug-in that provides it through the entry points fenceline.storage"),
 ])
 def test_a_bad_field_is_named(changes, wanted):
     assert any(line.startswith(wanted) for line in errors(**changes)), errors(**changes)
 
 
-def test_a_name_that_a_shell_would_take_apart_is_refused():
+def test_a_name_that_a_shell_would_split_is_refused():
     assert any("nodes" in line and "String should match pattern" in line for line in errors(nodes={"rs 01": {}}))
 
 
-def test_all_bad_fields_are_said_at_once():
+def test_all_bad_fields_are_reported_at_once():
     found = errors(stack__token="soon", nodes__rs_01={"rolle": 1}, fencing__method="prayer")
     assert sorted(line.partition(":")[0] for line in found) == [
         "fencing.method", "nodes.rs-01.rolle", "stack.pacemaker.token"]
 
 
-def test_all_inconsistencies_are_said_at_once():
+def test_all_inconsistencies_are_reported_at_once():
     found = errors(storage__iscsi__target="nas", stack__quorum={"policy": "qdevice"},
                    fencing__delay={"x": 1}, services__web__domain__nodes=["y"])
     assert sorted(line.partition(":")[0] for line in found) == [
         "fencing.delay.x", "services.web.domain.nodes", "stack.quorum.device", "storage.iscsi.target"]
 
 
-def test_a_topology_can_not_be_changed(web):
+def test_a_topology_is_frozen(web):
     with pytest.raises(ValueError, match="frozen"):
         web.name = "other"
 
 
 @pytest.mark.parametrize("name", SHIPPED)
-def test_shipped_topologies_load_and_come_back(name):
+def test_shipped_topologies_round_trip(name):
     topology = load_topology(name)
     assert topology.name == name
     assert topology.services and topology.description
@@ -545,7 +546,7 @@ def test_three_topologies_are_shipped():
     assert {"web-iscsi", "web-iscsi-3", "web-iscsi-qdevice"} <= set(SHIPPED)
 
 
-def test_every_field_comes_back():
+def test_every_field_round_trips():
     topology = parse_topology(raw(
         stack={"kind": "pacemaker", "token": 0.7, "consensus": "1.3s", "migration_threshold": 3,
                "quorum": {"policy": "two_node"}},
@@ -565,19 +566,19 @@ def test_found_by_path_and_by_name(tmp_path):
     assert load_topology("web-iscsi") == load_topology(str(path))
 
 
-def test_a_file_that_no_name_finds_is_said_by_its_full_path(tmp_path, monkeypatch):
+def test_the_stable_name_of_an_unnamed_file_is_its_absolute_path(tmp_path, monkeypatch):
     path = tmp_path / "mine.yaml"
     path.write_text(yaml.safe_dump(raw()))
     monkeypatch.chdir(tmp_path)
     assert stable_name("mine.yaml") == stable_name(str(path)) == str(path)
     assert stable_name("mine.yaml", [tmp_path]) == "mine"
     assert stable_name("web-iscsi") == "web-iscsi"
-    # another one has its name
+    # a shipped topology has the same name
     (tmp_path / "web-iscsi.yaml").write_text(yaml.safe_dump(raw()))
     assert stable_name("web-iscsi.yaml") == str(tmp_path / "web-iscsi.yaml")
 
 
-def test_an_own_one_hides_the_shipped_one_of_its_name(tmp_path):
+def test_a_project_topology_hides_the_shipped_one(tmp_path):
     own = tmp_path / "web-iscsi.yaml"
     own.write_text("")
     assert find_topology("web-iscsi", [tmp_path]) == own
@@ -586,8 +587,8 @@ def test_an_own_one_hides_the_shipped_one_of_its_name(tmp_path):
     assert len(known) == len(SHIPPED)
 
 
-def test_off_is_a_word_and_no_boolean(tmp_path):
-    """For YAML 1.1 a bare ``off`` is false: fencing was refused, and an agent was told to do "false"."""
+def test_off_is_a_string_and_not_a_boolean(tmp_path):
+    """In YAML 1.1 a bare ``off`` is false, which would refuse the fencing action and pass "false" to an agent."""
     path = tmp_path / "site.yaml"
     path.write_text((TOPOLOGY_DIR / "web-iscsi.yaml").read_text().replace(
         "action: reboot", "action: off\n  extra: {ipmi: {pcmk_reboot_action: off, method: onoff}}").replace(
@@ -597,26 +598,26 @@ def test_off_is_a_word_and_no_boolean(tmp_path):
     assert made.stack.quorum.wait_for_all is False
 
 
-def test_a_folder_is_none(tmp_path):
+def test_a_folder_is_not_a_topology(tmp_path):
     (tmp_path / "moon.yaml").mkdir()
     with pytest.raises(TopologyError, match=r"no topology 'moon'.*\(there: none\)"):
         load_topology("moon", (tmp_path,))
 
 
-def test_a_missing_one_is_named_with_those_that_there_are():
+def test_an_unknown_name_lists_the_available_topologies():
     with pytest.raises(TopologyError, match=r"no topology 'moon'.*web-iscsi, web-iscsi-3"):
         load_topology("moon")
 
 
 @pytest.mark.parametrize(("text", "wanted"), [
     ("a: [1", r"mine.yaml:1:\d+: not YAML"), ("- 1", "expected a mapping"), ("", "expected a mapping")])
-def test_a_file_that_is_no_topology(tmp_path, text, wanted):
+def test_a_file_that_is_not_a_topology(tmp_path, text, wanted):
     (tmp_path / "mine.yaml").write_text(text)
     with pytest.raises(TopologyError, match=wanted):
         load_topology("mine", [tmp_path])
 
 
-def test_a_file_that_can_not_be_read(tmp_path, monkeypatch):
+def test_an_unreadable_file(tmp_path, monkeypatch):
     path = tmp_path / "mine.yaml"
     path.write_text("name: x")
 
@@ -627,7 +628,7 @@ def test_a_file_that_can_not_be_read(tmp_path, monkeypatch):
         load_topology("mine", [tmp_path])
 
 
-def test_the_schema_is_for_what_people_write():
+def test_the_schema_describes_the_input_form():
     schema = topology_schema()
     assert json.loads(json.dumps(schema)) == schema
     assert schema["required"] == ["name", "nodes", "networks"]
@@ -637,7 +638,7 @@ def test_the_schema_is_for_what_people_write():
     assert schema["$defs"]["Node"]["additionalProperties"] is False
 
 
-def test_who_is_plugged_into_what(web):
+def test_the_networks_of_each_role(web):
     assert web.networks_of("rs-01") == ("heartbeat", "service", "storage", "management")
     assert web.networks_of("san-01") == ("storage", "management")
     assert load_topology("web-iscsi-qdevice").networks_of("qnet-01") == ("management",)
@@ -652,14 +653,14 @@ def test_where_a_service_may_run(domain, nodes):
     assert parse_topology(raw(services__web__domain=domain), "x").preferred_nodes("web") == nodes
 
 
-def test_what_is_laid_over_a_topology_can_also_take_away():
+def test_an_empty_override_clears_a_mapping():
     assert load_topology("web-iscsi").fencing.delay == {"rs-02": 4.0}
     gone = load_with_overrides("web-iscsi", (), {"fencing": {"delay": {}}}, "the test")
     assert gone.fencing.delay == {} and gone.fencing.method == "ipmi"
 
 
-def test_a_file_may_need_what_is_laid_over_it(tmp_path):
-    """Else a mistake could be planted by the file alone, and not by the one scenario that is about it."""
+def test_a_file_may_be_valid_only_with_its_overrides(tmp_path):
+    """Otherwise only the file could seed a defect, and not the one scenario that is about it."""
     file = tmp_path / "late.yaml"
     file.write_text(yaml.safe_dump(raw(fencing__bmc_supply="node")))
     with pytest.raises(TopologyError, match="late.yaml"):
@@ -670,8 +671,8 @@ def test_a_file_may_need_what_is_laid_over_it(tmp_path):
     assert load_with_overrides(str(file), (), {"fencing": {"bmc_supply": "own"}}, "the test").mistakes == ()
 
 
-def test_every_field_is_on_its_page():
-    """Who writes a topology reads docs/reference/topology.md: a field that is not there can't be found."""
+def test_every_field_is_documented():
+    """Users learn the fields from docs/reference/topology.md, so it must list all of them."""
     page = (Path(__file__).parents[2] / "docs/reference/topology.md").read_text()
     schema = topology_schema()
     fields = {name for model in (schema, *schema["$defs"].values()) for name in model.get("properties", ())}

@@ -1,4 +1,4 @@
-"""What Corosync bears of packet loss."""
+"""The model of Corosync's tolerance of packet loss."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from fenceline.model.totem import Totem, _probability_of_more_losses
 FEATURE = Path(__file__).parents[2] / "features" / "network" / "loss.feature"
 
 
-def test_corosyncs_own_figures():
+def test_timing_matches_corosync():
     """As corosync.conf(5) and corosync-cmapctl have them for a token of 1000 ms: 238, 180, 250, 500."""
     totem = Totem(1.0)
     assert [int(1000 * value) for value in (totem.retransmit, totem.hold, totem.ping_interval, totem.ping_timeout)] == [
@@ -23,7 +23,7 @@ def test_corosyncs_own_figures():
     assert Totem(5.0).tolerated_losses() == 3
 
 
-def test_of_a_topology():
+def test_timing_of_a_topology():
     assert Totem.of(load_topology("web-iscsi")) == Totem(1.0, 2, 1)
     three = Totem.of(load_topology("web-iscsi-3"))
     assert three.members == 3
@@ -32,7 +32,7 @@ def test_of_a_topology():
 
 
 @pytest.mark.parametrize(("share", "losses", "hops"), [(0.1, 1, 2), (0.3, 2, 2), (0.5, 0, 3)])
-def test_the_chance_of_a_lost_token_is_that_of_the_dice(share, losses, hops):
+def test_the_token_loss_probability_matches_a_simulation(share, losses, hops):
     chance, rounds, more = random.Random(1), 40000, 0
     for _ in range(rounds):
         lost = sum(_until_success(chance, share) for _ in range(hops))
@@ -56,15 +56,15 @@ def test_more_loss_or_time_is_worse_a_second_link_or_a_longer_token_better():
     assert Totem(5.0).split_probability(0.02, 15) < totem.split_probability(0.02, 15)
 
 
-def test_ten_percent_are_not_below_what_a_cluster_tolerates_and_what_is_tolerated_is():
-    """10 % fenced somebody after 12.8 s: by its own figures that cluster had to fall apart."""
+def test_ten_percent_loss_exceeds_the_tolerated_rate():
+    """A real cluster fenced a node after 12.8 s at 10 % loss, as the model predicts."""
     totem = Totem(1.0)
     assert totem.split_probability(0.1, 15) > 0.5
     share = totem.tolerated_loss_rate(15)
     assert 0.01 <= share < 0.02 and totem.split_probability(share, 15) <= 0.005 < totem.split_probability(share + 0.001, 15)
 
 
-def test_the_scenarios_percentages_are_on_their_sides_of_it():
+def test_the_shipped_scenarios_use_clearly_intolerable_loss_rates():
     percents = [float(word) / 100 for word in re.findall(r"([0-9.]+) % of the packets", FEATURE.read_text())]
     totem = Totem.of(load_topology("web-iscsi"))
     assert percents and all(totem.split_probability(share, 15) > 0.999 for share in percents)

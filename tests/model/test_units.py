@@ -16,7 +16,7 @@ def test_duration(text, seconds):
 
 @pytest.mark.parametrize("text", [
     "", "s", "1 fortnight", "-1s", "1s2", "1,5s", "1e3s", None, True, [], -1, -0.5, float("inf"), float("nan")])
-def test_no_duration(text):
+def test_invalid_duration(text):
     with pytest.raises(ValueError):
         parse_duration(text)
 
@@ -28,15 +28,15 @@ def test_size(text, size):
 
 
 @pytest.mark.parametrize("text", ["", "64", "64T", "1.5G", "-1M", "0M", 0, -1, True, 1.5, None])
-def test_no_size(text):
+def test_invalid_size(text):
     with pytest.raises(ValueError, match="is not a size"):
         parse_size(text)
 
 
-def test_what_is_formatted_is_parsed_back_to_the_same_number():
+def test_formatted_durations_round_trip():
     numbers = [number / 1000 for number in range(2000)] + [0.1234, 59.999, 86400.0, 1234567.0, 12345.678]
     assert [n for n in numbers if parse_duration(format_duration(n)) != n] == []
 
 
-def test_pacemaker_and_people_read_what_is_formatted():
+def test_durations_are_formatted_in_pacemakers_syntax():
     assert [format_duration(n) for n in (0, 0.25, 1, 1.5, 90)] == ["0ms", "250ms", "1s", "1.5s", "90s"]

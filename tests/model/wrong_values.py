@@ -1,5 +1,7 @@
-"""Topologies that are refused for what they say of fencing, quorum, ping nodes and a stack's own language: changes to
-the sample, and how the message begins."""
+"""Topologies with invalid fencing, quorum, ping nodes or stack options.
+
+Each case is (changes to the sample, the start of the expected message).
+"""
 
 from __future__ import annotations
 
@@ -11,55 +13,55 @@ QDEVICE = {"nodes__q": {"role": "quorum-device"}}
 
 
 def fencing(levels: list[list[str]] | None = None, **fields: Any) -> dict[str, Any]:
-    """The sample fenced by ``levels``."""
+    """Return changes that fence the sample by ``levels``."""
     return {"fencing": {"method": "levels", "levels": levels or [["ipmi"], ["pdu-a", "pdu-b"]], "pdus": PDUS, **fields}}
 
 
 def quorum(policy: str = "two_node", **fields: Any) -> dict[str, Any]:
-    """The sample with this quorum."""
+    """Return changes that give the sample this quorum."""
     device = {"device": "q"} if policy == "qdevice" else {}
     return {**QDEVICE, "stack": {"kind": "pacemaker", "quorum": {"policy": policy, **device, **fields}}}
 
 
 def keepalived(**fields: Any) -> dict[str, Any]:
-    """Another sample: directors."""
+    """Return changes that switch the sample to keepalived."""
     return {"stack": {"kind": "keepalived", **fields}, "fencing": {"method": "none"}}
 
 
 def heartbeat(**fields: Any) -> dict[str, Any]:
-    """Another sample: Heartbeat."""
+    """Return changes that switch the sample to Heartbeat."""
     return {"stack": {"kind": "heartbeat", **fields}, "fencing": {"method": "none"}}
 
 
 def ping(**fields: Any) -> dict[str, Any]:
-    """The sample with a ping resource."""
+    """Return changes that add a ping resource."""
     return {"stack__ping": {"hosts": ["client"], **fields}}
 
 
 WRONG_VALUES: dict[str, tuple[dict[str, Any], str]] = {
     "parameters of no device": ({"fencing__extra": {"pdu-x": {}}}, "fencing.extra.pdu-x: no such device is used"),
     "a parameter that is a field": ({"fencing__extra": {"ipmi": {"pcmk_delay_base": "5s"}}},
-                                    "fencing.extra.ipmi.pcmk_delay_base: is said by fencing.delay"),
+                                    "fencing.extra.ipmi.pcmk_delay_base: is already set by fencing.delay"),
     "a delay without a priority": ({"fencing__priority_delay": "5s"},
                                    "fencing.priority_delay: delays nothing without a priority"),
     "levels of another method": ({"fencing__levels": [["ipmi"]]},
                                  "fencing.levels: has no meaning with the method ipmi"),
-    "no levels": ({"fencing": {"method": "levels"}}, "fencing.levels: needs one level at least"),
+    "no levels": ({"fencing": {"method": "levels"}}, "fencing.levels: needs at least one level"),
     "levels of another stack": ({**fencing(), "stack": {"kind": "heartbeat"}},
                                 "fencing.method: levels are for the stack pacemaker, not heartbeat"),
-    "ten levels": (fencing([["ipmi"]] * 10, pdus={}), "fencing.levels: 10 levels; Pacemaker takes nine"),
+    "ten levels": (fencing([["ipmi"]] * 10, pdus={}), "fencing.levels: 10 levels; Pacemaker supports nine"),
     "a device twice": (fencing([["ipmi", "ipmi"]], pdus={}), "fencing.levels.0: 'ipmi' is there twice"),
     "a device that is not there": (fencing([["ipmi"], ["pdu-z"]], pdus={}),
                                    "fencing.levels.1: there is no device 'pdu-z'"),
     "a node that no device of a level fences": (
         fencing([["ipmi"], ["pdu-a"]], pdus={"pdu-a": {"outlets": {1: "rs-01"}}}),
-        "fencing.levels.1: no device of it fences rs-02"),
+        "fencing.levels.1: no device of this level can fence rs-02"),
     "one outlet of two": (fencing([["ipmi"], ["pdu-a"], ["pdu-b", "ipmi"]]),
                           "fencing.levels.1: when this level is done, rs-01 has power from pdu-b, rs-02 has"),
     "eleven units": (fencing([["ipmi"]], pdus={f"p{n}": {"outlets": {1: "rs-01"}} for n in range(11)}),
                      "fencing.pdus: 11 units, at most 10 are supported"),
     "a unit with a device's name": (fencing([["ipmi"]], pdus={"ipmi": {"outlets": {1: "rs-01"}}}),
-                                    "fencing.pdus.ipmi: the name means another device"),
+                                    "fencing.pdus.ipmi: the name is reserved for a built-in device"),
     "a unit that nobody asks": (fencing([["ipmi"]], pdus={"pdu-c": {"outlets": {1: "rs-01"}}}),
                                 "fencing.pdus.pdu-c: no level uses it"),
     "a plug of nobody": (fencing(pdus=PDUS | {"pdu-b": {"outlets": {1: "rs-01", 2: "rs-02", 3: "rs-03"}}}),
@@ -67,11 +69,11 @@ WRONG_VALUES: dict[str, tuple[dict[str, Any], str]] = {
     "the supply of no BMC": ({"fencing": {"method": "none", "bmc_supply": "node"}},
                              "fencing.bmc_supply: no BMC is used with the method none"),
     "a BMC that dies with its node": ({"fencing__bmc_supply": "node"},
-                                      "fencing.bmc_supply: a node that lost its power can't be fenced"),
+                                      "fencing.bmc_supply: a node that lost its power cannot be fenced"),
     "pills twice": ({"fencing": {"method": "sbd", "sbd": {"luns": ["sbd", "sbd", "sbd"]}}, **SBD_DISK},
                     "fencing.sbd.luns: 'sbd' is there twice"),
     "a level of a watchdog alone": (fencing([["ipmi"], ["sbd"]], pdus={}, sbd={}),
-                                    "fencing.sbd.luns: needed: as one level of several"),
+                                    "fencing.sbd.luns: required: as a fencing level"),
     "a tie-breaker of nobody": (quorum("qdevice", tie_breaker="rs-09"),
                                 "stack.quorum.tie_breaker: there is no cluster node 'rs-09'"),
     "a last man beside a quorum device": (quorum("qdevice", last_man_standing=True),

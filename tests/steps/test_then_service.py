@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.model.verdict import Verdict
 from fenceline.steps import interruptions, waiting
-from tests.cluster.test_serving import answers
+from tests.cluster.test_services import answers
 from tests.steps.colours import green, red
 
 
@@ -99,7 +99,7 @@ def test_time_passes_and_changes_nothing(stage):
 
 
 def test_no_fault_that_could_be_over(stage):
-    with pytest.raises(ClusterError, match="no fault is in force that ends by itself"):
+    with pytest.raises(ClusterError, match="no active fault ends by itself"):
         waiting.fault_is_over(stage)
 
 

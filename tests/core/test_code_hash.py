@@ -1,12 +1,12 @@
-"""Which code this is."""
+"""The hash of Fenceline's code."""
 
 from __future__ import annotations
 
 from fenceline.core import code_hash
 
 
-def test_what_a_run_leaves_in_a_checkout_is_not_its_code(tmp_path, monkeypatch):
-    """Seen: `fenceline replay` refused every run but the last one."""
+def test_run_output_does_not_change_the_code_hash(tmp_path, monkeypatch):
+    """Otherwise `fenceline replay` would refuse every run but the last."""
     monkeypatch.setattr(code_hash, "shipped", lambda part: tmp_path / part)
     (tmp_path / "reports/runs/one").mkdir(parents=True)
     before = code_hash.code_key()

@@ -1,4 +1,4 @@
-"""Daemons that YAML declares, and what is passed through: what is taken, and what is refused with which words."""
+"""Applications that are declared in YAML, and settings that are passed through."""
 
 from __future__ import annotations
 
@@ -34,17 +34,17 @@ def test_a_daemon_in_a_topology_needs_no_python():
     assert parse_topology(yaml.safe_load(dump_topology(topology)), "x") == topology
 
 
-def test_every_way_of_asking_has_an_asker():
-    ways = {"http": "/", "tcp": "", "mysql": "select 1", "pgsql": "select 1", "redis": "PING",
+def test_every_protocol_has_a_prober():
+    requests = {"http": "/", "tcp": "", "mysql": "select 1", "pgsql": "select 1", "redis": "PING",
             "command": "true"}
-    assert set(ways) == set(PROBERS)
-    for way, question in ways.items():
-        assert with_redis({"ask": {way: question}}).services["web"].protocol == way
+    assert set(requests) == set(PROBERS)
+    for protocol, request in requests.items():
+        assert with_redis({"ask": {protocol: request}}).services["web"].protocol == protocol
     with pytest.raises(TopologyError, match="ask"):
         with_redis({"ask": {"gopher": "/"}})
 
 
-def test_a_shipped_one_is_taken_by_its_name_and_may_be_changed():
+def test_a_shipped_declaration_is_found_by_name_and_can_be_overridden():
     service = load_topology("pgsql-iscsi").services["pgsql"]
     assert (service.daemon.agent, service.port, service.protocol) == ("ocf:heartbeat:pgsql", 5432, "pgsql")
     changed = with_redis({"daemon": "postgresql", "agent": "ocf:heartbeat:pgsql", "port": 5433,
@@ -55,11 +55,11 @@ def test_a_shipped_one_is_taken_by_its_name_and_may_be_changed():
         parse_topology(raw(services__web__group__2={"kind": "resource", "daemon": "postgresq"}), "x")
 
 
-def test_a_projects_own_is_beside_its_topologies(tmp_path):
+def test_a_projects_declarations_are_found_beside_its_topologies(tmp_path):
     for folder in ("topologies", "daemons"):
         (tmp_path / folder).mkdir()
-    own = {key: value for key, value in REDIS.items() if key != "kind"}
-    (tmp_path / "daemons" / "own-cache.yaml").write_text(yaml.safe_dump(own))
+    declaration = {key: value for key, value in REDIS.items() if key != "kind"}
+    (tmp_path / "daemons" / "own-cache.yaml").write_text(yaml.safe_dump(declaration))
     path = tmp_path / "topologies" / "mine.yaml"
     path.write_text(yaml.safe_dump(raw(services__web__group__2={"kind": "resource", "daemon": "own-cache"})))
     for _ in range(2):
@@ -67,69 +67,69 @@ def test_a_projects_own_is_beside_its_topologies(tmp_path):
     elsewhere = tmp_path / "elsewhere"
     shutil.copytree(tmp_path / "topologies", elsewhere / "topologies")
     (elsewhere / "daemons").mkdir()
-    (elsewhere / "daemons" / "apache.yaml").write_text(yaml.safe_dump(own))
-    with pytest.raises(TopologyError, match="'apache' is there twice.*give the file another name"):
+    (elsewhere / "daemons" / "apache.yaml").write_text(yaml.safe_dump(declaration))
+    with pytest.raises(TopologyError, match="'apache' is registered twice.*give the file another name"):
         load_topology(str(elsewhere / "topologies" / "mine.yaml"))
 
 
 @pytest.mark.parametrize("text", ["[", "just words", "port: 80"])
-def test_a_file_that_declares_nothing(tmp_path, text):
+def test_an_invalid_declaration_is_refused(tmp_path, text):
     (tmp_path / "x.yaml").write_text(text)
     with pytest.raises(FencelineError, match="x.yaml"):
         declare(tmp_path / "x.yaml")
 
 
 @pytest.mark.parametrize(("part", "words"), [
-    ({"port": None}, "group.2.port: needed, as clients ask it"),
-    ({"parameters": {"a": "b"}}, "group.2.parameters: only an OCF agent has some; systemd:redis-server reads"),
+    ({"port": None}, "group.2.port: required, because clients probe it"),
+    ({"parameters": {"a": "b"}}, "group.2.parameters: only OCF agents take parameters; configure systemd:redis-server"),
     ({"setup": ["mkdir @folder@"]}, "group.2: there is no @folder@; there are @address@"),
-    ({"extra": {"parameters": {"a": "b"}}}, "group.2.extra.parameters: only an OCF agent has some"),
-    ({"extra": {"operations": {"monitor": {"interval": "3s"}}}}, "monitor.interval: is said by monitor"),
+    ({"extra": {"parameters": {"a": "b"}}}, "group.2.extra.parameters: only OCF agents take parameters"),
+    ({"extra": {"operations": {"monitor": {"interval": "3s"}}}}, "monitor.interval: is already set by monitor"),
     ({"extra": {"operations": {"dance": {}}}}, "dance"),
     ({"process": "a-name-of-sixteen"}, "process"), ({"agent": "redis"}, "agent"),
     ({"packages": ["redis; rm"]}, "packages")])
-def test_what_is_refused_of_a_part(part, words):
+def test_invalid_resources_are_refused(part, words):
     with pytest.raises(TopologyError, match=re.escape(words)):
         with_redis(part)
 
 
 @pytest.mark.parametrize(("changes", "words"), [
-    ({"stack__properties": {"stonith-enabled": False}}, "stack.properties.stonith-enabled: is said by fencing.method"),
-    ({"stack__properties": {"priority-fencing-delay": "9s"}}, "is said by fencing.priority_delay"),
+    ({"stack__properties": {"stonith-enabled": False}}, "stack.properties.stonith-enabled: is already set by fencing.method"),
+    ({"stack__properties": {"priority-fencing-delay": "9s"}}, "is already set by fencing.priority_delay"),
     ({"services__web__group__0__extra": {"parameters": {"device": "/dev/sda"}}},
-     "group.0.extra.parameters.device: is said by lun, export or drbd"),
+     "group.0.extra.parameters.device: is already set by lun, export or drbd"),
     ({"services__web__group__3": {"kind": "daemon"}}, "services.web.group: more than one daemon"),
     ({"services__web__group__3": REDIS | {"port": 80}}, "services.web.group: port 80 is there twice")])
-def test_what_is_refused_of_a_topology(changes, words):
+def test_invalid_topologies_are_refused(changes, words):
     with pytest.raises(TopologyError, match=re.escape(words)):
         parse_topology(raw(**changes), "x")
 
 
-def test_a_file_system_is_mounted_before_what_speaks_of_it():
+def test_a_file_system_must_precede_resources_that_use_its_mountpoint():
     group = yaml.safe_load((TOPOLOGY_DIR / "pgsql-iscsi.yaml").read_text())
     parts = group["services"]["pgsql"]["group"]
-    with pytest.raises(TopologyError, match="starts after the file system"):
+    with pytest.raises(TopologyError, match="must come after the file system"):
         parse_topology({**group, "services": {"pgsql": {"group": parts[::-1]}}}, "x")
-    with pytest.raises(TopologyError, match="speaks of @mountpoint@, and there is none"):
+    with pytest.raises(TopologyError, match="uses @mountpoint@, but the group has none"):
         parse_topology({**group, "services": {"pgsql": {"group": parts[1:]}}}, "x")
 
 
 @pytest.mark.parametrize(("name", "words"), [
     ("haproxy-keepalived", "keepalived moves only addresses, not a resource"),
     ("mysql-drbd-heartbeat", "heartbeat has no class systemd")])
-def test_stacks_that_can_not(name, words):
-    made = yaml.safe_load((TOPOLOGY_DIR / f"{name}.yaml").read_text())
-    service, = made["services"].values()
+def test_other_stacks_refuse_unsupported_resources(name, words):
+    settings = yaml.safe_load((TOPOLOGY_DIR / f"{name}.yaml").read_text())
+    service, = settings["services"].values()
     service["group"] = [part for part in service["group"] if part["kind"] != "daemon"] + [dict(REDIS)]
     with pytest.raises(TopologyError, match=words):
-        parse_topology(made, "x")
+        parse_topology(settings, "x")
     service["group"][-1] = dict(REDIS, extra={"meta": {"priority": 1}})
     service["meta"] = {"priority": 1}
-    with pytest.raises(TopologyError, match="knows no meta attributes"):
-        parse_topology(made, "x")
+    with pytest.raises(TopologyError, match="has no meta attributes"):
+        parse_topology(settings, "x")
 
 
-def test_a_daemon_says_how_often_it_is_asked():
+def test_a_daemon_can_set_its_probe_interval():
     assert with_redis({"every": "1s"}).services["web"].probe_interval_s == 1.0
     assert with_redis().services["web"].probe_interval_s is load_topology("web-iscsi").services["web"].probe_interval_s is None
     assert load_topology("web-16").services["web"].probe_interval_s == 0.05
