@@ -1,4 +1,4 @@
-"""A log and a loop."""
+"""Fixtures: an event log and an observer loop."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def log(tmp_path):
 
 @pytest.fixture
 def loop(log, monkeypatch):
-    """By the host's clock: that a busy host keeps it waiting is no matter of who uses it."""
+    """A loop on the host's clock. Tests that use it must tolerate stalls on a busy host."""
     monkeypatch.setattr("fenceline.observe.loop.STALL_S", math.inf)
     made = ObserverLoop(log)
     yield made
@@ -30,7 +30,7 @@ def loop(log, monkeypatch):
 
 @pytest.fixture
 def world():
-    """A ``loop`` with its ``log`` in a time of their own (``clock``): what is about time is exact there."""
+    """A ``loop`` with its ``log`` on a fake ``clock``, so that timing is exact."""
     clock = World()
     log = EventLog(clock=clock)
     loop = ObserverLoop(log)

@@ -1,4 +1,4 @@
-"""The agent of the guests: its parsers, its way out, and as a whole in namespaces of its own."""
+"""The guest agent: its parsers, its output queue, and the complete program in its own namespaces."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_mountinfo():
 
 
 @pytest.mark.parametrize("text", ["/dev/sda /srv/www ext4 rw 0 0\n", "35 21 8:0 / /srv/www rw - ext4\n"])
-def test_mountinfo_goes_red(text):
+def test_malformed_mountinfo(text):
     with pytest.raises(ValueError):
         agent.parse_mountinfo(text, ["/srv/www"])
 
@@ -61,7 +61,7 @@ def test_addresses():
     assert agent.parse_addresses(data) == [("192.168.98.244", 2, True), ("10.0.0.1", 3, False), None]
 
 
-def test_addresses_go_red():
+def test_malformed_addresses():
     with pytest.raises(ValueError):
         agent.parse_addresses(address_message(20, "192.168.98.244")[:30])
 
@@ -71,7 +71,7 @@ def test_listening():
     assert agent.parse_listening(listener(81), {80}) == (set(), False)
 
 
-def test_listening_goes_red():
+def test_malformed_listening_sockets():
     with pytest.raises(ValueError):
         agent.parse_listening(listener(80)[:40], {80})
     refused = struct.pack("=IHHIIi", 20, 2, 0, 0, 0, -errno.ENOENT)
@@ -112,7 +112,7 @@ def test_a_full_port_never_blocks_and_ticks_go_first(pipe):
     assert not out.lost
 
 
-def test_a_port_that_is_never_read_loses_all_and_says_so(pipe):
+def test_an_unread_port_drops_lines_and_reports_it(pipe):
     read, write = pipe
     out = agent.Outbox(write)
     for number in range(20000):
@@ -120,7 +120,7 @@ def test_a_port_that_is_never_read_loses_all_and_says_so(pipe):
         out.flush()
     assert out.lost
     assert out.size <= agent.HARD_LIMIT
-    assert out._lines  # the half-written line is kept whole
+    assert out._lines  # the half-written line is kept intact
     first = os.read(read, 1 << 20)
     out.flush()
     for line in (first + os.read(read, 1 << 20)).splitlines()[:-1]:
@@ -148,7 +148,7 @@ def test_a_log_is_followed_through_rotation_and_truncation(tmp_path):
     assert missing.read() == ["x" * agent.LOG_LINE_LENGTH]
 
 
-def test_a_flood_of_log_lines_is_cut_and_told(tmp_path, pipe):
+def test_a_flood_of_log_lines_is_cut_and_reported(tmp_path, pipe):
     path = tmp_path / "log"
     path.write_text("")
     whole = agent.Agent({"logs": [str(path)]}, pipe[1])
@@ -158,7 +158,7 @@ def test_a_flood_of_log_lines_is_cut_and_told(tmp_path, pipe):
     assert json.loads(whole.out._lines[-1])["data"]["line"] == "[fenceline: 800 lines dropped]"
 
 
-def test_whom_pacemaker_wants_to_fence_is_told(tmp_path, pipe):
+def test_pacemakers_fencing_target_is_reported(tmp_path, pipe):
     _, pattern = Pacemaker.unclean_log
     path = tmp_path / "pacemaker.log"
     path.write_text("")
@@ -173,7 +173,7 @@ def test_whom_pacemaker_wants_to_fence_is_told(tmp_path, pipe):
         {"kind": "unclean", "data": {"target": "far", "why": "connection is unrecoverable"}}]
 
 
-def test_that_pacemaker_begins_a_start_or_a_stop_is_told(tmp_path, pipe):
+def test_the_begin_of_a_start_or_stop_is_reported(tmp_path, pipe):
     path = tmp_path / "pacemaker.log"
     path.write_text("")
     whole = agent.Agent({"lines": {"stop.begin": [str(path), Pacemaker.stop_log[1]],
@@ -194,17 +194,17 @@ iSCSI Node: iqn.2026-01.io.fenceline:web:node2,i,0x00023d000001 Key: 0x00000000a
 INITIATORS = {f"iqn.2026-01.io.fenceline:web:{node}": node for node in ("node1", "node2")}
 
 
-def test_whose_keys_are_registered():
+def test_registered_keys():
     assert agent.parse_registered(REGISTERED, INITIATORS) == {"node1", "node2"}
     assert agent.parse_registered("SPC-3 PR Registrations:\nNone\n", INITIATORS) == set()
     with pytest.raises(ValueError, match="not a list of registrations"):
         agent.parse_registered("SPC-2 Reservation: iSCSI\n", INITIATORS)
 
 
-def test_a_key_that_is_taken_away_is_told(tmp_path, pipe):
+def test_a_preempted_key_is_reported(tmp_path, pipe):
     holder, keys = tmp_path / "res_holder", tmp_path / "res_pr_registered_i_pts"
     whole = agent.Agent({"keys": {"disks": {"www": str(tmp_path)}, "initiators": INITIATORS}}, pipe[1])
-    whole.check_keys()  # the target is being made
+    whole.check_keys()  # the target is still being created
     holder.write_text("No SPC-3 Reservation holder\n")
     keys.write_text("SPC-3 PR Registrations:\nNone\n")
     whole.check_keys()
@@ -233,12 +233,12 @@ def test_a_virtual_machine_has_its_address_and_its_port_where_it_runs(pipe, monk
     assert told() == [("address", False), ("listen", False)]
     whole._report_machine("guest-1", True)
     assert told() == [("address", True), ("listen", True)]
-    whole.report_all()  # all anew, as after a port that took no more lines
+    whole.report_all()  # report everything again, as after a blocked port
     assert told() == [("address", True), ("listen", True)]
 
 
-def test_what_came_while_it_looked_at_the_ports_is_told_before_them(pipe, monkeypatch):
-    """So the order in which it tells a port and an address is the one in which they came."""
+def test_changes_during_a_port_scan_are_reported_first(pipe, monkeypatch):
+    """A port and an address are then reported in the order in which they appeared."""
     made = agent.Agent({"addresses": ["127.0.0.1"], "ports": [1]}, pipe[1])
     monkeypatch.setattr(agent, "parse_listening", lambda _data, _ports: ({1}, True))
     made.listening = set()
@@ -247,7 +247,7 @@ def test_what_came_while_it_looked_at_the_ports_is_told_before_them(pipe, monkey
     assert [json.loads(line)["kind"] for line in made.out._lines] == ["address", "listen"]
 
 
-def test_where_the_kernel_tells_of_its_listeners_ports_are_looked_at_only_then(pipe, monkeypatch, tmp_path):
+def test_ports_are_scanned_only_on_kernel_notifications_if_available(pipe, monkeypatch, tmp_path):
     monkeypatch.setattr(agent, "LISTENERS_FILE", str(tmp_path / "listeners"))
     untold = agent.Agent({"ports": [1]}, pipe[1])
     (tmp_path / "listeners").touch()
@@ -259,7 +259,7 @@ def test_where_the_kernel_tells_of_its_listeners_ports_are_looked_at_only_then(p
     assert told._ports_may_have_changed
 
 
-class Whole:
+class RunningAgent:
     """The agent in network and mount namespaces of its own; its serial port is a pseudo terminal."""
 
     def __init__(self, tmp_path: Path) -> None:
@@ -285,11 +285,11 @@ class Whole:
 
     @staticmethod
     def waited() -> float:
-        """For how long (s) we and all that we started waited for a CPU of the host."""
+        """Return the seconds that this process and its children waited for a host CPU."""
         return sum(waited_ns({"all": [os.getpid()]})["all"].values()) / 1e9
 
     def wait(self, kind: str, **data) -> float:
-        """Takes lines up to one of ``kind`` with ``data``; returns the time (s) it took, without what the host took."""
+        """Read lines up to one of ``kind`` with ``data``. Return the seconds taken, without waits for a host CPU."""
         begin, waited = time.monotonic(), self.waited()
         while time.monotonic() - begin < PATIENCE:
             for index, line in enumerate(self.lines):
@@ -318,8 +318,10 @@ class Whole:
 
 
 def soon(within: float, *steps: Callable[[], float]) -> None:
-    """Each of ``steps`` returns after how long (s) something was told. Done again and again, each was told ``within``
-    that time once: so it can be, though the host may be busy now and then."""
+    """Repeat ``steps``, which each return a reporting delay in seconds, until each was once ``within`` the limit.
+
+    The repetition tolerates a host that is busy from time to time.
+    """
     best = [float("inf")] * len(steps)
     for _ in range(50):
         best = [min(seconds, step()) for seconds, step in zip(best, steps, strict=True)]
@@ -335,7 +337,7 @@ def whole(tmp_path):
     for tool in ("unshare", "nsenter", "ip", "mount"):
         if shutil.which(tool) is None:
             pytest.skip(f"{tool} is not installed")
-    made = Whole(tmp_path)
+    made = RunningAgent(tmp_path)
     yield made
     made.close()
 
@@ -345,7 +347,7 @@ def test_without_corosync_there_is_no_quorum(whole):
     whole.wait("tick")
 
 
-def test_the_agent_as_a_whole(whole):
+def test_the_complete_agent(whole):
     whole.wait("agent.start")
     whole.wait("mount", mountpoint=str(whole.mountpoint), mounted=False)
     whole.wait("listen", port=8080, present=False)

@@ -21,7 +21,7 @@ def known(begin: float, end: float) -> KnownOutage:
     return KnownOutage(ns(begin), ns(begin), ns(end), ns(end))
 
 
-def test_a_known_outage_is_found_and_its_error_told():
+def test_a_known_outage_is_matched_with_its_error():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
     found, = compare([known(3.99, 5.99)], log.events, log.topology)
     assert found.error == pytest.approx(0.02, abs=0.001)
@@ -30,13 +30,13 @@ def test_a_known_outage_is_found_and_its_error_told():
     assert summary([found])["own_p95"] == pytest.approx(0.016, abs=0.001)
 
 
-def test_an_answer_that_was_asked_for_before_the_end_is_the_measurements_own_time():
+def test_a_probe_sent_before_the_end_counts_as_measurement_error():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 5.9).request(5.98, 0.4, True, A).good(6.4, 9, A)
     found, = compare([known(3.99, 5.99)], log.events, log.topology)
     assert found.service_time == 0 and found.measurement_error == found.error
 
 
-def test_what_a_question_had_waited_before_the_packets_were_dropped_is_the_services_time():
+def test_a_probes_wait_before_the_outage_counts_as_service_time():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
     found, = compare([known(4.02, 6)], log.events, log.topology)
     first_in_vain = min(event.data["sent_ns"] for event in log.events if event.kind == "reply" and not event.data["ok"])
@@ -51,7 +51,7 @@ def test_an_outage_that_was_not_reported_is_missed():
     assert not found.within_bound
 
 
-def test_an_error_beyond_the_bound_is_told():
+def test_an_error_beyond_the_bound_is_reported():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
     found, = compare([known(4.5, 5.5)], log.events, log.topology)
     assert not found.within_bound
@@ -66,8 +66,10 @@ def test_lengths_are_the_same_for_the_same_seed():
 
 
 class Net:
-    """What lies between a client and a plain HTTP server, which answers within a millisecond: a switch that drops all
-    packets while it is cut, and TCP, which says them again, as Linux does."""
+    """A simulated network between a client and an HTTP server that answers within a millisecond.
+
+    Its switch drops all packets while it is cut, and its TCP retransmits them as Linux does.
+    """
 
     def __init__(self, world) -> None:
         self.world, self.chance, self.is_cut = world, random.Random(3), False
@@ -104,9 +106,8 @@ class Net:
             there()
 
 
-def test_the_failover_time_is_as_exact_as_it_says(world):
-    """The client and the judge, with a net whose time no host takes a part of: benchmarks/failover_error.py has a real
-    one."""
+def test_the_failover_time_is_within_its_error_bound(world):
+    """Test the client and the judge on a simulated network. benchmarks/failover_error.py uses a real one."""
     net = Net(world)
     net.client.start()
     world.log.record("scenario", None, "ready", {"service": "web"})
@@ -118,8 +119,8 @@ def test_the_failover_time_is_as_exact_as_it_says(world):
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not hasattr(socket, "AF_PACKET"), reason="needs root for the fabric")
-def test_a_known_outage_in_a_real_fabric_is_seen_whole(monkeypatch):
-    """On a busy host it seems longer, as the server is away for longer; never shorter than it may be."""
+def test_a_known_outage_in_a_real_fabric_is_seen_completely(monkeypatch):
+    """A busy host makes the outage longer, but it is never shorter than its error bound allows."""
     monkeypatch.setattr(calibration, "lengths_and_pauses", lambda count, seed: ([2.0], lambda: 1.2))
     found, = measure(1, seed=3)
     assert found.reported is not None and found.error >= -found.reported.plus_minus - found.known.plus_minus

@@ -19,7 +19,7 @@ from tests.fabrics import plugged, real_fabric
 from tests.judge import logs
 
 
-def test_where_the_fabric_can_capture_nothing_nothing_is_captured(tmp_path, monkeypatch):
+def test_a_fabric_without_capture_support(tmp_path, monkeypatch):
     monkeypatch.setattr(shutil, "which", lambda name: None)
     assert not Tcpdump.is_available()
     capture = Capture(SimpleNamespace(capture=lambda *what: None), logs.topology())
@@ -28,7 +28,7 @@ def test_where_the_fabric_can_capture_nothing_nothing_is_captured(tmp_path, monk
 
 
 class Process:
-    """``survives`` so many signals."""
+    """A fake process that ``survives`` this many signals."""
 
     def __init__(self, survives: int) -> None:
         self.pid, self.survives = 4711 + survives, survives
@@ -38,7 +38,7 @@ class Process:
             raise subprocess.TimeoutExpired("tcpdump", within)
 
 
-def test_one_that_does_not_end_is_said_and_the_others_are_ended(monkeypatch):
+def test_a_stuck_capture_is_reported_and_the_others_are_stopped(monkeypatch):
     monkeypatch.setattr(tcpdump, "signal_child",
                         lambda process, number: setattr(process, "survives", process.survives - 1))
     capture = Capture(None, logs.topology())
@@ -71,7 +71,7 @@ def test_packets_of_the_service_network(tmp_path):
                 def has_some():
                     sock.sendto(b"x" * 50, ("192.168.98.255", 9))
                     return file.stat().st_size >= 24 + 20 * 50  # its header, and the packets
-                # the kernel hands over what has gathered once a second: what is younger at the end is not in the file
+                # the kernel delivers packets once per second, so the most recent ones are missing from the file
                 eventually(has_some, "packets in the file")
             capture.stop()
             assert set((tmp_path / "captures").iterdir()) == {file, other}

@@ -78,7 +78,7 @@ def observing(server_or_port, log, loop):
 
 @pytest.fixture
 def server(monkeypatch):
-    """Its clients are patient: the host may be busy."""
+    """A server whose clients have a long timeout, because the host may be busy."""
     monkeypatch.setattr(client_module, "PATIENCE", 600.0)
     made = Server()
     yield made
@@ -91,7 +91,7 @@ def replies(log):
 
 
 def several(log, number, kind="reply"):
-    """Waits until so many of ``kind`` are in the log."""
+    """Wait until the log has this many events of ``kind``."""
     seen = []
     log.wait_for(lambda event: event.kind == kind and (seen.append(event) or len(seen) == number), PATIENCE,
                  f"{number} answers")
@@ -113,7 +113,7 @@ class NoSocket:
 
 
 def silent(world, kind, connected=True, asked_every=None, asked=lambda question: None):
-    """A client of that ``kind`` whose connections are taken, or not, and answered by nobody; ``asked`` is told."""
+    """Return a client of ``kind`` whose probes are never answered. Each probe is passed to ``asked``."""
     about = topology(80)
     about.services["web"].probe_interval_s = asked_every
     observer = kind(Thing(tcp_socket=NoSocket), about, world.log, world.loop)
@@ -123,13 +123,15 @@ def silent(world, kind, connected=True, asked_every=None, asked=lambda question:
         question.connected = connected
         observer._exclusive_nodes[target].append(question)
         asked(question)
-    observer._ask = ask
+    observer._start_probe = ask
     return observer
 
 
-def asked_in_a_second(world, kind, connected, after, asked_every=None, lasts=2):
-    """How often a client of that ``kind`` asks whose connections are taken, or not, and answered, if at all, ``after``
-    so many seconds; in the last one of ``lasts``."""
+def probes_per_second(world, kind, connected, after, asked_every=None, lasts=2):
+    """Return the number of probes that a client of ``kind`` sends in the last second of ``lasts``.
+
+    Its connections are accepted or not, and are answered ``after`` this many seconds, if at all.
+    """
     times = []
 
     def asked(question):
@@ -147,39 +149,40 @@ def asked_in_a_second(world, kind, connected, after, asked_every=None, lasts=2):
 
 
 @pytest.mark.parametrize(("kind", "connected", "after", "wanted"), [
-    (ClientObserver, True, 0.003, 125), (ClientObserver, True, None, 50),  # who is slow is asked less
-    (ClientObserver, False, 0.0005, 250), (ClientObserver, False, None, 250),  # who is not there more: it costs nobody
+    (ClientObserver, True, 0.003, 125), (ClientObserver, True, None, 50),  # a slow service is probed less often
+    # a service that is down is probed more often, which costs it nothing
+    (ClientObserver, False, 0.0005, 250), (ClientObserver, False, None, 250),
     (RoutedClientObserver, True, 0.003, 4), (RoutedClientObserver, False, None, 4)])
-def test_how_often_is_asked(world, kind, connected, after, wanted):
-    assert asked_in_a_second(world, kind, connected, after) == pytest.approx(wanted, rel=0.02)
+def test_probe_rate(world, kind, connected, after, wanted):
+    assert probes_per_second(world, kind, connected, after) == pytest.approx(wanted, rel=0.02)
 
 
 @pytest.mark.parametrize(("connected", "after"), [(True, 0.003), (False, 0.0005), (False, None)])
-def test_who_has_much_work_with_a_question_is_not_flooded_while_away(world, connected, after):
-    asked = asked_in_a_second(world, ClientObserver, connected, after, 0.25)
+def test_an_expensive_service_is_not_flooded_while_down(world, connected, after):
+    asked = probes_per_second(world, ClientObserver, connected, after, 0.25)
     assert asked == pytest.approx(4 if connected else 8, abs=1)
 
 
 @pytest.mark.parametrize(("news", "wanted"), [(None, 20), ("tick", 20), ("power.off", 125), ("bmc.request", 125)])
-def test_where_questions_cost_the_world_its_time_few_are_asked_while_nothing_happens(world, monkeypatch, news, wanted):
+def test_virtual_time_probes_less_while_idle(world, monkeypatch, news, wanted):
     monkeypatch.setattr(type(world.clock), "is_repeatable", True)
     if news:
         world.clock.soon(0.9, lambda: world.log.record("machines", "n1", news))
-    assert asked_in_a_second(world, ClientObserver, True, 0.003) == pytest.approx(wanted, abs=15)
+    assert probes_per_second(world, ClientObserver, True, 0.003) == pytest.approx(wanted, abs=15)
 
 
-def test_the_longer_nothing_happens_the_fewer_are_asked(world, monkeypatch):
+def test_the_probe_rate_falls_with_idle_time(world, monkeypatch):
     monkeypatch.setattr(type(world.clock), "is_repeatable", True)
-    assert asked_in_a_second(world, ClientObserver, True, 0.003, lasts=13) == pytest.approx(5, abs=1)
+    assert probes_per_second(world, ClientObserver, True, 0.003, lasts=13) == pytest.approx(5, abs=1)
 
 
-def test_an_answer_that_changes_is_news(world, monkeypatch):
+def test_a_changed_reply_counts_as_activity(world, monkeypatch):
     monkeypatch.setattr(type(world.clock), "is_repeatable", True)
-    assert asked_in_a_second(world, ClientObserver, False, 0.0005) == pytest.approx(20, abs=3)
+    assert probes_per_second(world, ClientObserver, False, 0.0005) == pytest.approx(20, abs=3)
     assert not world.log.listeners
 
 
-def test_the_client_behind_a_router_asks_from_there_and_confuses_nobody(log, loop, server):
+def test_the_routed_client_probes_from_the_router_with_its_own_event_kind(log, loop, server):
     entered = []
 
     def inside():
@@ -198,7 +201,7 @@ def test_the_client_behind_a_router_asks_from_there_and_confuses_nobody(log, loo
     assert replies(log) == []
 
 
-def test_what_is_not_asked_at_a_vip_is_not_asked_by_way_of_a_router(log, loop):
+def test_the_routed_client_probes_only_vips(log, loop):
     about = topology(80)
     about.services["web"].is_probed_at_vip = False
     assert RoutedClientObserver(Thing(tcp_socket=socket.socket), about, log, loop).services == ()
@@ -213,7 +216,7 @@ def test_no_time_wait_is_left(log, loop, server):
     assert "06" not in states
 
 
-def test_a_refused_connection_is_told_at_once(log, loop, monkeypatch):
+def test_a_refused_connection_is_recorded_at_once(log, loop, monkeypatch):
     monkeypatch.setattr(client_module, "PATIENCE", 600.0)
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
@@ -241,7 +244,7 @@ def test_an_answer_that_is_cut_short_is_not_ok(log, loop, server):
     assert "after 4 of 100 bytes" in event.data["error"]
 
 
-def test_a_silent_server_is_told_from_an_absent_one(log, loop, server, monkeypatch):
+def test_a_silent_server_differs_from_an_absent_one(log, loop, server, monkeypatch):
     monkeypatch.setattr(client_module, "PATIENCE", 0.2)
     server.answer = None
     with observing(server, log, loop):
@@ -258,7 +261,7 @@ def test_a_slow_answer_counts(log, loop, server):
     assert round_trip(next(event for event in replies(log) if event.data["ok"])) >= 0.2
 
 
-def test_outstanding_questions_are_bounded(world, monkeypatch):
+def test_outstanding_probes_are_bounded(world, monkeypatch):
     monkeypatch.setattr(client_module, "OUTSTANDING", 5)
     monkeypatch.setattr(client_module, "PATIENCE", 600.0)
     observer = silent(world, ClientObserver)
@@ -278,8 +281,8 @@ def test_wait_answering_says_what_came_instead(log, loop, server):
             observer.wait_answering("web", 0.05, since_ns=0)
 
 
-def test_a_service_that_is_active_on_all_nodes_is_asked_on_each(log, loop, server):
-    """Nobody listens on the second node's address: one that answers does not answer for the other."""
+def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, server):
+    """Nothing listens on the second node's address, and the first node's replies must not count for it."""
     farm = Thing(vip=None, port=server.port, protocol="http", question=None, asked_every=None, active="all")
     both = Thing(services={"farm": farm}, nodes={"n1": 1, "n2": 2},
                  cluster_nodes=("n1", "n2"), networks_with=lambda role: (role,))
@@ -320,11 +323,11 @@ def test_the_parser_takes_bytes_as_they_come():
 @pytest.mark.parametrize("raw", [
     b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nX-Node: n1\r\n\r\n2\r\nok\r\n0\r\n\r\n",
     b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nX-Node: n1\r\nContent-Length: 0\r\n\r\n"])
-def test_the_parser_knows_what_a_server_may_say(raw):
+def test_the_parser_accepts_valid_responses(raw):
     assert HttpResponse().feed(raw) == (200, "n1")
 
 
-def test_of_a_large_answer_a_part_is_enough():
+def test_a_large_body_is_read_only_in_part():
     reply = HttpResponse(max_bytes=3)
     assert reply.feed(b"HTTP/1.0 200 OK\r\nContent-Length: 10\r\n\r\nab") is None
     assert reply.feed(b"cd") == (200, None) and reply.body == b"abcd"
@@ -338,7 +341,7 @@ def test_of_a_large_answer_a_part_is_enough():
     (b"", "the connection was closed before the headers were complete"),
     (b"HTTP/1.1 200 OK\r\n", "the connection was closed before the headers were complete"),
     (b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", "the connection was closed after 2 of 3 bytes")])
-def test_the_parser_goes_red(raw, said):
+def test_the_parser_rejects_invalid_responses(raw, said):
     reply = HttpResponse()
     with pytest.raises(ValueError, match=said):
         if reply.feed(raw) is None:

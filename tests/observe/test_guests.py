@@ -1,4 +1,4 @@
-"""What agents tell."""
+"""The observer of a guest agent."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ def line(kind, **data) -> bytes:
     return json.dumps({"kind": kind, "data": data}).encode() + b"\n"
 
 
-class Said:
-    """An agent's line in a time of its own; ``end`` it."""
+class FakeStream:
+    """A fake agent stream on a fake clock. ``end`` closes it."""
 
     def __init__(self):
         self.wakers, self.waiting, self.ended, self.closed = [], b"", False, False
@@ -54,8 +54,8 @@ def log(world):
 
 @pytest.fixture
 def stream(world):
-    """The observer of an agent, and what makes that say something."""
-    observer, said = GuestObserver("rs-01", world.log, world.loop), Said()
+    """A guest observer, and a fake stream that feeds it."""
+    observer, said = GuestObserver("rs-01", world.log, world.loop), FakeStream()
     observer.attach(said)
     yield observer, said.say
     observer.close()
@@ -73,12 +73,12 @@ def test_lines_become_events(world, log, stream):
     event = wait(log, "mount")
     assert (event.source, event.node, event.data, event.late_ns) == ("guest", "rs-01", MOUNT, 20_000_000)
     assert wait(log, "listen").late_ns == 120_000_000
-    # QEMU pushes it: else no move of a running machine would be known to be clean
+    # QEMU pushes this; otherwise no live migration could be shown to be clean
     assert late_ns("listen", {"port": 8081, "present": True, "machine": "guest-1"}) == 20_000_000
     assert observer.current["mount", "/srv/www"] == MOUNT
 
 
-def test_a_baseline_says_it_again(log, stream, tmp_path):
+def test_a_baseline_records_the_state_again(log, stream, tmp_path):
     observer, write = stream
     write(line("mount", **MOUNT) + line("quorum", quorate=True, members=["rs-01", "rs-02"])
           + line("address", ip="192.168.98.244", device="", present=False)
@@ -92,14 +92,14 @@ def test_a_baseline_says_it_again(log, stream, tmp_path):
     assert log.events()[2].data["present"] is True
 
 
-def test_what_a_target_tells_is_of_the_node_whose_key_it_is(log, stream, tmp_path):
+def test_a_scsi_key_event_belongs_to_the_keys_node(log, stream, tmp_path):
     observer, write = stream
     write(line("scsi.key", lun="www", node="rs-02", registered=False, writes=False, preempted=True))
     event = wait(log, "scsi.key")
     assert (event.source, event.node, event.data["preempted"]) == ("storage", "rs-02", True)
     assert "node" not in event.data
     log.switch(tmp_path / "second.jsonl")
-    observer.baseline()  # that was not just now
+    observer.baseline()  # a baseline does not repeat the preemption
     assert [(event.node, event.data["preempted"], event.data["writes"]) for event in log.events()] == [
         ("rs-02", False, False)]
     agents = Agents((), log, None)
@@ -107,7 +107,7 @@ def test_what_a_target_tells_is_of_the_node_whose_key_it_is(log, stream, tmp_pat
     assert agents.locked_out_nodes("san-01") == [("rs-02", "www")]
 
 
-def test_a_restart_and_a_power_cut_void_what_was_known(log, stream):
+def test_a_restart_and_a_power_cut_clear_the_state(log, stream):
     observer, write = stream
     write(line("mount", **MOUNT))
     wait(log, "mount")
@@ -120,8 +120,8 @@ def test_a_restart_and_a_power_cut_void_what_was_known(log, stream):
     assert not observer.current
 
 
-def test_who_looks_at_what_a_node_holds_sees_one_moment(log, stream):
-    """A step that read it while the observers' thread wrote failed: the dictionary changed its size meanwhile."""
+def test_a_reader_sees_a_consistent_snapshot(log, stream):
+    """A step may iterate over the state while the observers' thread updates it."""
     observer, write = stream
     write(line("mount", **MOUNT) + line("listen", port=80, present=True))
     wait(log, "listen")
@@ -133,7 +133,7 @@ def test_who_looks_at_what_a_node_holds_sees_one_moment(log, stream):
     class Slow(dict):
         def items(self):
             for place, pair in enumerate(super().items()):
-                if not place and threading.current_thread() is reader:  # in the middle of the look
+                if not place and threading.current_thread() is reader:  # in the middle of the iteration
                     write(line("address", ip="192.168.98.244", device="eth1", present=True) + line("tick"))
                     wait(log, "tick")
                 yield pair
@@ -142,7 +142,7 @@ def test_who_looks_at_what_a_node_holds_sees_one_moment(log, stream):
     assert agents.holdings_of("rs-01") == ["mount /srv/www", "listen 80", "address 192.168.98.244"]
 
 
-def test_garbage_is_counted_and_told_once(log, stream):
+def test_garbage_is_counted_and_logged_once(log, stream):
     observer, write = stream
     write(b"\x00\xff{garbage\n" + b'{"kind":"nonsense","data":{}}\n' + b'{"kind":"mount","data":{}}\n'
           + b"[1]\n" + b"\n" + line("tick"))
@@ -154,7 +154,7 @@ def test_garbage_is_counted_and_told_once(log, stream):
 
 @pytest.mark.parametrize(("silence", "late"), [(0.4, 0.12), (0.7, 0.82)])
 def test_after_a_silence_the_bound_is_its_length(world, silence, late):
-    observer, said = GuestObserver("rs-01", world.log, world.loop), Said()
+    observer, said = GuestObserver("rs-01", world.log, world.loop), FakeStream()
     observer.attach(said)
     said.say(line("tick"))
     world.clock.sleep(silence)
@@ -164,7 +164,7 @@ def test_after_a_silence_the_bound_is_its_length(world, silence, late):
 
 
 def test_a_new_stream_replaces_the_old_one(world):
-    observer, first, second = GuestObserver("rs-01", world.log, world.loop), Said(), Said()
+    observer, first, second = GuestObserver("rs-01", world.log, world.loop), FakeStream(), FakeStream()
     observer.attach(first)
     observer.attach(second)
     assert first.closed and not second.closed
@@ -179,6 +179,6 @@ def test_a_new_stream_replaces_the_old_one(world):
 
 @pytest.mark.parametrize("raw", [b"", b"{}", b"null", b'{"kind":"tick"}', b'{"kind":"listen","data":{"port":1}}',
                                  b'{"kind":["x"],"data":{}}', b'{"kind":"listen","data":3}'])
-def test_the_parser_goes_red(raw):
+def test_the_parser_rejects_invalid_lines(raw):
     with pytest.raises(ValueError):
         parse_line(raw)

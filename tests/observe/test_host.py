@@ -1,4 +1,4 @@
-"""How long tasks waited for a CPU: as the kernel counts it, of trees of processes."""
+"""CPU wait times of process trees, as the kernel counts them."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def test_threads_and_children_count(tmp_path):
         "rs-01": {10: 1000, 11: 200, 20: 30}, "rs-02": {}, "gone": {}}
 
 
-def test_a_kernel_that_counts_nothing_or_tells_no_children(tmp_path):
+def test_a_kernel_without_schedstats_or_children(tmp_path):
     task(tmp_path, 10, 10, 1000)
     (tmp_path / "10/task/10/children").unlink()
     assert waited_ns({"rs-01": [10]}, str(tmp_path)) == {"rs-01": {10: 1000}}
@@ -39,7 +39,7 @@ def test_a_kernel_that_counts_nothing_or_tells_no_children(tmp_path):
     assert waited_ns({"rs-01": [10]}, str(tmp_path)) == {"rs-01": {}}
 
 
-def test_between_two_looks():
+def test_wait_time_between_two_samples():
     before = {"rs-01": {1: 10**9, 2: 10**9}, "rs-02": {5: 7}}
     after = {"rs-01": {1: 15 * 10**8, 3: 10**9}, "rs-02": {}, "rs-03": {9: 10**8}}
     assert waited_s(before, after) == {"rs-01": 1.5, "rs-02": 0.0, "rs-03": 0.1}
@@ -48,7 +48,7 @@ def test_between_two_looks():
 @pytest.mark.alone
 @pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this kernel counts no waits")
 def test_tasks_that_share_a_cpu_wait_for_it(monkeypatch):
-    """Two that never rest, on one CPU: each waits half of the time; one that sleeps waits for nothing."""
+    """Two busy tasks on one CPU each wait half of the time. A sleeping task does not wait."""
     monkeypatch.setattr(host, "SAMPLE_INTERVAL_S", 0.3)
     cpu = min(os.sched_getaffinity(0))
     busy = [subprocess.Popen([sys.executable, "-c", f"import os; os.sched_setaffinity(0, [{cpu}])\nwhile True: pass"])
@@ -69,7 +69,7 @@ def test_tasks_that_share_a_cpu_wait_for_it(monkeypatch):
     assert not [thread for thread in threading.enumerate() if thread.name == "fenceline-host"]
 
 
-def test_nothing_is_told_where_nothing_waits(monkeypatch):
+def test_no_event_without_waiting(monkeypatch):
     monkeypatch.setattr(host, "SAMPLE_INTERVAL_S", 0.01)
     looked = threading.Event()
     looks = []

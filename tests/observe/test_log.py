@@ -41,7 +41,7 @@ def test_a_slow_disk_does_not_make_an_observer_late(tmp_path, monkeypatch):
     assert len(log.seal()) == len(log.path.read_text().splitlines()) == 100
 
 
-def test_a_disk_that_takes_nothing_any_more_ends_the_log(tmp_path, monkeypatch):
+def test_a_hung_disk_ends_the_log(tmp_path, monkeypatch):
     write, may_write = os.write, threading.Event()
 
     def stuck(fd, raw):
@@ -68,7 +68,7 @@ def test_a_switch_begins_an_empty_segment(log, tmp_path):
     assert log.segment != segment
 
 
-def test_wait_for_finds_what_is_there_and_what_comes(world):
+def test_wait_for_finds_past_and_future_events(world):
     log = world.log
     log.record("guest", "n1", "tick")
     assert log.wait_for(lambda e: e.kind == "tick", 0, "a tick")[0].node == "n1"
@@ -151,7 +151,7 @@ assert judgement_to_json(judgement) == judgement_to_json(judge_folder(disk))
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or shutil.which("unshare") is None, reason="needs root, for a small disk")
-def test_the_verdict_on_a_log_whose_disk_was_full_is_the_same_again(tmp_path):
+def test_the_verdict_on_a_full_disk_is_reproducible_from_the_file(tmp_path):
     def told(kib):
         done = subprocess.run(["unshare", "--mount", sys.executable, "-c", FULL_DISK, str(tmp_path), str(kib)],
                               capture_output=True, text=True, check=False, cwd=Path(__file__).parents[2])
@@ -162,11 +162,11 @@ def test_the_verdict_on_a_log_whose_disk_was_full_is_the_same_again(tmp_path):
     assert events == sealed and last == ["scenario.end", "PASS"]
     (events, sealed, *last), (broken, in_memory, reason) = told(128)
     assert int(sealed) < int(events) and last == ["broken", "BROKEN"]
-    assert broken == "1" and int(in_memory) == int(events) + 1  # nothing is lost to who waits for events
+    assert broken == "1" and int(in_memory) == int(events) + 1  # waits still see every event
     assert "can't write the event log: No space left on device" in reason
 
 
-def test_a_line_that_was_half_written_is_taken_back(tmp_path, monkeypatch):
+def test_a_partial_line_is_truncated(tmp_path, monkeypatch):
     log = EventLog(tmp_path / "events.jsonl")
     log.record("guest", "n1", "tick")
     eventually(log.path.read_text)
@@ -191,7 +191,7 @@ def test_a_path_that_cannot_be_made(tmp_path):
         EventLog(tmp_path / "file" / "events.jsonl")
 
 
-def test_what_is_sealed_is_what_the_file_holds(tmp_path):
+def test_seal_returns_the_events_in_the_file(tmp_path):
     log = EventLog(tmp_path / "events.jsonl")
     log.record("test", None, "one")
     sealed = log.seal()

@@ -13,7 +13,7 @@ from fenceline.observe.loop import ObserverLoop
 from tests.clocks import PATIENCE
 
 
-def test_a_file_that_is_ready_is_told(loop):
+def test_a_ready_file_triggers_its_callback(loop):
     left, right = socket.socketpair()
     got = threading.Event()
     loop.add(right, lambda: (right.recv(10), got.set()))
@@ -27,7 +27,7 @@ def test_a_file_that_is_ready_is_told(loop):
     right.close()
 
 
-def test_the_number_of_a_closed_file_may_come_again(loop, log):
+def test_a_closed_descriptors_number_may_be_reused(loop, log):
     hits = []
     for _ in range(3):
         read, write = os.pipe()
@@ -41,7 +41,7 @@ def test_the_number_of_a_closed_file_may_come_again(loop, log):
     assert log.events() == []
 
 
-def test_a_callback_that_fails_is_told_once_and_the_loop_goes_on(loop, log):
+def test_a_failing_callback_is_reported_once_and_the_loop_continues(loop, log):
     done = threading.Event()
     turns = []
 
@@ -74,7 +74,7 @@ def test_timers_keep_their_pace_and_can_be_cancelled(world):
     assert once == [1]
 
 
-def test_turns_that_were_missed_are_left_out(world):
+def test_missed_calls_are_skipped(world):
     times = []
     world.loop.every(0.02, lambda: times.append(world.clock.now()))
     world.loop.call_soon(lambda: world.clock.sleep(0.205))
@@ -82,20 +82,20 @@ def test_turns_that_were_missed_are_left_out(world):
     assert len(times) == 3
 
 
-def test_its_own_stall_is_told(world):
+def test_a_stall_is_reported(world):
     world.loop.call_soon(lambda: world.clock.sleep(0.8))
     event, _ = world.log.wait_for(lambda e: e.kind == "observer.stall", 3, "the stall")
     assert event.source == "client"
     assert 0.7 <= event.data["seconds"] <= 0.8
 
 
-def test_no_stall_is_told_of_a_healthy_loop(world):
+def test_a_healthy_loop_reports_no_stall(world):
     world.loop.call_soon(lambda: world.clock.sleep(0.2))
     world.clock.sleep(5)
     assert world.log.events() == []
 
 
-def test_stop_may_be_repeated_and_calls_what_wants_to_close(log):
+def test_stop_is_idempotent_and_calls_the_cleanups(log):
     loop = ObserverLoop(log)
     closed = []
     loop.at_stop.append(lambda: closed.append(1))

@@ -1,5 +1,4 @@
-"""The question to a database, on what MariaDB 10.11.19 really sent, whole and in pieces; and the client that commits
-rows, against a server that speaks as that one does."""
+"""The MySQL probe against traffic recorded from MariaDB 10.11.19, and the SQL writer against a fake server."""
 
 from __future__ import annotations
 
@@ -39,8 +38,8 @@ BAD_SQL = bytes.fromhex(
 TOO_MANY = bytes.fromhex("17000000ff1004546f6f206d616e7920636f6e6e656374696f6e73")
 
 
-def hold(dialogue, raw, step):
-    """What the dialogue says to ``raw`` that comes in pieces of ``step`` bytes: all that it sends, and its answer."""
+def run_dialogue(dialogue, raw, step):
+    """Feed ``raw`` to a dialogue in chunks of ``step`` bytes. Return all that it sends, and its answer."""
     sent = b""
     for place in range(0, len(raw), step):
         said = dialogue.feed(raw[place:place + step])
@@ -51,19 +50,19 @@ def hold(dialogue, raw, step):
 
 
 @pytest.mark.parametrize("step", [1, 3, 1000])
-def test_a_whole_dialogue(step):
+def test_a_complete_dialogue(step):
     dialogue = MysqlDialogue("mysql")
-    login, answer = hold(dialogue, GREETING, step)
+    login, answer = run_dialogue(dialogue, GREETING, step)
     assert answer is None and login[:4] == struct.pack("<I", len(login) - 4 | 1 << 24) and b"fenceline\0\0" in login
-    assert hold(dialogue, OK, step) == (packet(0, b"\x03SELECT @@hostname"), None)
-    assert hold(dialogue, HOSTNAME, step) == (b"", Answer(True, "node1"))
+    assert run_dialogue(dialogue, OK, step) == (packet(0, b"\x03SELECT @@hostname"), None)
+    assert run_dialogue(dialogue, HOSTNAME, step) == (b"", Answer(True, "node1"))
 
 
 @pytest.mark.parametrize(("parts", "error"), [
     ([TOO_MANY], "error 1040: Too many connections"),
     ([GREETING, DENIED], "error 1045: Access denied for user 'nobody'@'127.0.0.1' (using password: NO)"),
     ([GREETING, OK, BAD_SQL], "error 1054: Unknown column 'nothing' in 'SELECT'")])
-def test_what_the_server_says_no_to(parts, error):
+def test_server_errors(parts, error):
     dialogue = MysqlDialogue("mysql")
     assert [dialogue.feed(part) for part in parts][-1] == Answer(False, error=error)
 
@@ -76,7 +75,7 @@ def test_what_the_server_says_no_to(parts, error):
     ([packet(0, b"")], "not a greeting|not an answer"),
     ([GREETING, packet(2, b"\xfeother_plugin\0")], "not answered by OK"),
     ([GREETING, OK, HOSTNAME[:-20] + packet(4, b"\x09short")], "not an answer|closed|too long")])
-def test_what_is_no_answer(parts, words):
+def test_invalid_replies(parts, words):
     dialogue = MysqlDialogue("mysql")
     with pytest.raises(ValueError, match=words):
         for part in [*parts, b""]:
@@ -84,8 +83,8 @@ def test_what_is_no_answer(parts, words):
 
 
 class Database:
-    """Speaks as the recorded one did; the rows that were inserted are in ``rows``. ``silent``: accepts, and says no
-    more."""
+    """A fake server that behaves like the recorded one. ``rows`` has the inserted rows. If ``silent``, it only accepts.
+    """
 
     def __init__(self) -> None:
         self.rows: list[int] = []
@@ -166,7 +165,7 @@ def topology(port):
     return Thing(services={"mysql": service}, nodes={"node1": 1, "node2": 2})
 
 
-def test_the_client_asks_a_database_every_10_ms(log, loop, database):
+def test_the_client_probes_a_database_every_10_ms(log, loop, database):
     observer = ClientObserver(_Host(), topology(database.port), log, loop)
     observer.start()
     try:
@@ -175,7 +174,7 @@ def test_the_client_asks_a_database_every_10_ms(log, loop, database):
         log.wait_for(lambda event: event.kind == "reply" and event.data["ok"] and next(count) >= 40, PATIENCE,
                      "40 answers")
         database.close()
-        # whoever was asked before that may still have answered
+        # an earlier probe may still have been answered
         refused, _ = log.wait_for(lambda event: "refused" in (event.data.get("error") or ""), PATIENCE, "a refusal")
         with pytest.raises(Timeout, match="Connection refused"):
             observer.wait_answering("mysql", 0.05, refused.data["sent_ns"])
@@ -184,7 +183,7 @@ def test_the_client_asks_a_database_every_10_ms(log, loop, database):
     found = [event for event in log.events() if event.kind == "reply"]
     good = [event for event in found if event.data["ok"]]
     asked = sorted(event.data["sent_ns"] for event in good)
-    assert (asked[-1] - asked[0]) / (len(asked) - 1) > 7e6  # ns; a busy machine leaves turns out
+    assert (asked[-1] - asked[0]) / (len(asked) - 1) > 7e6  # ns; a busy host skips ticks
     assert {event.data["from"] for event in good} == {"node1"}
     assert {event.data["status"] for event in found} == {None}
     assert not [event for event in log.events() if event.kind == "broken"]
@@ -214,7 +213,7 @@ def test_rows_are_committed_and_read_back(log, loop, database):
     assert not [event for event in log.events() if event.kind == "broken"]
 
 
-def test_a_silent_database_is_given_up_and_left(log, loop, database, monkeypatch):
+def test_a_silent_database_times_out_and_is_disconnected(log, loop, database, monkeypatch):
     monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 0.5)
     client = AppendClient(_Host(), topology(database.port), log, loop)
     client.start()
@@ -244,7 +243,7 @@ def test_the_end_does_not_wait_for_a_silent_database(log, loop, database, monkey
 
 
 def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, monkeypatch):
-    """Its late connection wrote on beside the next start's."""
+    """Otherwise its late connection would keep writing beside that of the next start."""
     monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 0.1)
     trying, go_on, made, ended = threading.Event(), threading.Event(), [], []
 

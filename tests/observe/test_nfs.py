@@ -1,5 +1,7 @@
-"""Changes to NFS exports, as the storage bridge shows them: calls that a Linux 7.2 client sent to Debian 12's server,
-recorded in the service network of ha-nfs."""
+"""Detecting changes to NFS exports on the storage bridge.
+
+The calls were recorded from a Linux 7.2 client and Debian 12's server, in the service network of ha-nfs.
+"""
 
 from __future__ import annotations
 
@@ -62,22 +64,22 @@ def segment(payload: bytes, sequence: int = 1000, start: bool = False) -> Segmen
 
 
 def fed(stream: Stream, raw: bytes, size: int, sequence: int = 1000) -> list[Change]:
-    """What ``raw`` tells, that comes in segments of ``size`` bytes."""
+    """Return the calls decoded from ``raw``, fed in segments of ``size`` bytes."""
     return [change for begin in range(0, len(raw), size)
             for change in stream.feed(segment(raw[begin:begin + size], sequence + begin))]
 
 
 @pytest.mark.parametrize("call", CHANGING)
-def test_a_change_is_one_and_tells_its_export(call):
+def test_a_change_is_detected_with_its_export(call):
     assert changes(call[4:]) == [Change(1)]
 
 
 @pytest.mark.parametrize("call", READING)
-def test_who_reads_changes_nothing(call):
+def test_a_read_is_not_a_change(call):
     assert changes(call[4:]) == []
 
 
-def test_an_open_that_creates_nothing_is_none():
+def test_an_open_without_create_is_not_a_change():
     at = OPEN.index(b"open id:") - 4
     how = at + 4 + struct.unpack_from("!I", OPEN, at)[0]
     assert struct.unpack_from("!I", OPEN, how)[0] == 1
@@ -96,14 +98,14 @@ def test_calls_in_the_middle_of_segments_and_across_them(size):
     assert stream.gaps == 0
 
 
-def test_what_was_sent_again_counts_once():
+def test_a_retransmission_counts_once():
     stream = Stream()
     assert fed(stream, WRITE + STATFS, 50) == [Change(1)]
     assert stream.feed(segment(WRITE, 1000)) == []
     assert stream.feed(segment(STATFS + WRITE, 1000 + len(WRITE))) == [Change(1)]
 
 
-def test_after_a_gap_it_finds_the_way_again():
+def test_the_decoder_resynchronises_after_a_gap():
     stream = Stream()
     assert fed(stream, WRITE, 2000) == [Change(1)]
     assert stream.feed(segment(WRITE[30:], 5000)) == []
@@ -127,18 +129,18 @@ def test_a_new_connection_on_the_same_port_begins_anew():
 
 @pytest.mark.parametrize(("procedure", "wanted"), [(7, [Change(5)]), (2, [Change(5)]), (12, [Change(5)]), (6, []),
                                                     (1, []), (18, [])])
-def test_version_3_is_told_by_its_procedure(procedure, wanted):
+def test_version_3_is_recognised_by_its_procedure(procedure, wanted):
     handle = bytes([1, 0, 1, 0]) + (5).to_bytes(4, "little")
     call = struct.pack("!10I", 9, 0, 2, 100003, 3, procedure, 0, 0, 0, 0) + struct.pack("!I", 8) + handle
     assert changes(call) == wanted
 
 
-def test_a_handle_of_another_kind_does_not_tell_its_export():
+def test_an_unknown_handle_type_has_no_export():
     at = WRITE.index(bytes.fromhex("0000001001000101"))
     assert changes((WRITE[:at + 6] + b"\x06" + WRITE[at + 7:])[4:]) == [Change(None)]
 
 
-def test_an_export_is_told_by_its_name():
+def test_an_export_is_reported_by_name():
     topology, log = load_topology("web-nfs-heartbeat"), EventLog()
     observer = WriteObserver(None, topology, log, ObserverLoop(log))
     assert observer._disks_written(segment(WRITE)) == ["htdoc"]

@@ -1,4 +1,4 @@
-"""A log that leaves out what is repeated: small while nothing happens, and to the judge as good as the full one."""
+"""The thinned log stays small while nothing happens, and gives the judge the same results as a full log."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from fenceline.judge import build_history, judge; from fenceline.judge.timeline import outages
+from fenceline.judge import build_history, judge, outages
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
@@ -68,7 +68,7 @@ def thin_night() -> tuple[Event, ...]:
     return tuple(thinned(night()).seal())
 
 
-def test_what_is_repeated_far_from_anything_is_left_out():
+def test_repetitions_far_from_any_change_are_dropped():
     full = night()
     log = thinned(full)
     kept = log.seal()
@@ -79,14 +79,14 @@ def test_what_is_repeated_far_from_anything_is_left_out():
     assert len(quiet) <= 60e9 / SAMPLE_INTERVAL_NS
 
 
-def test_a_quiet_hour_is_as_good_as_nothing_also_on_a_busy_host():
-    """Seen: 96 MB in half an hour."""
+def test_a_quiet_hour_stays_small_even_on_a_busy_host():
+    """Unthinned, such a log grows by 96 MB in half an hour."""
     events = steady(0, 3600, every_ms=500)
     for second in range(3600):
         at = logs.ns(second + 0.1)
         events += [Event(at, "host", None, "host.waited", {"over": 1.0, "seconds": {logs.A: second % 7 / 10}}),
                    Event(at, "client", logs.A, "append", {"service": "web", "ok": True, "sent_ns": at, "id": second})]
-    for minute in range(60):  # the cluster asks its fencing device how it is
+    for minute in range(60):  # the cluster monitors its fence device
         events += [Event(logs.ns(60 * minute + 0.2), "bmc", logs.A, kind, {"action": "status"}) for kind in (
             "bmc.request", "bmc.done")]
     events.append(Event(logs.ns(3600), "scenario", None, "scenario.end", {}))
@@ -100,7 +100,7 @@ def test_a_quiet_hour_is_as_good_as_nothing_also_on_a_busy_host():
 
 @pytest.mark.parametrize(("kind", "node", "verdict"), [
     (None, None, Verdict.PASS), ("tick", logs.A, Verdict.UNKNOWN), ("reply", logs.A, Verdict.BROKEN)])
-def test_who_falls_silent_in_a_quiet_hour_is_told_as_by_the_full_log(kind, node, verdict):
+def test_a_silence_in_a_quiet_hour_is_judged_as_in_the_full_log(kind, node, verdict):
     log = logs.Log().baseline().ready(0.2).end(600)
     events = [event for event in [*log.events, *steady(0.3, 600, every_ms=100)]
               if (event.kind, event.node) != (kind, node) or not logs.ns(300) < event.t_ns < logs.ns(330)]
@@ -111,7 +111,7 @@ def test_who_falls_silent_in_a_quiet_hour_is_told_as_by_the_full_log(kind, node,
     assert found[0].at_ns == found[1].at_ns
 
 
-def test_to_the_judge_it_is_as_good_as_the_full_one():
+def test_the_judge_gets_the_same_results_as_from_the_full_log():
     full = night()
     kept = thin_night()
     topology = logs.topology()
@@ -122,7 +122,7 @@ def test_to_the_judge_it_is_as_good_as_the_full_one():
     assert verdicts[0] == verdicts[1]
 
 
-def test_everything_around_what_happens_is_there():
+def test_everything_around_a_change_is_kept():
     full = night()
     kept = set(map(id, thin_night()))
     for at in (logs.ns(60), logs.ns(183)):
@@ -135,7 +135,7 @@ def test_an_outage_without_end_is_not_written_again_and_again():
     assert len([event for event in log.seal() if event.kind == "reply"]) < 120 * 2 + 12 * 1000 / 4 + 12 * 1000 / 8
 
 
-def test_a_slow_answer_and_a_pause_are_news():
+def test_a_slow_reply_and_a_pause_are_changes():
     events = steady(0, 30)
     slow = Event(logs.ns(30.3), "client", logs.A, "reply", {
         "service": "web", "ok": True, "sent_ns": logs.ns(29.0), "from": logs.A, "status": 200, "error": None})
@@ -144,7 +144,7 @@ def test_a_slow_answer_and_a_pause_are_news():
     assert len([event for event in kept if logs.ns(25) < event.t_ns < logs.ns(30)]) >= 5 * 120
 
 
-def test_another_node_that_answers_or_writes_is_news():
+def test_another_answering_or_writing_node_is_a_change():
     own = [Event(logs.ns(at / 50), "storage", logs.A, "write", {"lun": "www"}) for at in range(50 * QUIET_S)]
     other = Event(logs.ns(QUIET_S), "storage", logs.B, "write", {"lun": "www"})
     kept = thinned([*own, other]).seal()
@@ -157,12 +157,12 @@ def test_the_answers_of_both_clients_are_thinned(kind):
     assert len(thinned(events).seal()) < len(events) / 5
 
 
-def test_an_unknown_kind_is_never_left_out():
+def test_an_unknown_kind_is_never_dropped():
     events = [Event(logs.ns(at / 50), "guest", logs.A, "new.kind", {}) for at in range(5000)]
     assert thinned(events).seal() == events
 
 
-def test_who_waits_gets_every_event():
+def test_a_wait_gets_every_event():
     log = ThinLog()
     for event in steady(0, 30):
         log.emit(event)

@@ -38,8 +38,8 @@ def test_claims(raw, how):
 
 
 @pytest.mark.parametrize("raw", [
-    frame(op=1, psrc=VIP, pdst=CLIENT),  # a question, even though it names its sender
-    frame(op=1, psrc="0.0.0.0", pdst=VIP),  # is it free?
+    frame(op=1, psrc=VIP, pdst=CLIENT),  # a request is no claim, although it names its sender
+    frame(op=1, psrc="0.0.0.0", pdst=VIP),  # an address probe
     frame(op=1, psrc="0.0.0.0", pdst="0.0.0.0"),
     frame(op=2, psrc=VIP, pdst=VIP)[:40],
     bytes(Ether(src=MAC, dst=ALL, type=0x0800)) + bytes(40),
@@ -50,20 +50,20 @@ def test_no_claims(raw):
     assert dissect(raw) is None
 
 
-def test_the_question_is_one_that_scapy_understands():
+def test_scapy_parses_the_arp_request():
     asked = Ether(who_has(VIP, CLIENT, bytes.fromhex("020000000001")))
     assert (asked.dst, asked.src, asked[ARP].op) == (ALL, "02:00:00:00:00:01", 1)
     assert (asked[ARP].psrc, asked[ARP].pdst, asked[ARP].hwsrc) == (CLIENT, VIP, "02:00:00:00:00:01")
     assert dissect(bytes(asked)) is None
 
 
-def test_only_news_is_logged():
+def test_only_changed_claims_are_logged():
     throttle, ms = Throttle(), 1_000_000
     one, two = ArpClaim(VIP, MAC, "reply"), ArpClaim(VIP, "52:54:00:fe:01:0c", "reply")
     assert [throttle.should_log(one, t * ms) for t in (0, 200, 400, 999, 1000, 1200)] == [
         True, False, False, False, True, False]
     assert throttle.should_log(two, 1300 * ms)
-    assert throttle.should_log(one, 1310 * ms)  # two owners: each time the other speaks
+    assert throttle.should_log(one, 1310 * ms)  # with two owners, every change of owner is logged
     assert throttle.should_log(ArpClaim(VIP, MAC, "gratuitous"), 1320 * ms)
     assert not throttle.should_log(ArpClaim(VIP, MAC, "gratuitous"), 1330 * ms)
 
@@ -86,8 +86,8 @@ def fabric(tmp_path):
         yield made
 
 
-def test_an_owner_is_found_and_his_moves_are_seen(fabric, log, loop):
-    """Guests are played by packet sockets at the far ends of two cables of the service bridge."""
+def test_an_owner_and_its_moves_are_seen(fabric, log, loop):
+    """Packet sockets at the far ends of two cables of the service bridge act as the guests."""
     topology = fabric.topology
     bridge = fabric.bridge("service")
     for index, node in enumerate(("rs-01", "rs-02")):
@@ -128,8 +128,8 @@ def test_an_owner_is_found_and_his_moves_are_seen(fabric, log, loop):
             guest.close()
 
 
-def test_what_is_announced_is_seen_on_the_cable_though_the_switch_drops_it(fabric, log, loop):
-    """And nothing else that passes there: no answers, no announcement that only passes by to this machine."""
+def test_an_announcement_is_seen_on_the_cable_although_the_switch_drops_it(fabric, log, loop):
+    """Replies, and announcements that only pass towards this machine, must not be recorded."""
     observer = WireObserver(fabric, fabric.topology, log, loop)
     mac = fabric.mac("rs-02", "service")
 
@@ -158,6 +158,6 @@ def test_what_is_announced_is_seen_on_the_cable_though_the_switch_drops_it(fabri
             log.wait_for(lambda e: e.kind == "arp" and e.data["how"] == "gratuitous", PATIENCE,
                          "it on the bridge")
             sent = [e.node for e in log.events() if e.kind == "arp.sent"]
-            assert sent == ["rs-02"]  # not rs-01's, to which it was sent on
+            assert sent == ["rs-02"]  # not rs-01, to which it was forwarded
     finally:
         observer.stop()

@@ -36,7 +36,7 @@ def writes(stream: Stream, *segments: Segment) -> list[int]:
     return [command.lun for one in segments for command in stream.feed(one) if command.writes]
 
 
-def test_a_write_is_one_and_a_read_is_not():
+def test_a_write_is_detected_and_a_read_is_not():
     assert writes(Stream(), segment(pdu(lun=3) + pdu(cdb=0x28) + pdu(cdb=0x8A))) == [3, 0]
     assert writes(Stream(), segment(pdu(0x00) + pdu(0x05, data=4096) + pdu(cdb=0x35))) == []
 
@@ -56,19 +56,19 @@ def test_the_sequence_number_wraps():
     assert writes(Stream(), segment(raw[:90], begin), segment(raw[90:], begin + 90)) == [0, 1]
 
 
-def test_what_was_sent_again_counts_once():
+def test_a_retransmission_counts_once():
     stream, raw = Stream(), pdu() + pdu(lun=1)
     assert writes(stream, segment(raw[:60]), segment(raw[:60]), segment(raw, 1000)) == [0, 1]
 
 
-def test_data_that_looks_like_a_command_is_none():
+def test_data_that_looks_like_a_command_is_ignored():
     body = pdu(lun=7) * 4
     head = pdu(0x05, data=len(body))[:HEADER]
     assert writes(Stream(), segment(head), segment(body, 1000 + HEADER), segment(pdu(lun=1), 1000 + HEADER + len(body))
                   ) == [1]
 
 
-def test_after_a_gap_it_finds_the_way_again():
+def test_the_decoder_resynchronises_after_a_gap():
     stream = Stream()
     assert writes(stream, segment(pdu(data=100)), segment(b"\xff" * 200, 5000), segment(pdu(lun=4), 9000)) == [0, 4]
     assert stream.gaps == 1
@@ -97,7 +97,7 @@ def test_frames_are_dissected_without_their_padding():
     assert dissect(b"\x00" * 20, 3260) is None
 
 
-def test_the_first_write_is_told_at_once_and_the_rest_together():
+def test_the_first_write_is_reported_at_once_and_the_rest_in_a_batch():
     gatherer = WriteBatcher()
     first = gatherer.add("a", "www", 10**9)
     assert first is not None and first.count == 1
@@ -111,7 +111,7 @@ def test_the_first_write_is_told_at_once_and_the_rest_together():
 
 
 def passes(program, frame: bytes) -> bool:
-    """What the kernel makes of ``program`` (linux/filter.h), as far as ours use it."""
+    """Run the BPF ``program`` (linux/filter.h), supporting only the instructions that Fenceline uses."""
     value = index = at = 0
     while True:
         code, yes, no, what = program[at]
@@ -130,7 +130,7 @@ def passes(program, frame: bytes) -> bool:
 
 
 @pytest.mark.parametrize("ports", [(3260,), (3260, 2049), (3260, 2049, 5000)])
-def test_the_kernel_hands_over_what_goes_to_the_ports_and_nothing_else(ports):
+def test_the_packet_filter_passes_only_the_storage_ports(ports):
     for port in (3260, 2049, 5000, 80):
         for protocol, offset in ((6, 0), (17, 0), (6, 1)):
             head = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 40, 0, offset, 64, protocol, 0, bytes(4), bytes(4))
@@ -140,7 +140,7 @@ def test_the_kernel_hands_over_what_goes_to_the_ports_and_nothing_else(ports):
 
 
 @pytest.mark.parametrize(("clock", "late"), [(HOST_CLOCK, 5 * MS), (FakeClock(), 5 * MS), (VirtualClock(), 4 * MS)])
-def test_only_in_virtual_time_a_write_is_told_without_an_error(clock, late):
+def test_a_write_has_no_error_bound_only_in_virtual_time(clock, late):
     log = EventLog(clock=clock)
     observer = WriteObserver(SimpleNamespace(), load_topology("web-iscsi"), log, SimpleNamespace())
     observer._record("rs-01", "www", SimpleNamespace(count=3, first_ns=6 * MS, last_ns=10 * MS))

@@ -1,4 +1,4 @@
-"""Actions that wait for a moment."""
+"""Actions that are anchored to an event."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def kinds(log):
     return [event.kind for event in log.events()]
 
 
-def test_done_once_and_so_long_after_the_event(log):
+def test_the_action_runs_once_after_the_delay(log):
     done = []
     waiting = anchored(log, lambda: done.append(log.clock.now_ns()), delay=0.2)
     fence(log)
@@ -44,7 +44,7 @@ def test_done_once_and_so_long_after_the_event(log):
     assert told.data["wanted_s"] == 0.2 and told.data["after_s"] >= 0.2
 
 
-def test_an_event_told_late_is_made_up_for(log):
+def test_the_delay_compensates_for_a_late_event(log):
     done = []
     waiting = anchored(log, lambda: done.append(log.clock.now()), delay=0.5)
     log.clock.sleep(0.5)
@@ -56,14 +56,14 @@ def test_an_event_told_late_is_made_up_for(log):
 
 @pytest.mark.parametrize("other", [lambda log: fence(log, "status"), lambda log: fence(log, t_ns=1),
                                    lambda log: log.record("bmc", "rs-01", "bmc.done", {"action": "off"})])
-def test_another_event_is_not_the_moment(log, other):
+def test_another_event_does_not_trigger_the_action(log, other):
     waiting = anchored(log)
     other(log)
-    with pytest.raises(FaultError, match="moment did not come"):
+    with pytest.raises(FaultError, match="its event did not occur"):
         waiting.wait(0.1)
 
 
-def test_the_moment_that_never_came_makes_the_run_invalid(log):
+def test_a_missing_event_makes_the_run_invalid(log):
     waiting = anchored(log)
     waiting.end()
     assert kinds(log) == ["fault.begin", "fault.unconfirmed"]
@@ -83,7 +83,7 @@ def test_an_action_that_failed_makes_the_run_invalid(log, error):
     assert kinds(log)[-1] == "fault.unconfirmed"
 
 
-def test_every_moment_is_some_event_and_of_one_node():
+def test_every_anchor_matches_an_event_of_one_node():
     events = {
         "fencing starts": Event(1, "bmc", "rs-01", "bmc.request", {"action": "off"}),
         "NODE is about to be fenced": Event(1, "bmc", "rs-01", "bmc.request", {"action": "cycle"}),
@@ -103,11 +103,11 @@ def test_every_moment_is_some_event_and_of_one_node():
             assert not anchor_predicate(words.replace("NODE", "rs-02"), str)(event)
 
 
-def test_a_replica_that_is_not_so_far_behind():
+def test_a_replica_that_is_not_far_enough_behind():
     event = Event(1, "agent", "rs-01", "drbd.oos", {"resource": "r0", "kib": 40})
     assert not anchor_predicate("the replica is 11 blocks behind", str)(event)
 
 
-def test_no_such_moment():
+def test_an_unknown_anchor_event():
     with pytest.raises(FaultError, match="no moment"):
         anchor_predicate("the moon is full", str)

@@ -18,8 +18,8 @@ def pytest_collection_finish(session):
 
 @pytest.mark.parametrize(("settings", "options", "root"), [
     ("", (), "ours"), ("[pytest]", (), "theirs"), ("", ("--rootdir=../theirs",), "theirs")])
-def test_where_the_runs_of_somebody_elses_features_go(tmp_path, settings, options, root):
-    """Seen: pytest took the folder above both for its root, and the run folders lay there."""
+def test_runs_of_features_outside_the_project_go_to_the_project(tmp_path, settings, options, root):
+    """pytest's rootdir is then a common ancestor, which must not receive the run folders."""
     ours, theirs = tmp_path / "ours", tmp_path / "theirs"
     (ours / "features").mkdir(parents=True)
     theirs.mkdir()

@@ -1,5 +1,7 @@
-"""The plugin, seen from outside: a pytest of its own runs features on fake clusters; what each scenario raised, and in
-which phase, is written down by its conftest. The judge is replaced: a tag says what it finds."""
+"""Black-box tests of the plugin: a separate pytest runs features on fake clusters.
+
+Its conftest records what each scenario raised, and in which phase. A tag sets the verdict of the stubbed judge.
+"""
 
 from __future__ import annotations
 
@@ -109,7 +111,7 @@ def pytest_runtest_makereport(item, call):
 
 @dataclass
 class Session:
-    """What a session left."""
+    """The results of a pytest session."""
 
     code: int
     output: str
@@ -141,7 +143,7 @@ def session(folder: Path, *features: str, options: tuple[str, ...] = (), conftes
 
 
 def started(folder: Path, options: tuple[str, ...]) -> subprocess.Popen:
-    """A pytest of its own in ``folder``."""
+    """Start a separate pytest in ``folder``."""
     environment = {**os.environ, "PYTHONPATH": str(CHECKOUT), "FENCELINE_STATE": str(folder / "state")}
     environment.pop("PYTEST_ADDOPTS", None)
     return subprocess.Popen(
@@ -151,7 +153,7 @@ def started(folder: Path, options: tuple[str, ...]) -> subprocess.Popen:
 
 
 def finished(folder: Path, code: int, output: str) -> Session:
-    """What the session in ``folder`` left."""
+    """Return the results of the session in ``folder``."""
     path = folder / "reports.jsonl"
     reports = [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
     return Session(code, output, folder, reports)
@@ -243,25 +245,25 @@ def test_a_scenario_that_passes(run):
     report = run.phase("passes")
     assert (report["outcome"], report["kind"]) == ("passed", None), run.output
     assert "verdict PASS" in report["sections"][0] and "run folder: " in report["sections"][0]
-    # in a file, as in CI, pytest's own words have lines of their own
+    # when the output is a file, as in CI, pytest's output stays on its own lines
     assert re.search(r"^\S.*\[ +\d+\.\d s\]", run.output, re.M) is None
 
 
-def test_a_broken_promise_is_a_failed_assertion(run):
+def test_a_violated_invariant_is_a_failed_assertion(run):
     report = run.phase("fails")
     assert (report["outcome"], report["kind"], report["assertion"]) == ("failed", "PromiseBroken", True)
     assert "verdict FAIL: single mount: as the tag says" in report["text"]
     assert "judge it again: fenceline judge " in report["text"]
 
 
-def test_what_can_not_be_shown_is_judged_all_the_same(run):
-    """The tables and the history want figures, and get none."""
+def test_a_reporting_error_does_not_change_the_verdict(run):
+    """The tables and the history fail, because they get no measurements."""
     assert run.phase("not_to_be_shown")["kind"] == "PromiseBroken"
-    assert "the run can't be shown: " in run.output
+    assert "the result could not be reported: " in run.output
 
 
 def test_an_interrupt_that_broke_a_lock_ends_the_session_all_the_same():
-    """As Python tells it when Ctrl-C comes between a lock's two halves."""
+    """Python raises this error when Ctrl-C interrupts a lock operation."""
     error = RuntimeError("release unlocked lock")
     reraise_interrupt(error)
     error.__context__ = ValueError()
@@ -271,7 +273,7 @@ def test_an_interrupt_that_broke_a_lock_ends_the_session_all_the_same():
 
 
 @pytest.mark.parametrize("verdict", ["unknown", "invalid", "broken"])
-def test_what_says_nothing_of_the_cluster_is_an_error_and_no_failed_assertion(run, verdict):
+def test_an_inconclusive_verdict_is_an_error_and_not_a_failed_assertion(run, verdict):
     report = run.phase(verdict)
     assert (report["outcome"], report["kind"], report["assertion"]) == ("failed", "NotJudged", False)
     assert f"verdict {verdict.upper()}: single mount: as the tag says" in report["text"]
@@ -296,7 +298,7 @@ def test_only_a_failure_of_the_harness_makes_the_run_broken(run):
     assert broken("step-fails") == broken("fault-fails") == broken("passes") == []
 
 
-def test_steps_are_in_the_log_with_what_became_of_them(run):
+def test_steps_are_logged_with_their_status(run):
     steps = [(event["data"]["text"], event["data"]["status"]) for event in run.events("step-fails")
              if event["kind"] == "step"]
     assert steps[-2:] == [("When a step raises AssertionError", word) for word in ("begin", "failed")]
@@ -332,7 +334,7 @@ def test_a_bug_in_the_judge_does_not_hide_the_steps_own_error(run):
     assert "and the run could not be judged: RuntimeError('the judge has a bug')" in run.output
 
 
-def test_what_is_in_force_is_healed_after_the_scenario(run):
+def test_active_faults_are_healed_after_the_scenario(run):
     healed = [event["kind"] for event in run.events("passes") if event["kind"].startswith("fault.")]
     assert healed == ["fault.begin", "fault.injected", "fault.confirmed", "fault.healed"]
     assert [event["kind"] for event in run.events("passes")][-5:] == [
@@ -341,10 +343,10 @@ def test_what_is_in_force_is_healed_after_the_scenario(run):
     assert run.phase("fails")["clusters"][0].count("down") == 0  # and the cluster was used again
 
 
-def test_what_can_not_be_healed_is_taken_down_and_said(run):
+def test_an_unhealable_cluster_is_taken_down_and_reported(run):
     assert run.phase("can_not_be_healed")["outcome"] == "passed"
     assert run.phase("can_not_be_healed", "teardown")["outcome"] == "passed"
-    assert "the cluster was taken down, as it could not be healed: standby: " in run.output
+    assert "the cluster was taken down, because it could not be healed: standby: " in run.output
 
 
 def test_a_scenario_for_another_driver_is_skipped_saying_so(run):
@@ -432,7 +434,7 @@ AWAY = """
 
 @pytest.mark.parametrize("workers", [(), ("-n", "2")], ids=["alone", "workers"])
 def test_the_summary_keeps_the_rows_of_an_outline_apart(tmp_path, workers):
-    """Figures are one scenario's on one topology: no n=2 of two clusters."""
+    """Distributions are per scenario and topology, so two clusters must not give n=2."""
     summary = session(tmp_path, AWAY, options=workers).output.partition("failover times")[2]
     assert "Away" not in summary and "Once" not in summary
     summary = session(tmp_path, AWAY, options=(*workers, "--repeat", "2")).output.partition("failover times")[2]
@@ -463,7 +465,7 @@ LONG = """
 
 @pytest.mark.parametrize("options", [(), ("-n", "1")], ids=["alone", "worker"])
 def test_sigterm_takes_the_cluster_down_like_ctrl_c(tmp_path, options):
-    """Also where that takes longer than pytest-xdist lets its workers live: 10 s, here 0.1."""
+    """This must also work if the teardown outlasts xdist's worker timeout, which is 10 s and here 0.1 s."""
     hasty = "from xdist.workermanage import NodeManager\nNodeManager.EXIT_TIMEOUT = 0.1\n"
     (tmp_path / "conftest.py").write_text(CONFTEST + hasty)
     (tmp_path / "f.feature").write_text(textwrap.dedent(LONG))
@@ -482,7 +484,7 @@ def test_a_session_without_features_keeps_its_signals(tmp_path):
     assert session(tmp_path).code == 0
 
 
-def test_two_workers_say_who_they_are_and_their_figures_meet(tmp_path):
+def test_workers_prefix_their_output_and_their_measurements_are_merged(tmp_path):
     features = [textwrap.dedent(REPEATED).replace("Three times", f"Three times {name}") for name in ("here", "there")]
     done = session(tmp_path, *features, options=("-n", "2", "--dist", "loadfile"))
     assert done.code == 0, done.output

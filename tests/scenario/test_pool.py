@@ -1,4 +1,4 @@
-"""Clusters between scenarios: reused when certainly whole, else built anew."""
+"""The cluster pool: a cluster is reused if it is certainly healthy, and rebuilt otherwise."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def kinds(cluster):
     return [event.kind for event in cluster.log.events()]
 
 
-def test_a_new_one_is_built_after_the_log_has_begun(world):
+def test_a_cluster_is_built_after_the_log_has_begun(world):
     up = FakeCluster.up
     seen = []
     FakeCluster.up = lambda self: seen.append(kinds(self))
@@ -70,7 +70,7 @@ def test_a_new_one_is_built_after_the_log_has_begun(world):
     assert (world.pool.built, world.pool.reused, world.begun) == (1, 0, 1)
 
 
-def test_a_world_that_is_to_be_the_same_again_is_used_once(world, monkeypatch):
+def test_a_deterministic_simulation_is_used_once(world, monkeypatch):
     first = world.acquire()
     monkeypatch.setattr(type(world.pool.log.clock), "is_repeatable", True)
     assert world.pool.cluster is first
@@ -78,7 +78,7 @@ def test_a_world_that_is_to_be_the_same_again_is_used_once(world, monkeypatch):
     assert "down" in first.calls and world.pool.cluster is None
 
 
-def test_it_is_kept_all_the_same_for_who_asks_for_that(world, monkeypatch):
+def test_a_simulation_is_reused_on_request(world, monkeypatch):
     world.pool = ClusterPool(OPTIONS, world.pool.progress, reuse_simulations=True)
     first = world.acquire()
     monkeypatch.setattr(type(world.pool.log.clock), "is_repeatable", True)
@@ -86,16 +86,16 @@ def test_it_is_kept_all_the_same_for_who_asks_for_that(world, monkeypatch):
     assert "down" not in first.calls and world.acquire() is first
 
 
-def test_a_whole_one_is_used_again(world, tmp_path):
+def test_a_healthy_cluster_is_reused(world, tmp_path):
     first = world.acquire()
     assert world.pool.release(first) == []
     assert "down" not in first.calls
     assert world.acquire() is first
     assert "cleanup" in first.stack.calls
     assert (world.pool.built, world.pool.reused, world.begun) == (1, 1, 2)
-    assert kinds(first)[:2] == ["scenario.begin", "power.on"]  # what is the case stands in the new segment
+    assert kinds(first)[:2] == ["scenario.begin", "power.on"]  # the new segment starts with the current state
     assert first.calls == ["up", "baseline"] and (tmp_path / "consoles" / "rs-01.log").is_symlink()
-    assert world.said("reused, as it is whole")
+    assert world.said("reused, because it is healthy")
 
 
 def test_what_happened_between_scenarios_is_in_no_scenarios_log(world):
@@ -106,7 +106,7 @@ def test_what_happened_between_scenarios_is_in_no_scenarios_log(world):
     assert "between" not in kinds(first)
 
 
-def test_one_of_another_topology_is_taken_down(world):
+def test_a_cluster_of_another_topology_is_taken_down(world):
     first = world.acquire()
     world.pool.release(first)
     second = world.acquire(load_topology("web-iscsi-3"))
@@ -114,7 +114,7 @@ def test_one_of_another_topology_is_taken_down(world):
     assert (world.pool.built, world.pool.reused) == (2, 0)
 
 
-def test_one_with_other_timing_is_another(world, web):
+def test_a_cluster_with_other_timing_is_not_reused(world, web):
     first = world.acquire()
     world.pool.release(first)
     assert world.acquire(web.model_copy(update={"boot_deadline": 99.0})) is not first
@@ -126,14 +126,14 @@ def test_one_with_other_timing_is_another(world, web):
     lambda cluster: cluster.answering.update(web=False),
     lambda cluster: setattr(cluster.stack, "changes", {"failures": ("x",)}),
     lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports"))])
-def test_one_that_is_not_whole_any_more_is_built_anew(world, harm):
+def test_an_unhealthy_cluster_is_rebuilt(world, harm):
     first = world.acquire()
     world.pool.release(first)
     harm(first)
     second = world.acquire()
     assert second is not first and first.calls[-1] == "down"
     assert (world.pool.built, world.pool.reused) == (2, 0)
-    assert world.said("rebuilt, as")
+    assert world.said("rebuilding the cluster, because")
     assert kinds(second)[0] == "scenario.begin"
 
 
@@ -145,7 +145,7 @@ def test_release_heals_and_keeps(world):
     assert "down" not in cluster.calls
 
 
-def test_what_can_not_be_healed_is_taken_down(world):
+def test_an_unhealable_cluster_is_taken_down(world):
     cluster = world.acquire()
     cluster.faults.inject(make_fault("standby", node="rs-02"))
     cluster.stack.deaf = True
@@ -162,21 +162,21 @@ def test_without_reuse_every_scenario_has_its_own(world):
     assert cluster.calls[-1] == "down" and world.acquire() is not cluster
 
 
-def test_a_new_one_whose_service_came_up_elsewhere_is_prepared(world, monkeypatch):
+def test_a_new_clusters_placement_is_reset(world, monkeypatch):
     monkeypatch.setattr(FakeCluster, "up", lambda self: self.owners.update(web="rs-02"))
     assert world.acquire().owners == {"web": "rs-01"}
 
 
-def test_a_new_one_whose_service_does_not_come_home_is_not_kept(world, monkeypatch):
+def test_a_new_cluster_whose_service_does_not_move_back_is_not_kept(world, monkeypatch):
     def up(self):
         self.owners["web"], self.stack.deaf = "rs-02", True
     monkeypatch.setattr(FakeCluster, "up", up)
-    with pytest.raises(ClusterError, match="web to move home to rs-01"):
+    with pytest.raises(ClusterError, match="web to move back to rs-01"):
         world.acquire()
     assert world.made[0].calls[-1] == "down" and world.pool._cluster is None
 
 
-def test_one_that_does_not_come_up_is_not_kept(world, monkeypatch):
+def test_a_cluster_that_does_not_come_up_is_not_kept(world, monkeypatch):
     def fail(self):
         raise MachineError("rs-01 never booted")
     monkeypatch.setattr(FakeCluster, "up", fail)
@@ -186,22 +186,22 @@ def test_one_that_does_not_come_up_is_not_kept(world, monkeypatch):
     assert world.pool._cluster is None and world.pool.built == 0
 
 
-def test_close_may_be_repeated(world):
+def test_close_is_idempotent(world):
     cluster = world.acquire()
     world.pool.close()
     world.pool.close()
     assert cluster.calls.count("down") == 1
 
 
-# -- the place where each scenario begins --------------------------------------------------------------------------
+# -- the initial placement --
 
 
-def test_a_service_at_home_is_left_alone(cluster):
+def test_a_service_on_its_preferred_node_is_left_alone(cluster):
     reset_placement(cluster)
     assert cluster.stack.calls == []
 
 
-def test_a_service_goes_home(cluster):
+def test_a_service_moves_to_its_preferred_node(cluster):
     cluster.owners["web"] = "rs-02"
     reset_placement(cluster)
     assert cluster.stack.calls == ["move web rs-01", "clear_moves web"]
@@ -230,24 +230,24 @@ def test_a_moving_service_is_waited_for_by_its_client_and_the_cluster_is_asked_o
     assert asked.count(True) == 1  # while it moved
 
 
-def test_where_no_client_tells_who_answers_nothing_is_waited_for(cluster):
+def test_no_wait_if_replies_do_not_identify_the_node(cluster):
     assert not cluster.services.wait_for_reply_from("web", "rs-01")
 
 
-def test_an_answer_that_was_asked_before_is_no_arrival(cluster):
+def test_a_reply_to_an_earlier_probe_is_no_arrival(cluster):
     cluster.client.services = ("web",)
     cluster.log.record("client", "rs-01", "reply", {"service": "web", "ok": True, "from": "rs-01", "sent_ns": 1})
     assert not cluster.services.wait_for_reply_from("web", "rs-01")
 
 
-def test_a_service_that_does_not_go_home(cluster):
+def test_a_service_that_does_not_move_back(cluster):
     cluster.owners["web"] = "rs-02"
     cluster.stack.deaf = True
-    with pytest.raises(ClusterError, match="web to move home to rs-01"):
+    with pytest.raises(ClusterError, match="web to move back to rs-01"):
         reset_placement(cluster)
 
 
-def test_a_cluster_that_is_not_whole_is_not_prepared(cluster):
+def test_an_unhealthy_clusters_placement_is_not_reset(cluster):
     cluster.answering["web"] = False
     with pytest.raises(ClusterError, match="web does not answer"):
         reset_placement(cluster)
@@ -258,7 +258,7 @@ def test_a_cluster_that_is_not_whole_is_not_prepared(cluster):
     Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "both"),)),
     Judgement(Verdict.PASS, (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)),
     Judgement(Verdict.BROKEN), Judgement(Verdict.INVALID), Judgement(Verdict.UNKNOWN)])
-def test_a_cluster_whose_promises_were_broken_is_never_used_again(world, judgement):
+def test_a_cluster_with_a_violation_is_never_reused(world, judgement):
     cluster = world.acquire()
     assert world.pool.release(cluster, judgement) == []
     assert world.acquire() is not cluster
@@ -266,16 +266,16 @@ def test_a_cluster_whose_promises_were_broken_is_never_used_again(world, judgeme
 
 @pytest.mark.parametrize("judgement", [
     Judgement(Verdict.PASS),
-    # seen: a soak ended after 15 hours, as of few packets none was dropped
+    # an ineffective fault, such as packet loss that hit no packet, must not end a soak test
     Judgement(Verdict.INVALID, (CheckResult("evidence", Verdict.INVALID, "no effect"), CheckResult("quorum", Verdict.PASS, "")
                                 ))])
-def test_a_cluster_that_kept_every_promise_is_used_again(world, judgement):
+def test_a_cluster_without_violations_is_reused(world, judgement):
     cluster = world.acquire()
     assert world.pool.release(cluster, judgement) == []
     assert world.acquire() is cluster
 
 
-def test_a_cluster_that_can_not_forget_at_once_is_asked_again(world, monkeypatch):
+def test_a_failed_cleanup_is_retried(world, monkeypatch):
     cluster = world.acquire()
     answers = iter([ClusterError("crm_resource failed: 102"), None])
 

@@ -1,4 +1,4 @@
-"""A run's folder: all that a verdict needs, so that it can be judged again."""
+"""A run folder holds everything needed to judge the run again."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def test_a_long_or_strange_title_is_still_a_name(tmp_path):
     assert Run.new_folder(tmp_path, "日本").parent == tmp_path
 
 
-def test_what_is_about_to_be_run_is_written_down_first(run, web):
+def test_the_runs_description_is_written_first(run, web):
     run.log.record("test", None, "before")
     run.begin(web, {"pacemaker": "2.1.5"})
     assert sorted(path.name for path in run.folder.iterdir()) == ["events.jsonl", "run.json", "topology.yaml"]
@@ -70,7 +70,7 @@ def test_what_is_about_to_be_run_is_written_down_first(run, web):
     assert json.loads((run.folder / "events.jsonl").read_text())["kind"] == "scenario.begin"
 
 
-def test_the_verdict_is_written_down_and_the_folder_judges_to_the_same(run):
+def test_the_saved_verdict_equals_that_of_judging_the_folder(run):
     run.begin(logs.topology(), {})
     run.log.record("guest", logs.A, "mount", {"mountpoint": logs.MOUNT, "source": "/dev/sda", "fstype": "ext4",
                                               "mounted": True})
@@ -85,7 +85,7 @@ def test_the_verdict_is_written_down_and_the_folder_judges_to_the_same(run):
 @pytest.mark.parametrize(("error", "reason"), [
     (MachineError("rs-01 never booted", "the console's tail"), "rs-01 never booted"),
     (ZeroDivisionError("division by zero"), "ZeroDivisionError: division by zero")])
-def test_a_broken_harness_is_said_and_decides(run, error, reason):
+def test_a_harness_failure_is_logged_and_decides_the_verdict(run, error, reason):
     run.begin(logs.topology(), {})
     run.broken(error)
     judgement = run.end()
@@ -93,7 +93,7 @@ def test_a_broken_harness_is_said_and_decides(run, error, reason):
     assert judge_folder(run.folder).verdict is Verdict.BROKEN
 
 
-def test_what_fails_when_looking_back_costs_no_verdict(run):
+def test_a_failure_to_collect_evidence_still_gives_a_verdict(run):
     def fail():
         raise HostError("tcpdump survives SIGKILL for 3 s: pids 4711")
     run.begin(logs.topology(), {})
@@ -114,14 +114,14 @@ def test_a_verdict_that_can_not_be_written_is_a_verdict(run, monkeypatch):
 
 
 @pytest.mark.parametrize(("driver", "kernel"), [("uml", "7.2.7"), ("libvirt", "6.1.0-56-amd64")])
-def test_the_kernel_that_is_written_down_is_that_of_the_machines(tmp_path, driver, kernel):
+def test_the_recorded_kernel_is_that_of_the_machines(tmp_path, driver, kernel):
     image = fake_image(tmp_path)
     image.packages.write_text("corosync=3.1.7-1\nlinux-image-6.1.0-56-amd64=6.1.192-2\n")
     package = {"user-mode-linux": "7.2um1"} if driver == "uml" else {}
     assert versions_in(image, driver) == {"image": "k", "kernel": kernel, **package, "corosync": "3.1.7-1"}
 
 
-def test_a_run_in_virtual_time_tells_its_course_and_what_may_change_it(tmp_path, web):
+def test_a_run_in_virtual_time_records_its_trace_hash_and_fingerprint(tmp_path, web):
     def course(*kinds):
         clock = VirtualClock(seed=4)
         made = Run(Run.new_folder(tmp_path, "x"), INFO, EventLog(clock=clock))
@@ -132,7 +132,8 @@ def test_a_run_in_virtual_time_tells_its_course_and_what_may_change_it(tmp_path,
         made.end()
         clock.end()
         facts = json.loads((made.folder / "run.json").read_text())
-        assert len(facts["code"]) == 12 and {"kernel", "image"} <= set(facts["versions"])  # no cluster ever stood
+        # although no cluster was built
+        assert len(facts["code"]) == 12 and {"kernel", "image"} <= set(facts["versions"])
         return facts["course"], facts["bursts"], made.bursts
     assert course("tick") == course("tick")
     assert course("tick")[0] != course("burst")[0]

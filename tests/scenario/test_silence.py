@@ -1,4 +1,4 @@
-"""A cluster that can't tell its state, though its machines can be reached, has failed: that is no broken harness."""
+"""A reachable cluster that reports no state has failed. That is not a failure of the harness."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def kinds(scene, *wanted):
     return [event for event in scene.run.log.events() if event.kind in wanted]
 
 
-def test_silence_is_written_down_with_who_was_asked(scene):
+def test_silence_is_logged_with_the_queried_nodes(scene):
     scene.cluster.stack.broken = SILENT
     with pytest.raises(ClusterSilent):
         scene.cluster.state()
@@ -36,7 +36,7 @@ def test_silence_is_written_down_with_who_was_asked(scene):
     scene.cluster.stack.broken = ClusterError("no member reports the cluster's state")
     with pytest.raises(ClusterError):
         scene.cluster.state()
-    assert len(kinds(scene, "state.unknown")) == 1  # who can't be asked is not silent
+    assert len(kinds(scene, "state.unknown")) == 1  # an unreachable cluster is not silent
 
 
 def test_a_step_waits_for_as_long_as_the_cluster_may_be_silent(scene):
@@ -49,7 +49,7 @@ def test_a_step_waits_for_as_long_as_the_cluster_may_be_silent(scene):
     assert scene.state().seen_by == "rs-01"
 
 
-def test_a_scenario_that_ends_so_is_not_broken_and_is_heard_out(scene):
+def test_a_silent_cluster_is_queried_further_and_the_run_is_not_broken(scene):
     scene.cluster.stack.broken = SILENT
     scene.finish(SILENT)
     assert not kinds(scene, "broken")
@@ -58,7 +58,7 @@ def test_a_scenario_that_ends_so_is_not_broken_and_is_heard_out(scene):
         asked[-1].t_ns - asked[0].data["asked_ns"]) / 1e9 >= status_timeout_s(scene.cluster.topology)
 
 
-def test_one_that_finds_its_voice_ends_the_hearing(scene):
+def test_an_answer_ends_the_queries(scene):
     told = len(kinds(scene, "state"))
     scene.finish(SILENT)
     assert not kinds(scene, "broken") and len(kinds(scene, "state")) == told + 1
@@ -75,7 +75,7 @@ def test_before_the_scenario_has_begun_nothing_is_known_of_the_cluster(scene):
     assert kinds(scene, "broken")
 
 
-def test_who_asks_for_the_owner_hears_the_silence_too(scene):
+def test_an_owner_query_raises_the_silence_too(scene):
     scene.cluster.stack.broken = SILENT
     with pytest.raises(ClusterSilent):
         scene.cluster.services.owner("web")
@@ -83,10 +83,10 @@ def test_who_asks_for_the_owner_hears_the_silence_too(scene):
     scene.cluster.stack.changes = {"resources": ()}
     with pytest.raises(ClusterError) as caught:
         scene.cluster.services.owner("web")
-    assert not isinstance(caught.value, ClusterSilent)  # it told: nowhere
+    assert not isinstance(caught.value, ClusterSilent)  # the cluster answered that it runs nowhere
 
 
-def test_who_waits_for_the_silence_to_be_a_break_asks_meanwhile(scene):
+def test_waiting_for_the_violation_queries_the_state(scene):
     scene.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}, "slowdown": 1.0})
     with pytest.raises(AssertionError):
         invariant_violated(scene, "cluster answers", "5")
@@ -94,7 +94,7 @@ def test_who_waits_for_the_silence_to_be_a_break_asks_meanwhile(scene):
     invariant_violated(scene, "cluster answers", "60")
 
 
-def test_the_judge_takes_what_was_written_down(scene):
+def test_the_judge_uses_the_logged_silence(scene):
     scene.cluster.stack.broken = SILENT
     scene.run.log.record("scenario", None, "ready", {"service": "web", "roles": {}, "slowdown": 1.0})
     scene.finish(SILENT)

@@ -1,4 +1,4 @@
-"""Feature files as test modules: every step is known to exist, once, before anything is run."""
+"""Static checks of feature files: every step must match exactly one definition before anything runs."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ UP = 'Given the topology "web-iscsi" is up and "web" is answering'
 
 @pytest.fixture
 def check(tmp_path):
-    """The problems of a feature's text, each with its line; the sentences that are proposed instead are left out."""
+    """Return a function that lists the problems of a feature's text with their lines, without the suggestions."""
     def go(text):
         path = tmp_path / "x.feature"
         path.write_text(textwrap.dedent(text).lstrip())
@@ -38,7 +38,7 @@ def check(tmp_path):
     return go
 
 
-def test_nothing_is_wrong(check):
+def test_a_valid_feature(check):
     assert check(f"""
         Feature: F
           Scenario: S
@@ -49,7 +49,7 @@ def test_nothing_is_wrong(check):
     """) == []
 
 
-def test_a_number_of_times_that_is_none(check):
+def test_an_invalid_repeat_count(check):
     scenarios = "".join(f"""
           @{tag}
           Scenario: {tag}
@@ -57,28 +57,28 @@ def test_a_number_of_times_that_is_none(check):
     assert check(f"""
         Feature: F{scenarios}
     """) == ["3: no number of times: @repeat(0); say @repeat(5): repeat(0)",
-             "6: no number of times: @repeat; say @repeat(5): repeat",
-             "9: no number of times: @repeat(many); say @repeat(5): repeat(many)"]
+             "6: @repeat has no valid count; write @repeat(5): repeat",
+             "9: @repeat(many) has no valid count; write @repeat(5): repeat(many)"]
 
 
-def test_what_is_put_off_must_be_known_too(check):
+def test_a_deferred_step_must_be_known_too(check):
     assert check(f"""
         Feature: F
           Scenario: S
             {UP}
             When 200 ms after fencing starts: the power of the standby is cut
             And 200 ms after fencing starts: the moon is cut
-    """) == ["5: no step says: When the moon is cut"]
+    """) == ["5: unknown step: When the moon is cut"]
 
 
-def test_a_step_that_nobody_says(check):
+def test_an_unknown_step(check):
     assert check(f"""
         Feature: F
           Scenario: S
             {UP}
             When the power of the active node is cutt
             Then "web" is fine
-    """) == ["4: no step says: When the power of the active node is cutt", '5: no step says: Then "web" is fine']
+    """) == ["4: unknown step: When the power of the active node is cutt", '5: unknown step: Then "web" is fine']
 
 
 @pytest.mark.parametrize(("kind", "text", "near"), [
@@ -90,7 +90,7 @@ def test_a_step_that_nobody_says(check):
                                                                         "are dropped"),
     ("then", "no one is fenced", "Then nobody is fenced"),
     ("when", '"web" is stopped', 'When "SERVICE" is stopped by the administrator'),
-    # said in other words
+    # paraphrases
     ("when", "the standby loses its power", "When the power of NODE is cut"),
     ("when", "the network between the active node and the standby is cut",
      "When NODE and OTHER-NODE don't hear each other any more on the NETWORK"),
@@ -98,11 +98,11 @@ def test_a_step_that_nobody_says(check):
     ("then", '"web" fails over to the standby within 30 seconds', 'Then "SERVICE" relocates to NODE within N seconds'),
     ("then", "exactly one node is fenced", "Then somebody is fenced within N seconds"),
 ])
-def test_the_nearest_sentence_comes_first(kind, text, near):
+def test_the_most_similar_step_comes_first(kind, text, near):
     assert similar_steps(kind, text, step_definitions())[0] == near
 
 
-def test_what_is_like_nothing_gets_no_proposal_but_a_way_out(tmp_path):
+def test_without_a_similar_step_the_reference_is_named(tmp_path):
     assert similar_steps("when", "xyzzy", step_definitions()) == []
     path = tmp_path / "x.feature"
     path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When xyzzy\n")
@@ -110,7 +110,7 @@ def test_what_is_like_nothing_gets_no_proposal_but_a_way_out(tmp_path):
     assert "docs/scenarios.md" in problem
 
 
-def test_what_other_words_mean_is_a_sentence():
+def test_every_paraphrase_maps_to_a_real_step():
     there = {_without_arguments(display_text(context)) for context in step_definitions()}
     for _, ours in step_synonyms._PARAPHRASES:
         assert {re.sub(r"\\\d", tail, ours) for tail in ("", " for X", " within X")} & there, ours
@@ -120,11 +120,11 @@ def test_what_other_words_mean_is_a_sentence():
     ("rs-01 is put into standby", "When node rs-01 is put into standby"),
     ("the firewall of db1 drops what comes from db2 on the heartbeat network",
      "When the firewall of node db1 drops what comes from node db2 on the heartbeat network")])
-def test_a_node_by_its_name_alone_is_told_with_what_is_missing(text, said):
+def test_a_bare_node_name_gets_the_corrected_step(text, said):
     assert similar_steps("when", text, step_definitions()) == [said]
 
 
-def test_the_nearest_stand_under_the_problem(tmp_path):
+def test_suggestions_follow_the_problem(tmp_path):
     path = tmp_path / "x.feature"
     path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When the power of the active node is cutt\n")
     (problem,) = step_problems(path, get_feature(str(tmp_path), path.name))
@@ -138,19 +138,19 @@ def test_a_step_of_another_kind(check):
         Feature: F
           Scenario: S
             Given the power of the active node is cut
-    """) == ["3: no step says: Given the power of the active node is cut"]
+    """) == ["3: unknown step: Given the power of the active node is cut"]
 
 
-def test_and_goes_on_with_the_kind_before_it(check):
+def test_and_continues_the_previous_keyword(check):
     assert check("""
         Feature: F
           Scenario: S
             When the active node hangs
             And nobody is fenced
-    """) == ["4: no step says: When nobody is fenced"]
+    """) == ["4: unknown step: When nobody is fenced"]
 
 
-def test_a_step_that_two_would_take(check, monkeypatch):
+def test_an_ambiguous_step(check, monkeypatch):
     from pytest_bdd import parsers
     from pytest_bdd.steps import StepFunctionContext, step_function_context_registry
 
@@ -165,17 +165,17 @@ def test_a_step_that_two_would_take(check, monkeypatch):
     """) == ["3: ambiguous (also_hangs, hang): When the active node hangs"]
 
 
-def test_a_background_is_looked_at(check):
+def test_a_background_is_checked(check):
     assert check("""
         Feature: F
           Background:
             Given nothing at all
           Scenario: S
             When the active node hangs
-    """) == ["3: no step says: Given nothing at all"]
+    """) == ["3: unknown step: Given nothing at all"]
 
 
-def test_every_row_of_an_outline_is_looked_at(check):
+def test_every_row_of_an_outline_is_checked(check):
     assert check("""
         Feature: F
           Scenario Outline: S
@@ -187,12 +187,12 @@ def test_every_row_of_an_outline_is_looked_at(check):
               | the active node | 5    |
               | anybody         | 5    |
               | the active node | soon |
-    """) == ["4: no step says: Then anybody is fenced within 5 seconds",
-             "4: no step says: Then the active node is fenced within soon seconds"]
+    """) == ["4: unknown step: Then anybody is fenced within 5 seconds",
+             "4: unknown step: Then the active node is fenced within soon seconds"]
 
 
 @pytest.mark.parametrize(("first", "second"), [("S one", "S one"), ("S one", "S: one!"), ("S-one", "s  ONE")])
-def test_a_scenario_that_would_be_lost_behind_another(check, first, second):
+def test_a_duplicate_title(check, first, second):
     found = check(f"""
         Feature: F
           Scenario: {first}
@@ -205,7 +205,7 @@ def test_a_scenario_that_would_be_lost_behind_another(check, first, second):
     assert found == [f"6: the scenario in line 2 has the same title: {second}"]
 
 
-def test_a_scenario_that_says_nothing_can_not_fail(check):
+def test_a_scenario_without_steps_is_refused(check):
     assert check("""
         Feature: F
           Scenario: S
@@ -248,7 +248,7 @@ def test_collected_from_the_files_alone(tmp_path):
     assert "3 tests collected" in done.output and done.code == 0
 
 
-def test_scenarios_of_one_cluster_are_played_one_after_the_other(tmp_path):
+def test_scenarios_are_grouped_by_cluster(tmp_path):
     done = session(tmp_path, """
         Feature: Two clusters
           Scenario Outline: One
@@ -271,7 +271,7 @@ def test_scenarios_of_one_cluster_are_played_one_after_the_other(tmp_path):
         "one[web-iscsi]", "other[web-iscsi]", "one[web-iscsi-sbd]", "other[web-iscsi-sbd]"]
 
 
-def test_what_is_wrong_is_said_at_collection_and_nothing_is_run(tmp_path):
+def test_problems_are_reported_at_collection_and_nothing_runs(tmp_path):
     done = session(tmp_path, GOOD, f"""
         Feature: Bad
           Scenario: S
@@ -280,14 +280,14 @@ def test_what_is_wrong_is_said_at_collection_and_nothing_is_run(tmp_path):
             Then nobody is fenced for ever
     """, f"Feature: Worse\n  Scenario: S\n    {UP}\n    Given rain\n    Whenever it rains\n")
     assert done.reports == [] and done.code == 2, done.output
-    assert "f1.feature:5: no step says: When the moon is cut" in done.output
-    assert "f1.feature:6: no step says: Then nobody is fenced for ever" in done.output
+    assert "f1.feature:5: unknown step: When the moon is cut" in done.output
+    assert "f1.feature:6: unknown step: Then nobody is fenced for ever" in done.output
     assert "f2.feature" in done.output and "Whenever it rains" in done.output
     assert "Traceback" not in done.output
 
 
 def test_a_feature_may_be_anywhere(tmp_path):
-    """Outside of the checkout, in a folder that knows nothing of it: the steps come with the plugin."""
+    """A feature outside the checkout, in a folder without a conftest, gets its steps from the plugin."""
     (tmp_path / "my.feature").write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When the active node hangs\n"
                                          "    Then nobody is fenced\n")
     done = subprocess.run([sys.executable, "-m", "pytest", "--collect-only", "-q", "my.feature"], cwd=tmp_path,

@@ -56,7 +56,7 @@ def project(tmp_path):
     return run
 
 
-def test_other_peoples_features_are_theirs(project):
+def test_other_features_are_not_collected(project):
     project.write(theirs_dot_feature=THEIRS, test_theirs_dot_py=THEIR_TESTS)
     done = project("--runxfail")
     assert done.returncode == 0 and "1 passed" in done.stdout, done.stdout
@@ -66,7 +66,7 @@ def test_other_peoples_features_are_theirs(project):
     assert "2 tests collected" in done.stdout
 
 
-def test_who_has_no_features_of_ours_does_not_load_what_they_need(project):
+def test_heavy_modules_are_not_imported_without_features(project):
     project.write(test_own_dot_py="""
         import sys
         def test_own():
@@ -76,7 +76,7 @@ def test_who_has_no_features_of_ours_does_not_load_what_they_need(project):
     assert done.returncode == 0, done.stdout
 
 
-def test_a_broken_feature_of_other_people_is_not_ours_to_report(project):
+def test_a_broken_foreign_feature_is_not_reported(project):
     project.write(theirs_dot_feature="Feature: T\n  Scenario: S\n    Given rain\n    Whenever it rains\n",
                   test_own_dot_py="def test_own(): pass\n")
     done = project()
@@ -85,21 +85,21 @@ def test_a_broken_feature_of_other_people_is_not_ours_to_report(project):
 
 @pytest.mark.parametrize(("text", "said"), [("", "there is no `Feature: NAME` in it"), (THEIRS, "no step says: Given")],
                          ids=["empty", "unknown"])
-def test_one_that_is_named_on_the_command_line_is_always_reported(project, text, said):
+def test_a_feature_named_on_the_command_line_is_always_reported(project, text, said):
     project.write(own_dot_feature=text)
     assert f"own.feature{':3' if text else ''}: {said}" in project("own.feature", "--collect-only").stdout
 
 
-def test_where_the_project_says_that_all_are_ours_none_is_lost(project):
+def test_every_feature_in_a_feature_folder_is_collected(project):
     lost = OURS.replace("the topology", "a topology").replace("the power", "power").replace("nobody", "no one")
     project.write(features__lost_dot_feature=lost, pytest_dot_ini="[pytest]\nfenceline_features = features\n")
     done = project("--collect-only")
     assert done.returncode == 2
-    assert "lost.feature:3: no step says: Given a topology" in done.stdout, done.stdout
+    assert "lost.feature:3: unknown step: Given a topology" in done.stdout, done.stdout
 
 
-def test_the_sentences_take_no_name_that_others_may_have(project):
-    """A fixture ``scene`` of the project's own, in use in a feature of ours."""
+def test_steps_use_no_fixture_name_that_a_project_may_have(project):
+    """The project has its own fixture ``scene`` and uses it in a Fenceline feature."""
     project.write(ours_dot_feature=OURS.format(topology="web-iscsi"), conftest_dot_py="""
         import pytest
         @pytest.fixture
@@ -131,7 +131,7 @@ ASKS = """
 
 
 @pytest.mark.parametrize("where", ["plugin", "conftest"])
-def test_short_names_that_others_have_are_theirs(project, where):
+def test_taken_short_options_are_left_alone(project, where):
     project.write(other_dot_py=OTHER, asks_dot_py=ASKS)
     if where == "conftest":
         project.write(conftest_dot_py=OTHER)
@@ -143,7 +143,7 @@ def test_short_names_that_others_have_are_theirs(project, where):
             "'fenceline_repeat': 3, 'fenceline_rebuild': False}") in done.stdout
 
 
-def test_short_names_that_are_free_are_ours(project):
+def test_free_short_options_are_added(project):
     project.write(asks_dot_py=ASKS)
     done = project("-s", "-p", "asks", "--driver=libvirt", "--repeat", "3")
     assert "'fenceline_driver': 'libvirt', 'fenceline_repeat': 3" in done.stdout, done.stdout

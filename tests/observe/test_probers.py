@@ -1,5 +1,4 @@
-"""The questions to PostgreSQL and Redis, whole and in pieces, and what is no answer; and one that is only a connection.
-"""
+"""The PostgreSQL, Redis, TCP and command probes, with complete, fragmented and invalid replies."""
 
 from __future__ import annotations
 
@@ -15,7 +14,7 @@ from fenceline.observe.dialogue import Answer, HttpDialogue
 from fenceline.observe.pgsql import PgsqlDialogue, message
 from fenceline.observe.redis import RedisDialogue
 from tests.clocks import PATIENCE
-from tests.observe.test_mysql import hold
+from tests.observe.test_mysql import run_dialogue
 
 READY = message(b"Z", b"I")
 LOGIN = (message(b"R", b"\0\0\0\0") + message(b"S", b"server_version\x0015.10\0") + message(b"K", b"12345678") + READY)
@@ -25,15 +24,15 @@ ERROR = message(b"E", b"SFATAL\0C57P03\0Mthe database system is starting up\0\0"
 
 
 @pytest.mark.parametrize("step", [1, 7, 1000])
-def test_a_whole_dialogue_with_postgresql(step):
+def test_a_complete_dialogue_with_postgresql(step):
     dialogue = PgsqlDialogue("pgsql", "show cluster_name")
     assert dialogue.opening[:8] == struct.pack("!II", len(dialogue.opening), 196608)
     assert b"user\0postgres\0database\0postgres\0\0" in dialogue.opening
-    assert hold(dialogue, LOGIN, step) == (message(b"Q", b"show cluster_name\0"), None)
-    assert hold(dialogue, ROW, step) == (b"", Answer(True, "db-01"))
+    assert run_dialogue(dialogue, LOGIN, step) == (message(b"Q", b"show cluster_name\0"), None)
+    assert run_dialogue(dialogue, ROW, step) == (b"", Answer(True, "db-01"))
 
 
-def test_a_value_that_is_null_names_nobody():
+def test_a_null_value_names_no_node():
     dialogue = PgsqlDialogue("pgsql")
     dialogue.feed(LOGIN)
     assert dialogue.feed(message(b"D", struct.pack("!Hi", 1, -1)) + READY) == Answer(True, None)
@@ -42,15 +41,15 @@ def test_a_value_that_is_null_names_nobody():
 @pytest.mark.parametrize(("raw", "error"), [
     (ERROR, "error 57P03: the database system is starting up"),
     (LOGIN + ERROR, "error 57P03: the database system is starting up"),
-    (message(b"R", b"\0\0\0\x0a"), "PostgreSQL wants a password: say trust in its pg_hba.conf")])
-def test_what_postgresql_says_no_to(raw, error):
-    assert hold(PgsqlDialogue("pgsql"), raw, 1000)[1] == Answer(False, error=error)
+    (message(b"R", b"\0\0\0\x0a"), "PostgreSQL wants a password: use trust in its pg_hba.conf")])
+def test_postgresql_errors(raw, error):
+    assert run_dialogue(PgsqlDialogue("pgsql"), raw, 1000)[1] == Answer(False, error=error)
 
 
 @pytest.mark.parametrize(("parts", "words"), [
     ([b""], "closed before"), ([LOGIN, b""], "closed before"), ([b"HTTP/1.0 400"], "not an answer"),
     ([b"R\0\0\0\0"], "not an answer"), ([message(b"S", bytes(1 << 19))] * 3, "too long")])
-def test_what_is_no_answer_of_postgresql(parts, words):
+def test_invalid_postgresql_replies(parts, words):
     dialogue = PgsqlDialogue("pgsql")
     with pytest.raises(ValueError, match=words):
         for part in parts:
@@ -63,24 +62,24 @@ def test_what_is_no_answer_of_postgresql(parts, words):
     (b":1\r\n", Answer(True)), (b"-LOADING Redis is loading\r\n", Answer(False, error="LOADING Redis is loading"))])
 def test_redis(raw, answer, step):
     dialogue = RedisDialogue("cache")
-    assert dialogue.opening == b"PING\r\n" and hold(dialogue, raw, step) == (b"", answer)
+    assert dialogue.opening == b"PING\r\n" and run_dialogue(dialogue, raw, step) == (b"", answer)
 
 
 @pytest.mark.parametrize(("parts", "words"), [
     ([b""], "closed before"), ([b"HTTP"], "not an answer"), ([b"$x\r\n"], "not an answer"),
     ([b"+" + bytes(70000)], "too long")])
-def test_what_is_no_answer_of_redis(parts, words):
+def test_invalid_redis_replies(parts, words):
     dialogue = RedisDialogue("cache")
     with pytest.raises(ValueError, match=words):
         for part in parts:
             dialogue.feed(part)
 
 
-def test_a_page_of_its_own():
+def test_a_custom_http_path():
     assert HttpDialogue("web", "/health").opening.startswith(b"GET /health HTTP/1.0\r\n")
 
 
-def test_a_connection_is_an_answer(log, loop):
+def test_a_tcp_probe_only_connects(log, loop):
     with socket.create_server(("127.0.0.1", 0), backlog=128) as server:
         service = Thing(vip=Thing(address="127.0.0.1"), port=server.getsockname()[1], protocol="tcp", question=None,
                         asked_every=None,
@@ -101,7 +100,7 @@ def test_a_connection_is_an_answer(log, loop):
     ("echo no, thanks; exit 3", False, None, "the command ended with 3: no, thanks"),
     ("sleep 30", False, None, "connected, but no answer within 1 s"),
     ("exec >&-; sleep 30", False, None, "connected, but no answer within 1 s")])
-def test_a_command_asks(log, loop, line, ok, node, error):
+def test_a_command_probe(log, loop, line, ok, node, error):
     service = Thing(vip=Thing(address="127.0.0.1"), port=7, protocol="command", question=line,
                     asked_every=None, active="one",
                     client=None)

@@ -1,5 +1,4 @@
-"""A scenario that is played at every moment between two of its course: which points there are, and the plugin, seen
-from outside, on a fake cluster whose time is virtual."""
+"""The sweep step: its injection points, and the plugin's reruns on a fake cluster in virtual time."""
 
 from __future__ import annotations
 
@@ -24,12 +23,12 @@ def span(first="fencing starts", last="the other has the VIP", since_ns=0, most=
     return SweepRange(*(anchor_predicate(words, lambda name: "b") for words in (first, last)), (first, last), since_ns, most)
 
 
-def test_the_points_are_those_of_the_course_between_the_moments():
+def test_the_points_lie_between_the_two_events():
     assert span().points(COURSE) == [1 * S, 2 * S, 4 * S, 5 * S]
     assert span(most=2).points(COURSE) == [1 * S, 5 * S]
 
 
-def test_a_moment_that_did_not_come_is_told():
+def test_a_missing_event_is_reported():
     with pytest.raises(FaultError, match="'fencing starts' did not come"):
         span(since_ns=2 * S).points(COURSE)
     with pytest.raises(FaultError, match="'the other boots' did not come"):
@@ -38,12 +37,12 @@ def test_a_moment_that_did_not_come_is_told():
         SweepRange(lambda event: event.kind == "tick", lambda event: event.kind == "tick", ("a", "b"), 0, 0).points(COURSE)
 
 
-def test_only_in_a_time_that_can_be_had_again_and_only_once():
+def test_a_sweep_needs_virtual_time_and_may_occur_once():
     scene = SimpleNamespace(clock=SimpleNamespace(is_repeatable=False), span=None)
     with pytest.raises(ClusterError, match="only machines in virtual time"):
         arm_sweep(scene, "fencing starts", "fencing starts", 0, print, "it")
     scene = SimpleNamespace(clock=SimpleNamespace(is_repeatable=True), span=span())
-    with pytest.raises(ClusterError, match="only one sentence"):
+    with pytest.raises(ClusterError, match="only one step"):
         arm_sweep(scene, "fencing starts", "fencing starts", 0, print, "it")
 
 
@@ -76,7 +75,7 @@ FEATURE = """
 """
 
 
-def test_a_scenario_is_played_without_the_sentence_and_then_at_each_point(tmp_path):
+def test_a_scenario_runs_without_the_step_and_then_at_each_point(tmp_path):
     run = session(tmp_path, FEATURE, options=("--fenceline-driver=virtual", "--fenceline-seed=7", "-rA"),
                   conftest=STEPS)
     assert "3 passed" in run.output, run.output
@@ -90,7 +89,7 @@ def test_a_scenario_is_played_without_the_sentence_and_then_at_each_point(tmp_pa
         assert f"PASSED f0.feature::test_everywhere at {at / 1e9:.9f} s" in run.output
 
 
-def test_who_is_played_so_is_known_before_a_cluster_is_taken():
+def test_swept_scenarios_are_known_before_a_cluster_is_acquired():
     assert is_swept("at every moment between fencing starts and rs-02 has the VIP: the power of rs-02 is cut")
     assert is_swept("at 12 moments between fencing starts and rs-02 has the VIP: the power of rs-02 is cut")
     assert not is_swept("at the moment fencing starts: the power of rs-02 is cut")

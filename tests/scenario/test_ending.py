@@ -1,4 +1,4 @@
-"""How a scenario ends: what is open is waited for, the faults are healed, and the cluster becomes whole again."""
+"""The end of a scenario: the run settles, the faults are healed, and the cluster recovers."""
 
 from __future__ import annotations
 
@@ -39,23 +39,23 @@ def replies(stage, node: str | None, ok: bool = True) -> None:
 
 
 class Client:
-    """Asks web every 50 ms; ``node`` answers, or nobody does."""
+    """Probes web every 50 ms. ``node`` answers, unless it is None."""
 
     def __init__(self, node: str | None) -> None:
         self.node = node
 
 
 @contextlib.contextmanager
-def asking(stage, node: str) -> Iterator[Client]:
-    """A client that is answered by ``node`` and has been for a while."""
+def answered_client(stage, node: str) -> Iterator[Client]:
+    """Return a client that ``node`` has been answering for a while."""
     client = Client(node)
     with stage.clock.every(0.05, lambda: replies(stage, client.node, client.node is not None)):
         stage.clock.sleep(0.5)
         yield client
 
 
-def shot(stage, node: str = A) -> None:
-    """``node`` has lost its power a moment ago, and the log knows what that costs."""
+def power_off(stage, node: str = A) -> None:
+    """Record that ``node`` has just lost its power, with the fault's impact."""
     log = stage.run.log
     log.record("fault", None, "fault.begin", {"id": 1, "fault": "power-off", "targets": [node], "params": {},
                                               "cost": {"lost": [node]}})
@@ -64,20 +64,20 @@ def shot(stage, node: str = A) -> None:
     log.record("fault", None, "fault.confirmed", {"id": 1, "evidence": {}})
 
 
-# --- what is open is waited for -----------------------------------------------------------------------------------
+# --- settling ---
 
 
-def test_where_nothing_is_open_it_costs_next_to_nothing(stage, kinds):
-    with asking(stage, A):
+def test_a_settled_run_needs_almost_no_wait(stage, kinds):
+    with answered_client(stage, A):
         assert settle(stage.run.log, stage.cluster.topology, stage.say) < 0.3
     assert kinds("settled")[0]["waited_for"] == []
 
 
 def test_an_outage_that_has_not_begun_to_show_is_waited_for(stage, kinds):
-    """Seen: PASS 40 ms after the active node was shot, "no outage was seen"."""
-    with asking(stage, A) as client:
+    """Otherwise a run could pass 40 ms after the active node was powered off, with no outage seen."""
+    with answered_client(stage, A) as client:
         client.node = None
-        shot(stage)
+        power_off(stage)
         stage.clock.soon(9.0, setattr, client, "node", B)
         seconds = settle(stage.run.log, stage.cluster.topology, stage.say)
     assert 9.0 < seconds < 20.0
@@ -85,16 +85,16 @@ def test_an_outage_that_has_not_begun_to_show_is_waited_for(stage, kinds):
     assert any(event.kind == "reply" and event.data["from"] == B for event in stage.run.log.events())
 
 
-def test_it_is_not_waited_beyond_the_budget(stage, kinds):
+def test_the_wait_ends_at_the_budget(stage, kinds):
     budget = stage.cluster.topology.services["web"].failover_budget
-    with asking(stage, A) as client:
+    with answered_client(stage, A) as client:
         client.node = None
-        shot(stage)
+        power_off(stage)
         assert budget < settle(stage.run.log, stage.cluster.topology, stage.say) < 2 * budget
 
 
-def test_the_log_goes_on_beyond_what_was_due_by_a_clock_that_is_exact(monkeypatch):
-    """Seen in virtual time: it ended in the nanosecond in which a failback was due, and that "may yet" come."""
+def test_the_log_continues_past_a_deadline_on_an_exact_clock(monkeypatch):
+    """In virtual time the log could end exactly at a failback's deadline, which leaves the check undecided."""
     clock, due_ns = VirtualClock(), 30 * SECOND
     monkeypatch.setattr("fenceline.scenario.ending.pending_items",
                         lambda _, now_ns: [PendingItem("the return of web", due_ns)] if due_ns > now_ns else [])
@@ -106,10 +106,10 @@ def test_the_log_goes_on_beyond_what_was_due_by_a_clock_that_is_exact(monkeypatc
         clock.end()
 
 
-def test_a_service_that_stops_answering_as_its_cluster_is_whole_is_waited_for(stage, monkeypatch):
-    """Seen: UNKNOWN, the log ended 0.4 s into an outage, in which the healing was just told to be done."""
+def test_an_outage_right_after_recovery_is_waited_for(stage, monkeypatch):
+    """Otherwise the log could end in an outage that began right after the recovery, giving UNKNOWN."""
     read = []
-    with asking(stage, A) as client:
+    with answered_client(stage, A) as client:
         def become_whole(cluster) -> bool:
             client.node = None
             stage.run.log.wait_for(lambda event: event.kind == "reply" and not event.data["ok"], 5.0, "silence")
@@ -119,7 +119,7 @@ def test_a_service_that_stops_answering_as_its_cluster_is_whole_is_waited_for(st
         monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: None)
         monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", become_whole)
         monkeypatch.setattr(stage.run, "note", lambda **_: None)
-        monkeypatch.setattr(stage.run, "look_back", lambda cluster: None)
+        monkeypatch.setattr(stage.run, "collect_final_evidence", lambda cluster: None)
         monkeypatch.setattr(stage.run, "read_back", lambda cluster: read.append(client.node))
         stage.finish(None)
         assert client.node == B
@@ -128,14 +128,14 @@ def test_a_service_that_stops_answering_as_its_cluster_is_whole_is_waited_for(st
     assert last.data["after"] == "healing" and last.data["waited_for"] == ["web, which does not answer"]
 
 
-def test_a_service_that_stops_answering_while_the_log_is_looked_through_is_waited_for(stage, kinds, monkeypatch):
-    """Seen: UNKNOWN on a busy host, which took 8 s for the last look; an outage had begun in them."""
+def test_an_outage_that_begins_during_a_scan_is_waited_for(stage, kinds, monkeypatch):
+    """A scan can take 8 s on a busy host, and an outage that begins meanwhile would give UNKNOWN."""
     looks = []
-    with asking(stage, A) as client:
+    with answered_client(stage, A) as client:
         def look(log_events, topology):
             history = build_history(log_events, topology)
             looks.append(1)
-            if len(looks) == 1:  # the host is busy, meanwhile the service goes
+            if len(looks) == 1:  # the service goes down during a slow scan
                 client.node = None
                 stage.clock.soon(8.0, setattr, client, "node", B)
                 stage.clock.sleep(5.0)
@@ -147,8 +147,8 @@ def test_a_service_that_stops_answering_while_the_log_is_looked_through_is_waite
     assert kinds("settled")[-1]["waited_for"] == ["web, which does not answer"]
 
 
-def test_a_service_that_never_comes_to_rest_does_not_hold_the_end_up_for_ever(stage, monkeypatch):
-    with asking(stage, A) as client:
+def test_a_flapping_service_does_not_delay_the_end_forever(stage, monkeypatch):
+    with answered_client(stage, A) as client:
         def look(log_events, topology):
             history = build_history(log_events, topology)
             client.node = None
@@ -167,13 +167,13 @@ def test_a_fault_that_ends_by_itself_is_waited_for(stage, kinds):
     log.record("fault", None, "fault.begin", {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "cost": {},
                                               "lasts_s": 1.0})
     log.record("fault", None, "fault.injected", {"id": 1})
-    with asking(stage, A):
+    with answered_client(stage, A):
         assert settle(log, stage.cluster.topology, stage.say) == pytest.approx(0.5, abs=0.3)
     assert kinds("settled")[0]["waited_for"] == ["io-load on rs-01, which lasts 1 s"]
 
 
-def test_the_cluster_is_asked_until_what_only_it_can_tell_has_settled(stage, monkeypatch):
-    """Who has the connection to a remote node: no event tells that it is there again."""
+def test_the_state_is_queried_until_it_has_settled(stage, monkeypatch):
+    """No event announces that a member holds the connection to a remote node again."""
     begun, asked = stage.clock.now(), []
     monkeypatch.setattr("fenceline.scenario.ending.pending_items", lambda history, now_ns: [
         PendingItem("the connection", now_ns + 10 ** 11)] if stage.clock.now() - begun < 5 else [])
@@ -181,15 +181,15 @@ def test_the_cluster_is_asked_until_what_only_it_can_tell_has_settled(stage, mon
     assert len(asked) > 2
 
 
-def test_after_a_step_that_failed_nobody_is_held_up_for_what_takes_minutes(stage):
+def test_distant_deadlines_are_skipped_after_a_failed_step(stage):
     stage.run.log.record("fault", None, "fault.begin", {"id": 1, "fault": "io-load", "targets": [A], "params": {},
                                                         "cost": {}, "lasts_s": 600.0})
     stage.run.log.record("fault", None, "fault.injected", {"id": 1})
-    with asking(stage, A):
+    with answered_client(stage, A):
         assert settle(stage.run.log, stage.cluster.topology, stage.say, has_failed=True) < 0.3
 
 
-def test_faults_that_last_say_so_in_the_log(cluster):
+def test_a_faults_duration_is_logged(cluster):
     log = cluster.log
     cluster.sessions[A].answer = lambda command: (0, "0 100000")  # sectors written
     cluster.faults.inject(make_fault("io-load", node=A, seconds=7))
@@ -198,11 +198,11 @@ def test_faults_that_last_say_so_in_the_log(cluster):
     assert told == {"io-load": 7.0, "standby": None}
 
 
-# --- where it is pointless to ask whether the cluster is whole -------------------------------------------------------
+# --- reasons to skip the recovery ---
 
 
 def so_far(log: Log) -> list[Event]:
-    """``log`` before it has an end."""
+    """Return the events of ``log`` without its end."""
     return [event for event in log.events if event.kind != "scenario.end"]
 
 
@@ -210,8 +210,8 @@ def test_a_run_that_is_good_so_far_goes_on():
     assert reason_to_skip_recovery(so_far(green()), topology()) is None
 
 
-def test_an_expected_break_of_this_very_promise_is_still_to_come():
-    for later in ("whole again", "failback"):  # seen: a service that was too sticky to go back, and nobody looked
+def test_an_expected_violation_after_healing_does_not_skip_the_recovery():
+    for later in ("whole again", "failback"):  # a missing failback shows only after the healing
         assert reason_to_skip_recovery(so_far(green().expect_break(later)), topology()) is None
 
 
@@ -221,20 +221,20 @@ def test_an_expected_break_of_this_very_promise_is_still_to_come():
      "single mount, fence before takeover was broken, as the scenario expected"),
     (green().expect_break("single mount"), "the run was FAIL before (single mount)"),
     (green().add(24, "scenario", None, "broken", reason="x"), "the run was BROKEN before (evidence)")])
-def test_a_run_that_is_decided_does_not(log, why):
+def test_a_decided_run_skips_the_recovery(log, why):
     assert reason_to_skip_recovery(so_far(log), topology()) == why
 
 
-def test_what_is_open_before_is_no_reason():
+def test_an_undecided_check_does_not_skip_the_recovery():
     log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad(5, 8, took=.001)
     assert reason_to_skip_recovery(log.events, topology()) is None
 
 
-# --- healed, and whole again ----------------------------------------------------------------------------------------
+# --- healing and recovery ---
 
 
 def whole(cluster) -> dict:
-    """What the log tells of the end."""
+    """Return the data of the log's ``whole`` event."""
     heal_and_recover(cluster)
     found = [event.data for event in cluster.log.events() if event.kind == "whole"]
     assert len(found) == 1
@@ -247,14 +247,14 @@ def healthy(cluster, monkeypatch):
     return cluster
 
 
-def test_a_cluster_to_which_nothing_happened_is_looked_at_once(healthy):
+def test_an_undisturbed_cluster_is_checked_once(healthy):
     told = whole(healthy)
     assert (told["problems"], told["switched_on"], told["cleaned"]) == ([], [], [])
     assert "cleanup" not in healthy.stack.calls
     assert sum(event.kind == "state" for event in healthy.log.events()) == 1
 
 
-def test_what_is_in_force_is_healed_first(healthy):
+def test_active_faults_are_healed_first(healthy):
     healthy.faults.inject(make_fault("standby", node=B))
     assert heal_and_recover(healthy) is True
     assert healthy.faults.active == []
@@ -262,7 +262,7 @@ def test_what_is_in_force_is_healed_first(healthy):
         "healing", "fault.healed", "whole"]
 
 
-def test_what_can_not_be_healed_is_told_and_nothing_is_waited_for(healthy):
+def test_an_unhealable_fault_is_logged_and_ends_the_recovery(healthy):
     healthy.faults.inject(make_fault("standby", node=B))
     healthy.stack.deaf = True
     assert heal_and_recover(healthy) is False
@@ -270,8 +270,8 @@ def test_what_can_not_be_healed_is_told_and_nothing_is_waited_for(healthy):
 
 
 @pytest.mark.parametrize(("after", "is_whole"), [(5, True), (5000, False)])
-def test_what_only_a_member_can_heal_waits_for_the_first_one(healthy, after, is_whole):
-    """Seen: both members had just booted, and whether the cluster became whole was left open."""
+def test_healing_by_a_cluster_command_waits_for_a_member(healthy, after, is_whole):
+    """If all members have just booted, the healing fails until one is online."""
     def boots() -> None:
         healthy.stack.deaf, healthy.stack.broken = False, None
     healthy.faults.inject(make_fault("standby", node=B))
@@ -285,7 +285,7 @@ def test_what_only_a_member_can_heal_waits_for_the_first_one(healthy, after, is_
     (lambda cluster: cluster.quorum.update({B: None}), "rs-02 has not joined: its agent reports no quorum"),
     (lambda cluster: cluster.answering.update(web=False), "web does not answer on its VIP"),
     (lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports")), "no member reports")])
-def test_what_is_missing_in_the_end_is_told(healthy, harm, said):
+def test_remaining_problems_are_logged(healthy, harm, said):
     harm(healthy)
     assert whole(healthy)["problems"] == [said]
 
@@ -293,7 +293,7 @@ def test_what_is_missing_in_the_end_is_told(healthy, harm, said):
 @pytest.mark.parametrize(("replication", "takes", "is_whole", "within"), [
     ("SyncTarget", 300, True, 440), ("SyncTarget", 5000, False, 440), ("Off", 300, False, 240)])
 def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, replication, takes, is_whole, within):
-    """Seen: under load DRBD copied 0.7 MiB/s, as it does by default, and was given up on with a sixth to go."""
+    """Under load DRBD resyncs at 0.7 MiB/s by default, which can exceed the usual deadline."""
     with make_cluster(load_topology("mysql-drbd-heartbeat"), tmp_path) as cluster:
         well = dict(cluster.drbd["vm02"])
         cluster.drbd["vm02"] |= {"disk": "Inconsistent", "replication": replication, "kib": 40_000}
@@ -315,14 +315,16 @@ def test_a_failure_is_cleaned_up_once_all_the_rest_is_well(healthy, monkeypatch)
     assert (told["problems"], told["cleaned"]) == ([], ["web-nginx_monitor_0 on rs-01: error"])
 
 
-def test_a_failure_that_comes_again_is_told(healthy):
+def test_a_recurring_failure_is_logged(healthy):
     healthy.stack.changes = {"failures": ("web-nginx_monitor_0 on rs-01: error",)}
     assert whole(healthy)["problems"] == ["failed action: web-nginx_monitor_0 on rs-01: error"]
     assert healthy.stack.calls.count("cleanup") == 1
 
 
-def test_nobody_cleans_up_while_a_service_stays_down_for_it(healthy, monkeypatch):
-    """A cluster that needs an administrator to start its service again, as its failures never expire, is not whole."""
+def test_no_cleanup_while_a_failure_keeps_a_service_down(healthy, monkeypatch):
+    """A cluster that needs an administrator to restart its service, because its failures never expire, has not
+    recovered.
+    """
     healthy.answering.update(web=False)
     healthy.stack.changes = {"failures": ("web-nginx_start_0 on rs-01: error",)}
     assert len(whole(healthy)["problems"]) == 2
@@ -330,7 +332,7 @@ def test_nobody_cleans_up_while_a_service_stays_down_for_it(healthy, monkeypatch
 
 
 @pytest.mark.parametrize("change", [{"fencing": "none"}, {"recovery": "disable"}, {"recovery": "restart-disable"}])
-def test_unless_the_topology_leaves_that_to_people(healthy, monkeypatch, change):
+def test_early_cleanup_if_the_topology_needs_an_administrator(healthy, monkeypatch, change):
     about = healthy.topology
     if "recovery" in change:
         web = about.services["web"].model_copy(update=change)
@@ -355,14 +357,14 @@ def test_a_machine_that_fencing_left_off_is_switched_on(healthy):
     assert healthy.machines[A].power() is Power.ON
 
 
-def test_one_that_its_device_switches_on_again_is_left_to_it(healthy):
+def test_a_machine_that_its_fence_device_reboots_is_left_alone(healthy):
     healthy.machines[A].state = Power.OFF
     healthy.clock.soon(4.5, healthy.machines[A].start)
     assert whole(healthy)["switched_on"] == []
     assert healthy.machines[A].power() is Power.ON
 
 
-def test_one_that_stays_off_is_switched_on_after_a_while(healthy):
+def test_a_machine_that_stays_off_is_switched_on_after_a_while(healthy):
     healthy.machines[A].state = Power.OFF
     assert whole(healthy)["switched_on"] == [A]
 
@@ -375,7 +377,7 @@ def reserved(healthy):
     return healthy
 
 
-def test_one_that_was_fenced_from_its_disks_is_rebooted_once(reserved):
+def test_a_node_fenced_from_its_disks_is_rebooted_once(reserved):
     told = {"lun": "www", "registered": False, "writes": False, "preempted": True}
     reserved.log.record("storage", A, "scsi.key", told)
     resets = []
@@ -384,7 +386,7 @@ def test_one_that_was_fenced_from_its_disks_is_rebooted_once(reserved):
     assert whole(reserved)["rebooted"] == [A] == resets
 
 
-def test_who_is_shut_out_of_its_disks_is_not_whole_though_everything_answers(reserved):
+def test_a_locked_out_node_is_unhealthy_although_everything_answers(reserved):
     told = {"lun": "www", "registered": False, "writes": False, "preempted": True}
     reserved.log.record("storage", A, "scsi.key", told)
     reserved.machines[A].reset = lambda why="reset": reserved.log.record("machine", A, "power.on", {})
@@ -392,7 +394,7 @@ def test_who_is_shut_out_of_its_disks_is_not_whole_though_everything_answers(res
     assert found["rebooted"] == [A] and found["problems"] == []
 
 
-def test_one_that_started_anew_since_is_left_to_itself(reserved):
+def test_a_node_that_has_rebooted_since_is_left_alone(reserved):
     told = {"lun": "www", "registered": False, "writes": False, "preempted": True}
     reserved.log.record("storage", A, "scsi.key", told)
     reserved.log.record("machine", A, "power.on", {})
@@ -400,7 +402,7 @@ def test_one_that_started_anew_since_is_left_to_itself(reserved):
     assert whole(reserved)["rebooted"] == []
 
 
-def test_one_that_was_let_in_again_is_not(reserved):
+def test_a_readmitted_node_is_not_rebooted(reserved):
     told = {"lun": "www", "registered": False, "writes": False, "preempted": True}
     reserved.log.record("storage", A, "scsi.key", told)
     reserved.log.record("storage", A, "scsi.key", told | {"registered": True, "writes": True, "preempted": False})
@@ -408,23 +410,23 @@ def test_one_that_was_let_in_again_is_not(reserved):
     assert whole(reserved)["rebooted"] == []
 
 
-# --- the scene does all of it ---------------------------------------------------------------------------------------
+# --- ScenarioContext.finish ---
 
 
 @pytest.fixture
 def ending(stage, monkeypatch):
-    """What the scene did at its end, with the cluster's part replaced."""
+    """Record the phases that the context runs at its end, with the cluster's part stubbed."""
     done: list[str] = []
     monkeypatch.setattr("fenceline.scenario.context.settle", lambda *_, **__: done.append("settled") or 0.0)
     monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: None)
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: done.append("whole") or True)
-    monkeypatch.setattr(stage.run, "look_back", lambda cluster: done.append("look back"))
+    monkeypatch.setattr(stage.run, "collect_final_evidence", lambda cluster: done.append("look back"))
     monkeypatch.setattr(stage.run, "read_back", lambda cluster: done.append("read back"))
     monkeypatch.setattr(stage.run, "note", lambda **_: None)
     return done
 
 
-def test_a_scenario_that_came_to_its_end(stage, ending):
+def test_a_completed_scenario(stage, ending):
     stage.finish(None)
     assert ending == ["settled", "look back", "whole", "settled", "read back"]
     assert stage.pool._is_complete
@@ -434,17 +436,17 @@ def test_a_scenario_that_came_to_its_end(stage, ending):
 def test_a_then_that_failed_does_not_end_the_log_before_all_is_decided(stage, ending, error, kinds):
     stage.finish(error)
     assert ending == ["settled", "look back"]
-    assert kinds("whole") == [{"skipped": "the scenario did not come to its end"}]
+    assert kinds("whole") == [{"skipped": "the scenario ended early"}]
     assert not stage.pool._is_complete
 
 
 @pytest.mark.parametrize("error", [FaultError("no effect"), ZeroDivisionError()])
-def test_after_a_mistake_there_is_nothing_to_wait_for(stage, ending, error):
+def test_no_settling_after_an_error(stage, ending, error):
     stage.finish(error)
     assert ending == ["look back"]
 
 
-def test_who_interrupts_waits_for_no_verdict(stage, ending, monkeypatch):
+def test_an_interrupted_run_is_not_judged(stage, ending, monkeypatch):
     monkeypatch.setattr(stage.pool, "close", lambda: ending.append("taken down"), raising=False)
     assert stage.finish(KeyboardInterrupt()) is None
     assert ending == ["taken down"] and not stage.has_cluster
@@ -457,13 +459,13 @@ def test_a_run_that_is_decided_is_not_healed(stage, ending, monkeypatch, kinds):
     assert kinds("whole") == [{"skipped": "the run was FAIL before (steps)"}]
 
 
-def test_a_cluster_that_is_not_whole_is_not_read_again(stage, ending, monkeypatch):
+def test_records_are_not_read_again_without_recovery(stage, ending, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: False)
     assert stage.finish(None).verdict is not Verdict.PASS
     assert ending == ["settled", "look back"] and not stage.pool._is_complete
 
 
-def test_a_mistake_of_ours_at_the_end_makes_the_run_broken_and_costs_no_verdict(stage, ending, monkeypatch, kinds):
+def test_a_harness_error_at_the_end_gives_the_verdict_broken(stage, ending, monkeypatch, kinds):
     def fail(cluster):
         raise ZeroDivisionError("a bug")
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", fail)

@@ -1,4 +1,4 @@
-"""What a step demands is counted from the moment at which it began to wait."""
+"""A step's deadline counts from a time that is fixed when the step begins to wait."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def demands(log, begin_s: float) -> TimedAssertions:
     return TimedAssertions(log, SimpleNamespace(progress=lambda line: None), round(begin_s * SECOND))
 
 
-def test_an_event_in_time_is_had_and_one_before_is_none(log):
+def test_a_timely_event_is_returned_and_an_earlier_one_ignored(log):
     log.record("test", None, "early", t_ns=98 * SECOND)
     wanted = log.record("test", None, "it", t_ns=99 * SECOND)
     assert demands(log, 98.5).expect_event(lambda event: True, 5, "it") is wanted
@@ -30,7 +30,7 @@ def test_an_event_in_time_is_had_and_one_before_is_none(log):
         demands(log, 98.5).expect_event(lambda event: event.kind == "early", 2, "it")
 
 
-def test_one_that_came_too_late_is_said_to_have(log):
+def test_a_late_event_is_reported_as_late(log):
     log.record("test", None, "it", t_ns=104 * SECOND)
     with pytest.raises(DeadlineMissed, match="it: too late, after 5.5 s; 5 s were allowed"):
         demands(log, 98.5).expect_event(lambda event: True, 5, "it")
@@ -40,8 +40,8 @@ def test_a_fault_that_is_injected_meanwhile_moves_no_deadline(stage):
     stage.moments.mark_fault()
 
     def it(event):
-        stage.moments.last_fault_ns += 3600 * SECOND  # as a thread that injects does
+        stage.moments.last_fault_ns += 3600 * SECOND  # as an injecting thread does
         return event.kind == "it"
     stage.run.log.record("test", None, "it")
-    assert stage.since_fault.event(it, 30, "it").kind == "it"
+    assert stage.since_fault.expect_event(it, 30, "it").kind == "it"
     assert stage.since_fault.begin_ns == stage.moments.last_fault_ns

@@ -1,4 +1,4 @@
-"""A scenario that asks more of its stack than that offers is refused when it is collected."""
+"""A scenario that requires more than its topology supports is refused at collection."""
 
 from types import SimpleNamespace
 
@@ -36,7 +36,7 @@ def problems(tmp_path):
     return collect
 
 
-def test_what_is_offered_is_no_problem(problems):
+def test_supported_steps_are_accepted(problems):
     for topology in ("web-iscsi", "web-nfs-heartbeat", "lvs-keepalived"):
         assert problems(topology) == []
 
@@ -60,7 +60,7 @@ def test_what_is_offered_is_no_problem(problems):
     ("web-nfs-heartbeat", "50 ms after fencing starts: the cluster is put into maintenance mode", BACK, "maintenance"),
     ("web-nfs-heartbeat", CUT, '"web" is restarted in place on the active node within 5 seconds', "restart"),
 ])
-def test_what_is_not_offered_is_said_with_the_stack(problems, topology, when, then, word):
+def test_unsupported_steps_are_reported_with_the_stack(problems, topology, when, then, word):
     found = problems(topology, when, then)
     assert len(found) == 1
     assert f"the {load_topology(topology).stack.kind} stack" in found[0]
@@ -69,40 +69,40 @@ def test_what_is_not_offered_is_said_with_the_stack(problems, topology, when, th
 
 
 @pytest.mark.parametrize(("when", "then", "told"), [
-    ("the power of node rs-09 is cut", BACK, "'node rs-09' is no node here; say the active node"),
-    (CUT, "the second standby is fenced within 9 seconds", "'the second standby' is no node here"),
+    ("the power of node rs-09 is cut", BACK, "'node rs-09' is not a node of this topology; use the active node"),
+    (CUT, "the second standby is fenced within 9 seconds", "'the second standby' is not a node of this topology"),
     ('the network "ring" of the active node is cut', BACK, 'web-iscsi has no network "ring"; its networks are'),
     ('the disk behind the LUN "data" fails', BACK, "no LUN 'data' in web-iscsi; there are www"),
     ('the node that serves "shop" now hangs', BACK, "no service 'shop'; there are web"),
     (CUT, '"shop" answers within 9 seconds', "web-iscsi has no service 'shop'; there are web"),
     (CUT, 'the invariant "two mounts" is violated within 9 seconds', "no promise 'two mounts'"),
     ('the fault "network-cutt" is injected with node=rs-01', BACK, "the nearest: network-cut"),
-    ("9 ms after the VIP moves: the power of the standby is cut", BACK, "'the VIP moves' is no moment"),
-    ("9 ms after node rs-09 boots: the power of the standby is cut", BACK, "'node rs-09' is no node here"),
+    ("9 ms after the VIP moves: the power of the standby is cut", BACK, "'the VIP moves' is not an event that a step can wait for"),
+    ("9 ms after node rs-09 boots: the power of the standby is cut", BACK, "'node rs-09' is not a node of this topology"),
 ])
-def test_a_name_that_there_is_not_is_told_before_anything_is_run(problems, when, then, told):
-    """It was when the cluster stood, minutes later, and the run was BROKEN."""
+def test_an_unknown_name_is_reported_at_collection(problems, when, then, told):
+    """Otherwise the error would come minutes later, from the running cluster, and make the run BROKEN."""
     (found,) = problems("web-iscsi", when, then)
     assert told in found
 
 
 @pytest.mark.parametrize(("when", "then_when", "told"), [
-    (CUT, "the networks of the active node are restored", "could be healed by it: it is for network-cut"),
+    (CUT, "the networks of the active node are restored", "nothing to heal in this scenario: it is for network-cut"),
     ("the heartbeat network of the active node is cut", "the networks of the active node are restored", ""),
     ("9 ms after fencing starts: the heartbeat network of the active node is cut",
      "the networks of the active node are restored", ""),
     ("9 ms after fencing starts: the networks of the active node are restored",
      "the heartbeat network of the active node is cut", ""),
     ('the fault "network-cut" is injected with node=rs-01 networks=heartbeat', "the networks of node rs-01 are restored", ""),
-    ("the active node hangs", "the active node is switched on", ""),  # who was fenced, and left off, too
+    ("the active node hangs", "the active node is switched on", ""),  # also a node that fencing left off
 ])
-def test_a_healing_that_would_find_nothing_is_told_before_anything_is_run(problems, when, then_when, told):
+def test_a_healing_without_a_fault_is_reported_at_collection(problems, when, then_when, told):
     found = problems("web-iscsi", f"{when}\n    And {then_when}")
     assert told in found[0] if told else found == []
 
 
-def test_whoever_may_serve_is_asked_for(problems):
-    """The first node has no cable there; the service may begin on the other one."""
+def test_every_possible_active_node_is_considered(problems):
+    """The first node is not in that network, but the service may start on the other node."""
     changes = ("{nodes: {rs-01: {networks: [heartbeat, service, storage, management]}}, "
                "networks: {ring: {role: heartbeat, subnet: 10.71.9.0/24}}}")
     when = 'the network "ring" of the active node is cut'
@@ -110,7 +110,7 @@ def test_whoever_may_serve_is_asked_for(problems):
     assert problems("web-iscsi", when.replace("the active node", "node rs-01"), changes=changes)
 
 
-def test_a_word_of_somebody_elses_step_may_mean_what_it_likes():
+def test_arguments_of_third_party_steps_are_not_checked():
     reading = StaticContext(load_topology("web-iscsi"), "web", "rs-01")
 
     @then(parsers.re(r"the unit (?P<service>\S+) of (?P<node>\S+) is well"))
@@ -123,7 +123,7 @@ def test_a_word_of_somebody_elses_step_may_mean_what_it_likes():
         ours.understand(reading, {"service": "cron", "node": "node rs-01"})
 
 
-def test_what_only_a_cluster_that_stands_can_tell_is_not_asked_for():
+def test_arguments_that_need_a_running_cluster_are_not_checked():
     def step(scene): ...
     step.understand = lambda scene, words: scene.cluster.stack.state()
     context = SimpleNamespace(step_func=step, parser=SimpleNamespace(parse_arguments=lambda text: {}))
@@ -134,7 +134,7 @@ def test_what_only_a_cluster_that_stands_can_tell_is_not_asked_for():
     "the DC hangs", "the node that serves now hangs", 'the node that serves "web" now hangs', "the storage host hangs",
     "node rs-02 is put into maintenance", "the heartbeat network splits into the standby and the others",
     'the process of "web" hangs'])
-def test_who_is_known_only_when_the_cluster_stands_is_no_problem(problems, when):
+def test_roles_that_need_a_running_cluster_are_accepted(problems, when):
     assert problems("web-iscsi", when) == []
 
 
@@ -144,7 +144,7 @@ def test_the_scenario_s_own_changes_count(problems):
     assert problems("web-iscsi", then=then, changes="fencing: {method: none}")
 
 
-def test_a_topology_that_is_none_is_said_too(problems):
+def test_an_invalid_topology_is_reported_too(problems):
     assert "no topology 'web-floppy'" in problems("web-floppy")[0]
     assert "deadtime" in problems("web-nfs-heartbeat", changes="stack: {deadtime: 1ms}")[0]
 
@@ -169,7 +169,7 @@ FARM = """  Scenario Outline: s
 """
 
 
-def test_a_row_that_can_not_be_had_is_refused_and_not_skipped(tmp_path):
+def test_an_unsupported_row_is_refused_and_not_skipped(tmp_path):
     from pytest_bdd.feature import get_feature
 
     from fenceline.model.load import load_topology
@@ -201,7 +201,7 @@ def test_drbd_is_offered_where_it_is():
 
 
 @pytest.mark.parametrize("above", [True, False])
-def test_a_need_may_stand_above_the_sentence_or_below_it(above):
+def test_needs_may_be_above_or_below_the_step_decorator(above):
     def lunch(scene): ...
     pattern = phrase("it is time for lunch")
     needs("quorum")(then(pattern)(lunch)) if above else then(pattern)(needs("quorum")(lunch))
