@@ -1,6 +1,6 @@
-"""The cases cut off and spoilt at random: adopting gives a project or one clear message, never a traceback.
+"""Fuzzing of ``adopt``: a randomly corrupted configuration gives a project or a clear error, never a traceback.
 
-``python -m tests.accept.fuzz 10000 [SEED]`` tries that many and prints what was none.
+``python -m tests.accept.fuzz 10000 [SEED]`` runs that many attempts and prints the failures.
 """
 
 import random
@@ -17,23 +17,23 @@ from tests.importers.fuzz import main, corrupt
 
 
 def examples() -> list[dict[str, str]]:
-    """The files of each: the cases, those of the field, and the clean clusters."""
+    """Return the files of each example: the cases, the field configurations and the clean clusters."""
     cases = [{str(path.relative_to(case)): read_source(str(path)).text for path in sorted(case.rglob("*"))
               if path.is_file() and path.name != "expected.yaml"}
              for case in (*sorted(CASES.iterdir()), *sorted((CASES.parent / "field").iterdir()))]
-    return cases + [dict(one) for one in CLEAN.values()]
+    return cases + [dict(files) for files in CLEAN.values()]
 
 
 def failures(files: dict[str, str], times: int, seed: int) -> Iterator[str]:
-    """What came of ``files``, one of them spoilt, ``times`` times, that is neither a project nor a message."""
+    """Corrupt one of ``files`` and adopt them, ``times`` times. Yield a description of each unexpected result."""
     rng = random.Random(seed)
     for _ in range(times):
         name = rng.choice(list(files))
         text = corrupt(rng, files[name]) if rng.random() < 0.7 else corrupt(rng, corrupt(rng, files[name]))
         try:
-            make_project(classify_sources([Source(one, text if one == name else whole) for one, whole in files.items()]))
+            make_project(classify_sources([Source(file_name, text if file_name == name else original) for file_name, original in files.items()]))
         except FencelineError as error:
-            if not any(one in error.message for one in files):
+            if not any(file_name in error.message for file_name in files):
                 yield f"{name}: a message that names no file: {error.message}"
         except Exception:  # noqa: BLE001 - whatever it is, it is what is looked for
             yield f"{name}:\n{text}\n{traceback.format_exc()}"

@@ -1,4 +1,4 @@
-"""The report of an acceptance: its verdict in one sentence, a row a scenario, what broke with the lines to blame."""
+"""The acceptance report and the commands ``adopt`` and ``accept``."""
 
 import json
 import re
@@ -34,31 +34,31 @@ def project(tmp_path):
 
 
 def run_folder(base, scenario, events=None):
-    """A saved run, as the plugin leaves it."""
+    """Create a run folder as the pytest plugin leaves it."""
     folder = base / "runs" / re.sub(r"\W+", "-", scenario)
     folder.mkdir(parents=True)
     topology = sample.web_iscsi()
     (folder / "topology.yaml").write_text(dump_topology(topology))
     (folder / "run.json").write_text(json.dumps({"scenario": scenario, "versions": {"pacemaker": "2.1.5"}}))
     log = sample.heartbeat_cut() if events is None else events
-    (folder / "events.jsonl").write_text("".join(one.to_json() + "\n" for one in log))
+    (folder / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in log))
     return folder
 
 
-def test_the_report_has_the_verdict_the_table_what_broke_and_who_is_to_blame(project):
+def test_report_has_summary_scenarios_and_diagnostics(project):
     base = project / "reports" / "a"
     run_folder(base, "The active node loses power")
-    found = acceptance.write_report(project, base, expected=1)
-    page = found.page.read_text()
-    assert found.summary in page.replace("&#39;", "'")
+    report = acceptance.write_report(project, base, expected=1)
+    page = report.page.read_text()
+    assert report.summary in page.replace("&#39;", "'")
     assert "pacemaker" in page and "2.1.5" in page
     assert "crm.txt:19" in page and "cli-ban-g-on-two" in page
     assert "Stood in for" in page and "The active node loses power" in page
     assert "<script" not in page and "http://" not in page.replace("http://www.w3.org", "")
-    assert not found.accepted  # a mistake is in the text
+    assert not report.accepted  # The configuration has a problem.
 
 
-def test_an_outage_that_is_expected_is_told_as_that(project):
+def test_expected_outage_is_marked_as_expected(project):
     base = project / "reports" / "a"
     log = sample.heartbeat_cut()
     expect = Event(log[0].t_ns + 1, "scenario", None, "expect", {"outage": "web", "why": "no node has power"})
@@ -66,14 +66,14 @@ def test_an_outage_that_is_expected_is_told_as_that(project):
     assert ", as expected" in acceptance.write_report(project, base, expected=1).page.read_text()
 
 
-def test_the_clusters_end_with_whoever_ends_the_acceptance(project, tmp_path):
-    """The scenarios went on when only `fenceline accept` was ended."""
+def test_killing_accept_stops_the_scenarios(project, tmp_path):
+    """The scenarios must not keep running after `fenceline accept` is killed."""
     scenarios = tmp_path / "python"
     scenarios.write_text(f"#!/bin/sh\necho $$ >{tmp_path}/new && mv {tmp_path}/new {tmp_path}/pid\nexec sleep 600\n")
     scenarios.chmod(0o755)
     accepting = subprocess.Popen([sys.executable, "-c", (
         "import sys, pathlib; from fenceline.config.adopt import acceptance; sys.executable = sys.argv[1]; "
-        "acceptance.run(pathlib.Path(sys.argv[2]), pathlib.Path(sys.argv[2]), [])"), scenarios, project])
+        "acceptance.run_scenarios(pathlib.Path(sys.argv[2]), pathlib.Path(sys.argv[2]), [])"), scenarios, project])
     eventually((tmp_path / "pid").is_file)
     stat = Path("/proc", (tmp_path / "pid").read_text().strip(), "stat")
     accepting.kill()
@@ -82,9 +82,9 @@ def test_the_clusters_end_with_whoever_ends_the_acceptance(project, tmp_path):
 
 
 def test_a_project_without_runs_is_not_accepted(project):
-    found = acceptance.write_report(project, project / "reports" / "none")
-    assert not found.accepted and not found.is_decided
-    assert found.summary == "pair was not tried: no scenario was run; 1 mistake can be seen in its text."
+    report = acceptance.write_report(project, project / "reports" / "none")
+    assert not report.accepted and not report.is_decided
+    assert report.summary == "pair was not tried: no scenario was run; 1 mistake can be seen in its configuration."
 
 
 def row(verdict, outage=None, name="The node hangs", expected=False):
@@ -93,15 +93,15 @@ def row(verdict, outage=None, name="The node hangs", expected=False):
 
 @pytest.mark.parametrize(("rows", "planned", "findings", "words"), [
     ([row(Verdict.PASS, 12.3)], 1, 0, "pair survives what it must: all 1 scenarios were survived, the longest outage "
-                                      "was 12.3 s of 45 s, and no mistake can be seen in its text."),
-    ([row(Verdict.PASS)], 1, 0, "no client lost anything"),
+                                      "was 12.3 s of 45 s, and no mistake can be seen in its configuration."),
+    ([row(Verdict.PASS)], 1, 0, "no client saw an outage"),
     ([row(Verdict.PASS, 12.3), row(Verdict.PASS, 207.5, expected=True)], 2, 0, "the longest outage was 12.3 s of 45 s"),
     ([row(Verdict.PASS), row(Verdict.FAIL)], 2, 1, "pair does not survive what it must: 1 of 2 scenarios were not "
                                                    "survived, first of all: the node hangs; 1 mistake can be seen"),
     ([row(Verdict.PASS), row(Verdict.UNKNOWN)], 2, 0,
-     "is not accepted yet: 1 of 2 scenarios did not come to an answer"),
+     "is not accepted yet: 1 of 2 scenarios were not decided"),
     ([row(Verdict.PASS)], 3, 0, "is not accepted yet: 2 of 3 were not run"),
-    ([row(Verdict.PASS)], 1, 2, "survived all 1 scenarios, no client lost anything; but 2 mistakes"),
+    ([row(Verdict.PASS)], 1, 2, "survived all 1 scenarios, no client saw an outage; but 2 mistakes"),
 ])
 def test_the_verdict_is_one_sentence(rows, planned, findings, words):
     assert words in summary_sentence("pair", rows, planned, findings, 45.0)
@@ -115,42 +115,42 @@ def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
     with pytest.raises(FencelineError, match="adopt the cluster again"):
         acceptance.read_adoption(tmp_path)
     (tmp_path / "adoption.json").write_text("{}")
-    with pytest.raises(FencelineError, match="it says nothing of budget"):
+    with pytest.raises(FencelineError, match="lacks the keys budget"):
         acceptance.read_adoption(tmp_path)
 
 
 @pytest.mark.parametrize(("words", "side_by_side"), [
     (["--driver=virtual"], ["-n", "3", "--dist=worksteal"]), (["--driver=virtual", "--jobs=1"], []),
     (["--driver=uml"], []), (["--driver=uml", "-j2"], ["-n", "2", "--dist=worksteal"])])
-def test_worlds_run_side_by_side_one_a_cpu(project, monkeypatch, words, side_by_side):
-    asked = []
+def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, words, side_by_side):
+    passed = []
     monkeypatch.chdir(project)
     monkeypatch.setattr("os.sched_getaffinity", lambda pid: {0, 1, 5})
-    monkeypatch.setattr(acceptance, "run_scenarios", lambda project, folder, options: asked.extend(options))
+    monkeypatch.setattr(acceptance, "run_scenarios", lambda project, folder, options: passed.extend(options))
     assert main(["accept", *words]) == 2
-    assert asked[2:] == side_by_side
+    assert passed[2:] == side_by_side
 
 
-def test_adopt_tells_the_findings_and_where_it_said_all(tmp_path, monkeypatch, capsys):
+def test_adopt_prints_diagnostics_and_the_path_of_adoption_md(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     for name, text in {**CLEAN["pacemaker"], "crm.txt": BANNED}.items():
         (tmp_path / name).write_text(text)
     assert main(["adopt", "crm.txt", "corosync.conf"]) == 0
     out = capsys.readouterr().out
-    assert "crm.txt:19: cli-ban-g-on-two was left" in out and "1 finding;" in out and "pair/adoption.md" in out
+    assert "crm.txt:19: cli-ban-g-on-two was left" in out and "1 problem;" in out and "pair/adoption.md" in out
     assert "failover budget: token 3 s + consensus 3.6 s" in out
     assert main(["adopt", "crm.txt", "corosync.conf"]) == 1
-    assert "in the way in pair" in capsys.readouterr().err
+    assert "pair already exists" in capsys.readouterr().err
 
 
-def test_a_run_that_is_no_whole_run_is_left_out(project):
+def test_incomplete_run_is_ignored(project):
     base = project / "reports" / "a"
     (base / "runs" / "half").mkdir(parents=True)
     (base / "runs" / "half" / "events.jsonl").write_text("{")
     assert acceptance.write_report(project, base).summary.startswith("pair was not tried")
 
 
-def test_what_was_judged_is_what_the_report_says(project):
+def test_report_shows_the_verdict_of_the_judge(project):
     base = project / "reports" / "a"
     folder = run_folder(base, "The active node hangs")
     from fenceline.judge import judge_folder
@@ -174,6 +174,6 @@ def test_a_pdf_needs_a_browser_that_prints(project, monkeypatch, tmp_path):
     assert acceptance.write_pdf(page) == page.with_suffix(".pdf")
 
 
-def test_our_own_words_are_no_secret(project):
+def test_masking_leaves_generated_text_intact(project):
     text = (project / "adoption.md").read_text()
-    assert "its user and password are the fabric's own" in text
+    assert "with the fabric's user and password" in text

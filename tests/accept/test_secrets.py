@@ -14,7 +14,7 @@ from fenceline.config.adopt.acceptance import write_report
 from fenceline.core.masking import Secrets
 from tests.accept.clusters import CLEAN, COROSYNC, CRM
 from tests.accept.test_acceptance import run_folder
-from tests.accept.test_handed import CIB
+from tests.accept.test_input_files import CIB
 from tests.scenario.test_plugin import CHECKOUT, CONFTEST
 
 #: Parameters of fence agents, resource agents and services.

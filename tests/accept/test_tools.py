@@ -1,4 +1,4 @@
-"""The cluster's own tools in the guest image: what they read, what they refuse, and that our readers say the same."""
+"""crmsh, pcs and crm_verify from the guest image: what they accept and reject, and that the built-in parsers agree."""
 
 import os
 
@@ -20,8 +20,8 @@ TOOLS = find_tools()
 in_image = pytest.mark.skipif(TOOLS is None, reason="needs the guest image (fenceline image build) and the sandbox")
 
 
-class Said(Tools):
-    """Tools that say what they are told to."""
+class FakeTools(Tools):
+    """Tools that return fixed output files."""
 
     def __init__(self, **files):
         self.files, self.asked = files, []
@@ -31,105 +31,105 @@ class Said(Tools):
         return {"said": "", **self.files}
 
 
-def handed(**files):
+def input_files(**files):
     return classify_sources([Source(name.replace("_", "."), text) for name, text in files.items()])
 
 
 @in_image
 @pytest.mark.parametrize("files", [{"crm_txt": CRM, "corosync_conf": COROSYNC}, {"setup_sh": GFS}], ids=["crm", "pcs"])
-def test_the_tools_and_our_readers_find_the_same_at_the_same_lines(files):
-    told = [[(one.rule, one.locations) for one in run_rules(original, failover_budget(original).total)]
-            for original in (read_source_config(handed(**{name: text.replace("on-fail=fence", "on-fail=ignore").replace(
+def test_tools_and_builtin_parsers_give_the_same_diagnostics(files):
+    results = [[(diagnostic.rule, diagnostic.locations) for diagnostic in run_rules(config, failover_budget(config).total)]
+            for config in (read_source_config(input_files(**{name: text.replace("on-fail=fence", "on-fail=ignore").replace(
                 " meta migration", " op stop timeout=5 meta migration") for name, text in files.items()}), tools)
                 for tools in (None, TOOLS))]
-    assert told[0] and told[0] == told[1]
+    assert results[0] and results[0] == results[1]
 
 
 @in_image
-def test_crm_text_beyond_our_reader_is_run_as_crmsh_reads_it():
+def test_crmsh_reads_statements_that_the_builtin_parser_does_not():
     text = CRM + """\
 rsc_ticket held ticketA: g loss-policy=stop
 role watching read xpath:"/cib"
 acl_target carol watching
 location night g rule 200: date spec hours=0-5
 """
-    project = make_project(handed(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
-    made = project.files["adopted/cib.xml"][0]
-    assert all(word in made for word in ("<rsc_ticket", 'loss-policy="stop"', "<acl_target", "<date_spec"))
-    assert project.tool_messages == [] and project.config.read_by == "crmsh of the guest image"
+    project = make_project(input_files(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
+    cib = project.files["adopted/cib.xml"][0]
+    assert all(word in cib for word in ("<rsc_ticket", 'loss-policy="stop"', "<acl_target", "<date_spec"))
+    assert project.tool_messages == [] and project.config.read_by == "crmsh from the guest image"
     assert not [text for _, text in project.dispositions.all("left out")]
 
 
 @in_image
-def test_crmsh_reads_a_text_with_a_word_of_pacemaker_1():
+def test_crmsh_reads_pacemaker_1_properties():
     text = CRM.replace("    stonith-timeout", '    expected-quorum-votes="2" cluster-infrastructure=cman '
                                               "stonith-timeout")
-    project = make_project(handed(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
-    assert project.config.read_by == "crmsh of the guest image"
-    assert [words.partition(":")[0] for _, words in project.dispositions.all("left out")] == [
+    project = make_project(input_files(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
+    assert project.config.read_by == "crmsh from the guest image"
+    assert [message.partition(":")[0] for _, message in project.dispositions.all("left out")] == [
         "expected-quorum-votes", "cluster-infrastructure"]
 
 
 @in_image
-def test_what_crmsh_refuses_is_told_with_its_words_and_the_line_and_the_rest_is_read():
+def test_rejected_crm_statement_is_reported_and_the_rest_is_read():
     text = CRM + "frobnicate the cluster\ncolocation c inf: g nobody\n"
-    original = read_source_config(handed(crm_txt=text, corosync_conf=COROSYNC), TOOLS)
+    config = read_source_config(input_files(crm_txt=text, corosync_conf=COROSYNC), TOOLS)
     lines = len(text.splitlines())
-    assert any(one.startswith(f"crm.txt:{lines - 1}: crmsh refuses it") and "frobnicate" in one
-               for one in original.unread), original.unread
-    assert any(one.startswith(f"crm.txt:{lines}: crmsh refuses it") and "nobody" in one for one in original.unread)
-    assert len(original.cib.resources) == 4
+    assert any(note.startswith(f"crm.txt:{lines - 1}: not passed to crmsh") and "frobnicate" in note
+               for note in config.unread), config.unread
+    assert any(note.startswith(f"crm.txt:{lines}: crmsh refuses it") and "nobody" in note for note in config.unread)
+    assert len(config.cib.resources) == 4
 
 
 @in_image
-def test_what_crmsh_has_against_a_resource_that_is_there_is_said_and_nothing_is_left_out():
+def test_crmsh_warning_is_reported_and_the_resource_is_kept():
     text = CRM.replace("group g", "primitive db ocf:heartbeat:mariadb op monitor interval=20s timeout=30s\ngroup g")
-    project = make_project(handed(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
-    assert [words for _, words in project.tool_messages] == ['crmsh says: db: required parameter "node_list" not defined']
-    assert "db" in {one.id for one in project.config.cib.resources} and not project.dispositions.all("left out")
+    project = make_project(input_files(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
+    assert [message for _, message in project.tool_messages] == ['crmsh says: db: required parameter "node_list" not defined']
+    assert "db" in {resource.id for resource in project.config.cib.resources} and not project.dispositions.all("left out")
 
 
 @in_image
-def test_what_pcs_refuses_is_told_and_what_an_older_pcs_took_is_read():
-    original = read_source_config(handed(setup_sh=GFS + "pcs resource create x ocf:heartbeat:Nosuch op\n"), TOOLS)
+def test_outdated_pcs_command_is_reported_and_read():
+    config = read_source_config(input_files(setup_sh=GFS + "pcs resource create x ocf:heartbeat:Nosuch op\n"), TOOLS)
     line = len(GFS.splitlines()) + 1
-    assert any(place == f"setup.sh:{line}" and words.startswith("pcs refuses it") for place, words in original.outdated)
-    project = make_project(handed(setup_sh=GFS + "pcs constraint colocation add fs-clone dlm-clone\n"), tools=TOOLS)
+    assert any(location == f"setup.sh:{line}" and message.startswith("pcs refuses it") for location, message in config.outdated)
+    project = make_project(input_files(setup_sh=GFS + "pcs constraint colocation add fs-clone dlm-clone\n"), tools=TOOLS)
     assert not project.dispositions.all("left out")
-    assert any(place == f"setup.sh:{line}" and "read as its older release took it" in words
-               for place, words in project.dispositions.all("kept"))
+    assert any(location == f"setup.sh:{line}" and "read as an older release read it" in message
+               for location, message in project.dispositions.all("kept"))
 
 
 @in_image
-def test_a_cib_against_the_schema_is_told_with_its_line():
+def test_schema_violation_is_reported_with_its_line():
     text = ('<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0">\n<configuration>\n'
             '<crm_config/>\n<nodes/>\n<resources>\n<primitive id="a" class="ocf" provider="heartbeat" type="Dummy"\n'
             ' colour="red"/>\n</resources>\n<constraints/></configuration><status/></cib>\n')
     source = Source("cib.xml", text)
-    told = verification_errors(TOOLS, source, parse_crm(NoteCollector(), Source("x", "")), text)
-    assert any(place.startswith("cib.xml:") and "schema" in words for place, words in told), told
+    errors = verification_errors(TOOLS, source, parse_crm(NoteCollector(), Source("x", "")), text)
+    assert any(location.startswith("cib.xml:") and "schema" in message for location, message in errors), errors
 
 
-def test_without_the_tools_our_reader_says_that_it_read():
-    project = make_project(handed(crm_txt=CRM, corosync_conf=COROSYNC))
-    assert "was read by our own reader" in project.files["adoption.md"][0]
+def test_builtin_parser_is_named_if_there_are_no_tools():
+    project = make_project(input_files(crm_txt=CRM, corosync_conf=COROSYNC))
+    assert "was read by the built-in parser" in project.files["adoption.md"][0]
 
 
-def test_tools_that_fail_leave_it_to_our_reader_and_say_why():
+def test_failing_tools_fall_back_to_the_builtin_parser():
     class Failing(Tools):
         def __init__(self):
             pass
 
         def run(self, script, files):
             raise ToolsError("no loop device")
-    project = make_project(handed(crm_txt=CRM, corosync_conf=COROSYNC), tools=Failing())
-    assert "crmsh could not be asked: no loop device" in project.files["adoption.md"][0]
+    project = make_project(input_files(crm_txt=CRM, corosync_conf=COROSYNC), tools=Failing())
+    assert "crmsh could not be run: no loop device" in project.files["adoption.md"][0]
     assert len(project.config.cib.resources) == 4
 
 
-def test_a_crmsh_that_makes_nothing_is_no_cib():
-    with pytest.raises(ToolsError, match="made no configuration"):
-        read_with_crmsh(Said(**{"cib.xml": "<cib><configuration/></cib>"}), Source("crm.txt", CRM), parse_crm(
+def test_empty_crmsh_result_is_an_error():
+    with pytest.raises(ToolsError, match="produced no configuration"):
+        read_with_crmsh(FakeTools(**{"cib.xml": "<cib><configuration/></cib>"}), Source("crm.txt", CRM), parse_crm(
             NoteCollector(), Source("crm.txt", CRM)))
 
 
@@ -144,22 +144,22 @@ def test_an_image_that_cannot_be_unpacked_is_an_error(tmp_path):
         Tools(image).run("true", {"x": str(os.getpid())})
 
 
-def test_what_only_a_running_cluster_could_answer_is_not_held_against_a_cib():
+def test_offline_noise_of_crm_verify_is_ignored():
     class Tools:
         def run(self, script, files):
             return {"made.verified": "warning: Stopping ip until one can be unfenced\nerror: ip: bad value\n"
                     "error: Either configure some or disable STONITH with the stonith-enabled option\n"}
-    told = verification_errors(Tools(), Source("crm", ""), parse_crm(NoteCollector(), Source("crm", "")), "<cib/>")
-    assert told == [("crm", "crm_verify: ip: bad value")]
+    errors = verification_errors(Tools(), Source("crm", ""), parse_crm(NoteCollector(), Source("crm", "")), "<cib/>")
+    assert errors == [("crm", "crm_verify: ip: bad value")]
 
 
 @in_image
-def test_what_later_commands_of_a_script_add_is_read_by_crmsh_too():
-    """It takes each option and each resource once."""
+def test_crmsh_reads_later_commands_of_a_script():
+    """crmsh accepts each option and each resource only once."""
     script = "#!/bin/sh\ncrm configure <<EOC\n" + CRM + ("EOC\ncrm configure property maintenance-mode=true\n"
                                                          "crm node standby two\ncrm resource stop web\n")
     lines = script.splitlines()
-    original = read_source_config(handed(setup_sh=script, corosync_conf=COROSYNC), TOOLS)
-    assert original.unread == []
-    assert {lines[int(one.location.rpartition(":")[2]) - 1] for one in run_rules(original, 60.0)} == {
+    config = read_source_config(input_files(setup_sh=script, corosync_conf=COROSYNC), TOOLS)
+    assert config.unread == []
+    assert {lines[int(diagnostic.location.rpartition(":")[2]) - 1] for diagnostic in run_rules(config, 60.0)} == {
         "crm configure property maintenance-mode=true", "crm node standby two", "crm resource stop web"}

@@ -8,7 +8,7 @@ from fnmatch import fnmatch
 import pytest
 
 from tests.accept.clusters import diagnose
-from tests.accept.test_field import FIELD, handed
+from tests.accept.test_field import FIELD, input_files
 
 LB, HA, NAS, LD = "*/keepalived.conf", "haproxy.cfg", "cluster.conf", "*/ldirectord.cf"
 NO_LIMIT = (" migration-threshold=1", "")
@@ -435,7 +435,7 @@ LOOKALIKES = [
 
 def seed_defect(name, changes):
     """Return the files of the cluster ``name`` with ``changes`` applied, and the locations that must be reported."""
-    files = {input_file.name: input_file.source.text for input_file in handed(FIELD / name)}
+    files = {input_file.name: input_file.source.text for input_file in input_files(FIELD / name)}
     for pattern, pairs in changes.items():
         for file in [candidate for candidate in files if fnmatch(candidate, pattern)] or [pattern]:
             for old, new in pairs:

@@ -26,7 +26,7 @@ from fenceline.config.formats.shell import interpreter
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, CLEAN, CRM, GFS, KEEPALIVED
-from tests.accept.test_handed import CIB
+from tests.accept.test_input_files import CIB
 from tests.accept.test_secrets import RecordingTools, write_input
 
 HOST_TEXT = "host-file-content"

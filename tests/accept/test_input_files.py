@@ -1,4 +1,4 @@
-"""Files as they come: packed, in one text, among others that are none, or what a tool printed in the place of them."""
+"""Input files as users have them: in archives, pasted into one text, or mixed with unrelated files and tool output."""
 
 import bz2
 import io
@@ -37,10 +37,10 @@ SUPPORTCONFIG = f"""\
 
 
 def _kinds(*paths):
-    return {one.name: one.kind for one in read_input_files([str(path) for path in paths])}
+    return {file.name: file.kind for file in read_input_files([str(path) for path in paths])}
 
 
-def test_an_archive_of_ones_own_has_files_of_any_name(tmp_path):
+def test_plain_archive_is_read_completely(tmp_path):
     files = {"crm.txt": CRM, "corosync.conf": COROSYNC, "lb/haproxy.cfg": "global\n  daemon\n"}
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
@@ -54,42 +54,42 @@ def test_an_archive_of_ones_own_has_files_of_any_name(tmp_path):
     assert _kinds(tmp_path / "a.tgz") == _kinds(tmp_path / "a.zip") == kinds
 
 
-def test_one_packed_file_is_the_file(tmp_path):
+def test_compressed_file_is_read(tmp_path):
     (tmp_path / "pe-input-7.bz2").write_bytes(bz2.compress(CIB.encode()))
     assert _kinds(tmp_path / "pe-input-7.bz2") == {"pe-input-7": "cib"}
 
 
-def test_a_picture_among_the_files_is_left_out_and_said(tmp_path):
+def test_binary_file_is_reported_as_left_out(tmp_path):
     (tmp_path / "crm.txt").write_text(CRM)
     (tmp_path / "rack.png").write_bytes(b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR")
-    made = make_project(read_input_files([str(tmp_path)]))
-    assert ("rack.png", "a file that is no text") in made.dispositions.all("left out")
-    assert "config/rack.png" not in made.files
+    project = make_project(read_input_files([str(tmp_path)]))
+    assert ("rack.png", "not a text file") in project.dispositions.all("left out")
+    assert "config/rack.png" not in project.files
 
 
-def test_what_supportconfig_wrote_has_its_parts(tmp_path, capsys):
+def test_supportconfig_file_is_split(tmp_path, capsys):
     (tmp_path / "ha.txt").write_text(SUPPORTCONFIG)
     assert main(["import", str(tmp_path / "ha.txt")]) == 0
     assert "10.1.4.208" in capsys.readouterr().out
     assert _kinds(tmp_path / "ha.txt") == {"etc/corosync/corosync.conf": "corosync.conf", "cib.xml": "cib"}
 
 
-def test_what_was_pasted_into_one_text_has_its_parts_at_its_lines(tmp_path):
+def test_pasted_files_are_split_and_keep_their_line_numbers(tmp_path):
     (tmp_path / "run.md").write_text(f"# Runbook\n```\n{COROSYNC}```\n## Resources\n```\n{CRM}```\n")
-    made = make_project(read_input_files([str(tmp_path / "run.md")]))
-    assert made.topology.cluster_nodes == ("one", "two")
-    assert [one for one in made.diagnostics if not one.is_note] == []
-    told = f"# Runbook\n{COROSYNC}{CRM}".replace("two_node: 1", "two_node: 1\n    wait_for_all: 0")
-    (tmp_path / "run.md").write_text(told)
-    found = make_project(read_input_files([str(tmp_path / "run.md")])).diagnostics
-    line = next(number for number, line in enumerate(told.splitlines(), 1) if "wait_for_all" in line)
-    assert [one.location for one in found] == [f"run.md.corosync.conf:{line}"]
+    project = make_project(read_input_files([str(tmp_path / "run.md")]))
+    assert project.topology.cluster_nodes == ("one", "two")
+    assert [diagnostic for diagnostic in project.diagnostics if not diagnostic.is_note] == []
+    runbook = f"# Runbook\n{COROSYNC}{CRM}".replace("two_node: 1", "two_node: 1\n    wait_for_all: 0")
+    (tmp_path / "run.md").write_text(runbook)
+    diagnostics = make_project(read_input_files([str(tmp_path / "run.md")])).diagnostics
+    line = next(number for number, line in enumerate(runbook.splitlines(), 1) if "wait_for_all" in line)
+    assert [diagnostic.location for diagnostic in diagnostics] == [f"run.md.corosync.conf:{line}"]
 
 
 @pytest.mark.parametrize(("text", "words"), [
     ("<resources><group/></resources>", "<resources> is a part of a CIB: give the whole"),
     ('<pacemaker-result api-version="2.25"/>', "is the output of crm_mon")])
-def test_xml_that_is_no_whole_cib_is_told_by_what_it_is(text, words):
+def test_xml_that_is_not_a_complete_cib_is_identified(text, words):
     with pytest.raises(FencelineError, match=words):
         classify_sources([Source("x.xml", text)])
 
@@ -100,18 +100,18 @@ def test_a_folder_can_be_imported_as_well(tmp_path, capsys):
         (tmp_path / name / "corosync.conf").write_text(COROSYNC)
         (tmp_path / name / "cib.xml").write_text(CIB.replace("3", "4" if name == "two" else "3"))
     assert main(["import", str(tmp_path)]) == 0
-    told = capsys.readouterr()
-    assert "10.1.4.208" in told.out
-    assert "two/corosync.conf" not in told.err  # the same
-    assert "one/cib.xml: two/cib.xml says it, and is newer" in told.err
+    output = capsys.readouterr()
+    assert "10.1.4.208" in output.out
+    assert "two/corosync.conf" not in output.err  # The two copies are identical.
+    assert "one/cib.xml: superseded by two/cib.xml, which is newer" in output.err
 
 
-def test_of_the_files_of_several_nodes_those_of_the_first_are_imported(tmp_path, capsys):
+def test_import_uses_the_files_of_the_first_node(tmp_path, capsys):
     for name, text in CLEAN["heartbeat"].items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(text)
     assert main(["import", str(tmp_path)]) == 0
-    assert "two/ha.cf: that of another node, as one/ha.cf is: nothing of it is read" in capsys.readouterr().err
+    assert "two/ha.cf: another node's version of one/ha.cf: the file is not read" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(("text", "tool"), [
@@ -119,57 +119,57 @@ def test_of_the_files_of_several_nodes_those_of_the_first_are_imported(tmp_path,
                                         "Constraints:\n  start (a) b\n", "pcs status or crm_mon"),
     ("Cluster Name: a\nCorosync Nodes:\n one two\n", "pcs config"),
     ("r0 role:Primary\n  disk:UpToDate\n", "drbdadm status"), ("Cluster Status for c @ Mon\n", "clustat")])
-def test_what_a_tool_printed_is_told_from_what_is_not_known(text, tool):
+def test_tool_output_is_identified(text, tool):
     status = Source("x.txt", text)
     with pytest.raises(FencelineError, match=f"x.txt is the output of {tool}, not a configuration"):
         classify_sources([status])
     with pytest.raises(FencelineError, match=f"x.txt is the output of {tool}, not a configuration"):
         make_project(classify_sources([Source("corosync.conf", COROSYNC), status]))
-    made = make_project(classify_sources([*(Source(*one) for one in CLEAN["pacemaker"].items()), status]))
-    assert ("x.txt", f"what {tool} prints is no configuration") in made.dispositions.all("left out")
+    project = make_project(classify_sources([*(Source(*item) for item in CLEAN["pacemaker"].items()), status]))
+    assert ("x.txt", f"the output of {tool} is not a configuration") in project.dispositions.all("left out")
 
 
-def test_a_cluster_whose_only_service_was_stopped_is_adopted_and_said():
-    made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM.replace(
+def test_only_service_is_adopted_even_if_stopped():
+    project = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM.replace(
         "group g vg fs ip web", "group g vg fs ip web meta target-role=Stopped"))]))
-    assert list(made.topology.services) == ["g"]
-    assert [one.rule for one in made.diagnostics] == ["left-stopped"]
+    assert list(project.topology.services) == ["g"]
+    assert [diagnostic.rule for diagnostic in project.diagnostics] == ["left-stopped"]
 
 
-def test_a_file_that_is_only_called_template_is_one_of_those_that_are_not_known():
-    made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
+def test_file_that_is_merely_named_template_is_a_service_file():
+    project = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
                                     Source("aws.template", '{"Parameters": {"KeyName": {}}}\n')]))
-    assert list(made.topology.services) == ["g"]
+    assert list(project.topology.services) == ["g"]
 
 
 @pytest.mark.parametrize("script", [
     "crm configure property maintenance-mode=true\napt-get -y upgrade\ncrm configure property maintenance-mode=false\n",
     "crm node standby $(uname -n)\n", "crm node standby one\n", "pcs resource move g two\npcs resource clear g\n",
     "crm resource stop web\ntar czf /srv/b.tgz /srv/www\ncrm resource start web\n"])
-def test_a_script_that_stops_and_moves_what_runs_is_no_part_of_the_configuration(script):
-    made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
+def test_maintenance_script_is_not_configuration(script):
+    project = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
                                     Source("night.sh", f"#!/bin/sh\n{script}")]))
-    assert list(made.topology.services) == ["g"] and made.diagnostics == []
+    assert list(project.topology.services) == ["g"] and project.diagnostics == []
 
 
-def test_a_script_adds_to_what_crm_shows():
-    made = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM), Source(
+def test_script_extends_the_crm_configuration():
+    project = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM), Source(
         "more.sh", "#!/bin/sh\ncrm configure location never g -inf: two\ncrm node standby $(uname -n)\n")]))
-    assert [one.locations for one in made.diagnostics] == [("more.sh:2",)]
-    assert any(place == "more.sh:3" and "nobody knows" in words for place, words in made.dispositions.all("left out"))
+    assert [diagnostic.locations for diagnostic in project.diagnostics] == [("more.sh:2",)]
+    assert any(location == "more.sh:3" and "nobody knows" in message for location, message in project.dispositions.all("left out"))
 
 
-def test_who_is_refused_is_told_what_the_text_hides_all_the_same():
+def test_refusal_includes_the_diagnostics():
     text = ("node 1: one\nnode 2: two\nprimitive d ocf:linbit:drbd params drbd_resource=r0\nms m d meta notify=true\n"
             "property stonith-enabled=false\n")
-    with pytest.raises(FencelineError, match=r"nothing that it runs can be watched(.|\n)*crm.txt:5: stonith-enabled"):
+    with pytest.raises(FencelineError, match=r"has no service that can be observed(.|\n)*crm.txt:5: stonith-enabled"):
         make_project(classify_sources([Source("crm.txt", text)]))
 
 
-def test_what_makes_corosync_1_start_pacemaker_is_no_other_corosync_conf():
+def test_corosync_1_service_file_is_not_a_second_corosync_conf():
     files = {**CLEAN["pacemaker"], "service.d/pcmk": "service {\n    name: pacemaker\n    ver: 1\n}\n"}
-    sources = [Source(*one) for one in files.items()]
-    assert [one for one in make_project(classify_sources(sources)).diagnostics if not one.is_note] == []
+    sources = [Source(*item) for item in files.items()]
+    assert [diagnostic for diagnostic in make_project(classify_sources(sources)).diagnostics if not diagnostic.is_note] == []
     assert import_sources(sources, "x").cluster_nodes == ["one", "two"]
 
 
@@ -180,13 +180,13 @@ def test_what_makes_corosync_1_start_pacemaker_is_no_other_corosync_conf():
             for line in CRM.splitlines()),
     CRM.replace("    ", "\u00a0\u00a0").replace("primitive ip ", "primitive\u00a0ip ")])
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
-def test_what_was_copied_is_read_without_what_was_around_it(text, encoding, tmp_path):
+def test_quoting_and_terminal_noise_are_stripped(text, encoding, tmp_path):
     (tmp_path / "x.txt").write_bytes(text.encode(encoding))
-    made = make_project(read_input_files([str(tmp_path)]))
-    assert "10.1.4.80" in [str(part.address) for one in made.topology.services.values() for part in one.group
+    project = make_project(read_input_files([str(tmp_path)]))
+    assert "10.1.4.80" in [str(part.address) for service in project.topology.services.values() for part in service.group
                            if part.kind == "vip"]
-    where = next(number for number, line in enumerate(text.splitlines(), 1) if "10.1.4.80" in line)
-    assert f"x.txt:{where}" in {one.parameters["ip"][1] for one in made.config.cib.resources if one.type == "IPaddr2"}
+    line_number = next(number for number, line in enumerate(text.splitlines(), 1) if "10.1.4.80" in line)
+    assert f"x.txt:{line_number}" in {resource.parameters["ip"][1] for resource in project.config.cib.resources if resource.type == "IPaddr2"}
 
 
 def test_no_name_in_an_archive_leads_out_of_the_project(tmp_path):
@@ -195,17 +195,17 @@ def test_no_name_in_an_archive_leads_out_of_the_project(tmp_path):
             member = tarfile.TarInfo(name)
             member.size = len(text)
             tar.addfile(member, io.BytesIO(text.encode()))
-    made = make_project(read_input_files([str(tmp_path / "x.tar")]))
-    assert sorted(name for name in made.files if name.startswith("config/")) == [
+    project = make_project(read_input_files([str(tmp_path / "x.tar")]))
+    assert sorted(name for name in project.files if name.startswith("config/")) == [
         "config/abs/corosync.conf", "config/up/crm.txt", "config/up/crm.txt-2"]
-    made.write(tmp_path / "a" / "b" / "c")
-    assert sorted(one.name for one in tmp_path.iterdir()) == ["a", "x.tar"]
+    project.write(tmp_path / "a" / "b" / "c")
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["a", "x.tar"]
 
 
 @pytest.mark.parametrize(("name", "raw"), [
     ("x.tgz", b"\x1f\x8b\x08" + b"\0\7" * 30), ("x.zip", b"PK\3\4" + b"x" * 90),
     ("x.tar.xz", b"\xfd7zXZ\0" + b"x" * 90)])
-def test_an_archive_that_is_broken_has_one_message(name, raw, tmp_path):
+def test_corrupt_archive_gives_one_error(name, raw, tmp_path):
     (tmp_path / name).write_bytes(raw)
-    with pytest.raises(FencelineError, match=f"{name}: the archive can't be read"):
+    with pytest.raises(FencelineError, match=f"{name}: the archive cannot be read"):
         read_input_files([str(tmp_path / name)])
