@@ -151,7 +151,7 @@ def _check_scripts(config: SourceConfig) -> Iterator[tuple[str, str, InputFile |
     for file in config.keepalived:
         for block in file.root.all("vrrp_script"):
             command = block.last("script")
-            path = next((word for word in command.value.split() if "/" in word), "") if command else ""
+            path = next((token for token in command.value.split() if "/" in token), "") if command else ""
             yield path, file.at(command or block), find_script(config, path)
 
 
@@ -165,7 +165,7 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
             yield diagnostic_at(location, message=f"{command}: each check stops the process that it should test" + (
                 ": it sends a signal other than 0" if "kill" in command else ""))
     checks = list(_check_scripts(config))
-    used = {PurePosixPath(word).name for input_file in config.files for word in re.findall(r"/[\w./-]+", input_file.source.text)}
+    used = {PurePosixPath(token).name for input_file in config.files for token in re.findall(r"/[\w./-]+", input_file.source.text)}
     haproxy_ports = {port for input_file in config.service_files for port in re.findall(r"^\s*bind\s+\S*:(\d+)", input_file.source.text, re.M)}
     for path, location, file in checks:
         name = PurePosixPath(path).name

@@ -76,7 +76,7 @@ def find_definition(config: SourceConfig, home: BlockFile, tag: str, name: str) 
 
 def find_script(config: SourceConfig, command: str) -> InputFile | None:
     """Return the script that ``command`` runs, if it is among the input files."""
-    paths = [word.strip("\"'") for word in command.split() if "/" in word]
+    paths = [token.strip("\"'") for token in command.split() if "/" in token]
     return next((file for path in paths[:1] for file in config.service_files if file.basename == PurePosixPath(path).name), None)
 
 

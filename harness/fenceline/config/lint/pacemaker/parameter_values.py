@@ -9,9 +9,9 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, di
 from fenceline.config.source.source_config import SourceConfig
 
 #: The valid values for each (agent, parameter).
-_PARAMETER_VALUES = {**{(type_, word): booleans.PACEMAKER.spellings for type_ in ("SAPHana", "SAPHanaController")
-              for word in ("AUTOMATED_REGISTER", "PREFER_SITE_TAKEOVER")},
-           **{("SAPInstance", word): booleans.PACEMAKER.spellings for word in ("IS_ERS", "AUTOMATIC_RECOVER")},
+_PARAMETER_VALUES = {**{(agent, parameter): booleans.PACEMAKER.spellings for agent in ("SAPHana", "SAPHanaController")
+              for parameter in ("AUTOMATED_REGISTER", "PREFER_SITE_TAKEOVER")},
+           **{("SAPInstance", parameter): booleans.PACEMAKER.spellings for parameter in ("IS_ERS", "AUTOMATIC_RECOVER")},
            ("pgsql", "rep_mode"): ("none", "async", "sync", "slave"), ("portblock", "action"): ("block", "unblock"),
            ("portblock", "protocol"): ("tcp", "udp"),
            ("iSCSITarget", "implementation"): ("iet", "tgt", "lio", "lio-t", "scst"),
@@ -24,6 +24,6 @@ _PARAMETER_VALUES = {**{(type_, word): booleans.PACEMAKER.spellings for type_ in
 def check_parameter_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource parameter has a value that its agent rejects."""
     for resource in config.cib.resources:
-        for (type_, parameter), allowed in _PARAMETER_VALUES.items():
-            if resource.type == type_ and resource.value(parameter) and resource.value(parameter).lower() not in map(str.lower, allowed):
+        for (agent, parameter), allowed in _PARAMETER_VALUES.items():
+            if resource.type == agent and resource.value(parameter) and resource.value(parameter).lower() not in map(str.lower, allowed):
                 yield diagnostic_at(resource.parameters[parameter][1], message=f"{resource.id}: {parameter} is {resource.value(parameter)}, but must be one of {', '.join(allowed)}: the resource does not start")

@@ -42,8 +42,8 @@ def _legacy_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str
     for file in config.haresources:
         for line, tokens in file.lines:
             parts = [token.split("::") for token in tokens[1:]]
-            yield [(part[4], file.at_word(line, "::".join(part))) for part in parts
-                   if part[0] == "Filesystem" and len(part) > 4], [part[0] for part in parts]
+            yield [(fields[4], file.at_word(line, "::".join(fields))) for fields in parts
+                   if fields[0] == "Filesystem" and len(fields) > 4], [fields[0] for fields in parts]
     source, root = config.cluster_conf or (None, None)
     for rm in root.all("rm") if root is not None else ():
         for service in rm.all("service"):
