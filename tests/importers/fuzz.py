@@ -1,6 +1,6 @@
-"""Examples that are cut off and spoilt at random: an import gives a topology or one clear message, never a traceback.
+"""Fuzz the converters: a truncated or corrupted file must give a topology or one clear error, never a traceback.
 
-``python -m tests.importers.fuzz 10000 [SEED]`` tries that many and prints what was none.
+``python -m tests.importers.fuzz 10000 [SEED]`` runs that many attempts and prints the failures.
 """
 
 import random

@@ -158,18 +158,18 @@ def test_node_names_from_unknown_variables():
 def test_heartbeats_in_the_clients_network_are_a_note():
     nodes = "nodelist {{\n node {{\n  ring0_addr: {0}.1\n }}\n node {{\n  ring0_addr: {0}.2\n }}\n}}\n"
     crm = source("crm", "primitive v IPaddr2 params ip=192.168.50.200\n")
-    for network, told in (("192.168.50", ["corosync.conf:2"]), ("192.168.51", [])):
+    for network, expected in (("192.168.50", ["corosync.conf:2"]), ("192.168.51", [])):
         _, draft = imported(source("corosync.conf", nodes.format(network)), crm)
-        assert [note.partition(": ")[0] for note in draft.notes if "clients' network" in note] == told
+        assert [note.partition(": ")[0] for note in draft.notes if "clients' network" in note] == expected
 
 
 def test_heartbeats_on_the_vip_interface_or_the_totem_network():
     cf = "node a b\nkeepalive 1\ndeadtime 10\n{}\n"
     line = source("haresources", "a IPaddr::192.168.50.200/24/eth0 nginx\n")
-    for media, told in (("bcast eth0", 1), ("ucast eth1 192.168.50.2", 1), ("bcast eth1", 0),
+    for media, expected in (("bcast eth0", 1), ("ucast eth1 192.168.50.2", 1), ("bcast eth1", 0),
                         ("ucast eth1 beta", 0)):
         _, draft = imported(source("ha.cf", cf.format(media)), line)
-        assert sum("clients' network" in note for note in draft.notes) == told, media
+        assert sum("clients' network" in note for note in draft.notes) == expected, media
     totem = source("corosync.conf", "totem {\n version: 2\n interface {\n  bindnetaddr: 192.168.50.0\n }\n}\n")
     _, draft = imported(totem, source("crm", "node a\nnode b\nprimitive v IPaddr2 params ip=192.168.50.200\n"))
     assert any(note.startswith("corosync.conf:3: heartbeats use the clients'") for note in draft.notes)
@@ -228,9 +228,9 @@ def test_command_blocks_of_a_document_are_merged(text):
 def test_director_in_a_document_is_found_in_any_form(way):
     conf = ("vrrp_instance V {{\n  interface eth0\n  virtual_router_id 5\n  priority {}\n  virtual_ipaddress {{\n"
             "    192.168.50.200\n  }}\n}}\n")
-    told = [way.format(conf.format(priority).replace("\n", "\n      ").rstrip(" ") if way[0] == "*"
+    blocks = [way.format(conf.format(priority).replace("\n", "\n      ").rstrip(" ") if way[0] == "*"
                        else conf.format(priority)) for priority in (100, 90)]
-    topology, draft = imported(source("x.md", "# Two\n\n" + "\n".join(told)))
+    topology, draft = imported(source("x.md", "# Two\n\n" + "\n".join(blocks)))
     assert (len(topology.nodes), topology.services["V"].domain.failback) == (2, True)
     assert not [note for note in draft.notes if "not expressed" in note]
 

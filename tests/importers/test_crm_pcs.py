@@ -108,12 +108,12 @@ def test_resource_between_those_of_a_service_starts_after_all_of_them():
     assert any("w after y: not expressed: y starts after x already" in note for note in draft.notes)
 
 
-@pytest.mark.parametrize(("more", "says"), [("", True), ("rsc_defaults resource-stickiness=1", False), (
+@pytest.mark.parametrize(("more", "is_noted"), [("", True), ("rsc_defaults resource-stickiness=1", False), (
     "colocation c inf: y x\ncolocation d inf: z x", False)])
-def test_rebalancing_without_stickiness_is_noted(more, says):
+def test_rebalancing_without_stickiness_is_noted(more, is_noted):
     """Verified with crm_simulate."""
     _, draft = imported(source("crm", f"{NODES}{ADDRESSES}{more}\n"))
-    assert any("crm:3: x, y, z: resource-stickiness is 0" in note for note in draft.notes) is says
+    assert any("crm:3: x, y, z: resource-stickiness is 0" in note for note in draft.notes) is is_noted
 
 
 def test_circular_colocation_is_converted_once():
@@ -239,8 +239,8 @@ def test_pcs_roles_are_case_insensitive_and_normalised():
         "pcs resource create d ocf:linbit:drbd drbd_resource=r --master\npcs resource create v IPaddr2 ip=10.0.0.9\n"
         "pcs constraint colocation add v with master d-master\npcs constraint colocation set v set d-master "
         "role=master\n")))
-    told = [item.attributes for item in root.walk() if item.tag in ("rsc_colocation", "resource_set")]
-    assert [item.get("with-rsc-role") or item.get("role") for item in told] == ["Master", None, None, "Master"]
+    attributes = [item.attributes for item in root.walk() if item.tag in ("rsc_colocation", "resource_set")]
+    assert [item.get("with-rsc-role") or item.get("role") for item in attributes] == ["Master", None, None, "Master"]
 
 
 def test_commands_exported_by_pcs_are_read():
@@ -290,12 +290,12 @@ def test_cloned_shared_volume_group_is_noted():
     assert "p.sh:2: clvm: not expressed: the topology uses the disk directly, without a volume group" in draft.notes
 
 
-@pytest.mark.parametrize(("first", "told"), [("c a b", False), ("other x y", True)])
-def test_two_clusters_in_one_script_are_noted(first, told):
+@pytest.mark.parametrize(("first", "is_noted"), [("c a b", False), ("other x y", True)])
+def test_two_clusters_in_one_script_are_noted(first, is_noted):
     topology, draft = imported(source("p.sh", (f"pcs cluster setup {first}\npcs cluster setup c a b --force\n"
                                                "pcs resource create v IPaddr2 ip=192.168.50.200\n")))
     assert topology.cluster_nodes == ("a", "b")
-    assert any(note.startswith("p.sh:2: pcs cluster setup: an earlier setup") for note in draft.notes) is told
+    assert any(note.startswith("p.sh:2: pcs cluster setup: an earlier setup") for note in draft.notes) is is_noted
 
 
 def test_a_cluster_that_is_larger_than_a_24_gets_larger_networks():

@@ -179,6 +179,6 @@ def test_redefinition_with_other_volumes_is_refused():
     files = [source(f"{count}.res", "resource r0 {\n" + "".join(map(volume.format, range(count))) +
                     "  on a {\n    address 10.0.0.1:7789;\n  }\n  on b {\n    address 10.0.0.2:7789;\n  }\n}\n")
              for count in (1, 2)]
-    for told in (files, files[::-1]):
-        with pytest.raises(FencelineError, match=f"{told[1].name}:1: the resource r0 is defined twice"):
-            imported(*told)
+    for ordered_files in (files, files[::-1]):
+        with pytest.raises(FencelineError, match=f"{ordered_files[1].name}:1: the resource r0 is defined twice"):
+            imported(*ordered_files)

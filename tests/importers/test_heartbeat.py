@@ -87,9 +87,9 @@ def test_authkeys_must_choose_a_method():
 
 def test_known_mistake_is_kept_and_noted():
     draft = import_sources([source("ha.cf", f"{R2_CF}initdead 1\n"), source("r2-haresources")], "x")
-    told = []
-    topology = validate_topology(draft.raw, "ha.cf", told.append)
-    assert topology.mistakes == ("initdead-below-deadtime",) and "initdead-below-deadtime" in told[0]
+    notes = []
+    topology = validate_topology(draft.raw, "ha.cf", notes.append)
+    assert topology.mistakes == ("initdead-below-deadtime",) and "initdead-below-deadtime" in notes[0]
 
 
 @pytest.mark.parametrize(("line", "words"), [

@@ -206,13 +206,13 @@ def test_virtual_server_of_a_dropped_address_is_noted():
     assert "keepalived.conf:11: virtual_server 10.0.0.201 80: left out with its address" in draft.notes
 
 
-@pytest.mark.parametrize(("weight", "says"), [("-20", "moves no address in the source, as 150 and 100"),
+@pytest.mark.parametrize(("weight", "expected_text"), [("-20", "moves no address in the source, as 150 and 100"),
                                               ("-60", "releases its address"),
                                               ("60", "releases its address"), ("2", "moves no address in the source")])
-def test_too_small_a_weight_moves_nothing(weight, says):
+def test_too_small_a_weight_moves_nothing(weight, expected_text):
     text = PROCESS.replace("delay 2", f"weight {weight}")
     _, draft = imported(source("a", text.replace("priority 100", "priority 150")), source("b", text))
-    assert any(f"weight {weight}: " in note and says in note for note in draft.notes), draft.notes
+    assert any(f"weight {weight}: " in note and expected_text in note for note in draft.notes), draft.notes
 
 
 def test_weight_moves_nothing_to_a_director_with_nopreempt():
@@ -247,11 +247,11 @@ def test_tracked_items_are_noted_with_their_weight():
         assert any(words in note for note in draft.notes), draft.notes
 
 
-@pytest.mark.parametrize(("told", "failback"), [("nopreempt", False), ("preempt\nnopreempt", False),
+@pytest.mark.parametrize(("directives", "failback"), [("nopreempt", False), ("preempt\nnopreempt", False),
                                                 ("nopreempt\npreempt", True)])
-def test_last_preemption_directive_wins(told, failback):
+def test_last_preemption_directive_wins(directives, failback):
     text = "vrrp_instance {}{{\npriority 150\n{}\nvirtual_ipaddress {{\n10.0.0.{}\n}}\n}}\n"
     topology, _ = imported(source("a.conf", "vrrp_sync_group G { group { V W } }\n" + text.format(
-        "V ", told, 200) + text.format("W ", told, 201)))
+        "V ", directives, 200) + text.format("W ", directives, 201)))
     assert topology.services["V"].domain.failback is failback
     assert topology.stack.sync_groups == {"G": ("V", "W")}

@@ -152,10 +152,10 @@ def test_every_line_is_understood(text):
 def test_defect_is_reported_at_its_line(text):
     """The second node has no device. The delay is on a different line in each format."""
     text = text.replace("(id:location-g-b)", "(id:cli-prefer-g)").replace("(id: location-g-b)", "(id: cli-prefer-g)")
-    told = run_rules(read_source_config(classify_sources([source("config.txt", text)])), 60.0)
+    diagnostics = run_rules(read_source_config(classify_sources([source("config.txt", text)])), 60.0)
     line = next(number for number, item in enumerate(text.splitlines(), 1) if "cli-prefer" in item)
-    assert [item.location for item in told if item.rule == "left-ban"] == [f"config.txt:{line}"]
-    assert any("no device fences b" in item.message for item in told)
+    assert [item.location for item in diagnostics if item.rule == "left-ban"] == [f"config.txt:{line}"]
+    assert any("no device fences b" in item.message for item in diagnostics)
 
 
 def test_default_may_be_followed_by_its_id():

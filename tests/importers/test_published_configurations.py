@@ -400,22 +400,22 @@ def test_anti_colocation_with_a_promoted_clone():
     assert topology.services["x"].apart_from == ("f",)
 
 
-@pytest.mark.parametrize(("scores", "sticky", "failback", "says"), [
+@pytest.mark.parametrize(("scores", "sticky", "failback", "is_noted"), [
     ((300, 200, 100), 50, True, False), ((300, 200, 100), 150, False, True), ((300, 200, 100), 250, False, False),
     ((0, 0, -500), 0, False, False), ((100, 0, 0), 0, True, False), ((0, 0, 0), 0, False, False)])
-def test_failback_depends_on_the_lead_over_the_second_node(scores, sticky, failback, says):
+def test_failback_depends_on_the_lead_over_the_second_node(scores, sticky, failback, is_noted):
     locations = "".join(f"location l{node} x {points}: {node}\n" for node, points in zip("abc", scores, strict=True))
     topology, draft = imported(source("crm", f"node a\nnode b\nnode c\n{ADDRESS}{locations}"
                                              f"rsc_defaults resource-stickiness={sticky}\n"))
     assert topology.services["x"].domain.failback is failback
-    assert any("x: when a better node returns, it fails back from c" in note for note in draft.notes) is says
+    assert any("x: when a better node returns, it fails back from c" in note for note in draft.notes) is is_noted
 
 
-@pytest.mark.parametrize(("told", "prefix"), [("24", ""), ("", ""), ("255.255.255.0", ""), ("27", "/27"), ("32", "/32"),
+@pytest.mark.parametrize(("netmask", "prefix"), [("24", ""), ("", ""), ("255.255.255.0", ""), ("27", "/27"), ("32", "/32"),
                                               ("255.255.0.0", "/16")])
-def test_an_address_has_the_prefix_of_its_network(told, prefix):
-    files = {"crm": [source("crm", f"{NODES}primitive v IPaddr2 params ip=10.0.0.200 cidr_netmask={told or 24}\n")],
-             "hb": ["r2-ha.cf", source("haresources", f"node1 IPaddr::10.0.0.200{told and '/' + told}/eth0 nginx\n")]}
+def test_an_address_has_the_prefix_of_its_network(netmask, prefix):
+    files = {"crm": [source("crm", f"{NODES}primitive v IPaddr2 params ip=10.0.0.200 cidr_netmask={netmask or 24}\n")],
+             "hb": ["r2-ha.cf", source("haresources", f"node1 IPaddr::10.0.0.200{netmask and '/' + netmask}/eth0 nginx\n")]}
     for kind, given in files.items():
         _, draft = imported(*given)
         found = [note for note in draft.notes if "the prefix of its network" in note]
@@ -472,11 +472,11 @@ def test_own_operation_overrides_the_templates():
     assert [any(words in note for note in draft.notes) for words in ("second monitor", "Stopped role")] == [False, True]
 
 
-@pytest.mark.parametrize(("hosts", "says"), [("alpha", True), ("alpha,beta", False), ("", False)])
-def test_node_without_a_fence_device_is_noted(hosts, says):
+@pytest.mark.parametrize(("hosts", "is_noted"), [("alpha", True), ("alpha,beta", False), ("", False)])
+def test_node_without_a_fence_device_is_noted(hosts, is_noted):
     device = f"primitive s stonith:fence_virsh params {f'pcmk_host_list={hosts}' if hosts else 'ip=x'}\n"
     _, draft = imported(source("crm", f"{NODES}{ADDRESS}{device}"))
-    assert any("no fencing device is for beta" in note for note in draft.notes) is says
+    assert any("no fencing device is for beta" in note for note in draft.notes) is is_noted
 
 
 def test_nodes_listed_by_address_get_inferred_names():

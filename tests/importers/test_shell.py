@@ -15,17 +15,17 @@ from tests.importers.fuzz import corrupt
 
 
 class Calls:
-    """Records the calls of ``do``. ``do ask X`` succeeds if X was created."""
+    """Records the calls of ``do-it``. ``do-it ask X`` succeeds if X was created."""
 
     commands = frozenset({"do-it"})
 
     def __init__(self):
-        self.files, self.peer_views, self.lines, self.left = {}, [], [], []
+        self.files, self.recorded, self.lines, self.left = {}, [], [], []
 
     def command(self, line, words, text):
         if words[1:2] == ["?"] or words[1:2] == ["ask"]:
-            return Status.SUCCESS if any(words[-1] in told for told in self.peer_views) else Status.FAILURE
-        self.peer_views.append(show_unknown(" ".join([*words[1:], *(told for _, told in text)])))
+            return Status.SUCCESS if any(words[-1] in call for call in self.recorded) else Status.FAILURE
+        self.recorded.append(show_unknown(" ".join([*words[1:], *(content for _, content in text)])))
         self.lines.append(line)
         return Status.SUCCESS
 
@@ -140,10 +140,10 @@ OPEN = [
 ]
 
 
-@pytest.mark.parametrize(("text", "told"), KNOWN)
-def test_command_arguments(text, told):
+@pytest.mark.parametrize(("text", "expected"), KNOWN)
+def test_command_arguments(text, expected):
     calls = read(text)
-    assert (calls.peer_views, calls.left) == (told, [])
+    assert (calls.recorded, calls.left) == (expected, [])
 
 
 @pytest.mark.parametrize(("text", "left"), OPEN)
@@ -166,7 +166,7 @@ def test_truncated_script_is_refused(text, words):
 
 
 def test_an_endless_script_ends():
-    assert len(read("i=0\nwhile true; do i=$((i+1)); do-it $i; done").peer_views) == 512
+    assert len(read("i=0\nwhile true; do i=$((i+1)); do-it $i; done").recorded) == 512
 
 
 def test_corrupt_script_is_read_or_refused_with_its_line():
@@ -214,4 +214,4 @@ def test_sourced_variable_file_is_inlined(line):
 
 @pytest.mark.parametrize("label", ["[node1,node2] ", "[a] ", "    [db-1.example.com]\t"])
 def test_host_label_before_a_command_is_not_a_test(label):
-    assert read(f"{label}yum install -y pcs\n{label}do-it x\n").peer_views == ["x"]
+    assert read(f"{label}yum install -y pcs\n{label}do-it x\n").recorded == ["x"]

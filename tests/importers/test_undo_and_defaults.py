@@ -30,12 +30,12 @@ def _pcs(*lines: str):
     ("pcs property set no-quorum-policy=freeze", "pcs property set no-quorum-policy="),
     ("pcs quorum device add model net host=q algorithm=lms", "pcs quorum device remove")])
 def test_undone_pcs_commands_leave_no_trace(lines):
-    def told(draft):
+    def outcome(draft):
         return ({name: item["group"] for name, item in draft.raw["services"].items()},
                 {name: item["domain"] for name, item in draft.raw["services"].items()}, draft.raw["stack"],
                 draft.raw["fencing"])
     (_, without), (_, with_them) = _pcs(), _pcs(*lines)
-    assert told(with_them) == told(without)
+    assert outcome(with_them) == outcome(without)
     assert not any("not expressed" in note and "quorum device" not in note for note in with_them.notes)
 
 
@@ -224,21 +224,21 @@ def test_a_token_is_longer_with_more_nodes(nodes, totem, token):
     assert any("token" in note for note in draft.notes) is (token != 3)
 
 
-@pytest.mark.parametrize(("nodes", "more", "expected", "says"), [
+@pytest.mark.parametrize(("nodes", "more", "expected", "is_noted"), [
     (2, "device {\n model: net\n net {\n host: q\n }\n }\n", 3, False),
     (3, "device {\n model: net\n votes: 2\n net {\n host: q\n algorithm: lms\n }\n }\n", 5, False), (3, "", 4, True)])
-def test_expected_votes(nodes, more, expected, says):
+def test_expected_votes(nodes, more, expected, is_noted):
     _, draft = imported(source("cib", CIB.format("".join(NODES[:nodes]))), source(
         "corosync.conf", f"{_members(nodes)}quorum {{\n provider: corosync_votequorum\n expected_votes: {expected}\n"
                          f"{more}}}\n"))
-    assert any("votes" in note for note in draft.notes) is says
+    assert any("votes" in note for note in draft.notes) is is_noted
 
 
 def test_ties_and_losses_without_a_quorum_device():
-    told = ("provider: corosync_votequorum\n wait_for_all: 1\n auto_tie_breaker: 1\n auto_tie_breaker_node: 2 3\n "
+    options = ("provider: corosync_votequorum\n wait_for_all: 1\n auto_tie_breaker: 1\n auto_tie_breaker_node: 2 3\n "
             "last_man_standing: 1\n last_man_standing_window: 20000\n")
     topology, _ = imported(source("cib", CIB.format("".join(NODES))), source(
-        "corosync.conf", f"{_members(3, ' quorum_votes: 2')}quorum {{\n{told}}}\n"))
+        "corosync.conf", f"{_members(3, ' quorum_votes: 2')}quorum {{\n{options}}}\n"))
     quorum = topology.stack.quorum
     assert (quorum.auto_tie_breaker, quorum.last_man_standing, quorum.last_man_standing_window) == ("beta", True, 20.0)
     assert topology.nodes["alpha"].votes == 2
@@ -268,12 +268,12 @@ def test_a_setup_that_pcs_changes(line, token, links):
     assert (topology.stack.token, len(topology.networks_with("heartbeat"))) == (token, links)
 
 
-@pytest.mark.parametrize(("line", "says"), [
+@pytest.mark.parametrize(("line", "is_noted"), [
     ("crm_attribute -N alpha -n standby -v on", True), ("if true; then sudo crm_standby -v on -N alpha; fi", True),
     ("crm_resource --ban -r v -N alpha", True), ("cibadmin -C -o constraints -X '<rsc_location/>'", True),
     ("crm configure location l v 100: beta", True), ("crm_resource --cleanup -r v", False), ("cibadmin -Ql", False),
     ("# crm_standby -v on", False)])
-def test_changes_by_other_tools_are_noted(line, says):
+def test_changes_by_other_tools_are_noted(line, is_noted):
     _, draft = imported(source("x.sh", "pcs cluster setup c alpha beta\n"
                                        f"pcs resource create v IPaddr2 ip=10.0.0.200\n{line}\n"))
-    assert any(note.startswith("x.sh:3: c") and "not read: give the resulting CIB" in note for note in draft.notes) is says
+    assert any(note.startswith("x.sh:3: c") and "not read: give the resulting CIB" in note for note in draft.notes) is is_noted

@@ -146,14 +146,14 @@ def test_a_node_has_one_name(nodes, cib_nodes):
     assert not _has_note(draft, "not a node of the CIB")
 
 
-@pytest.mark.parametrize(("addresses", "says"), [(("beta-hb", "alpha-hb"), False), (("10.0.0.1", "10.0.0.2"), True)])
-def test_nodes_without_ids_are_matched_to_the_nodelist(addresses, says):
+@pytest.mark.parametrize(("addresses", "is_noted"), [(("beta-hb", "alpha-hb"), False), (("10.0.0.1", "10.0.0.2"), True)])
+def test_nodes_without_ids_are_matched_to_the_nodelist(addresses, is_noted):
     nodes = "".join(f"node {{\n ring0_addr: {address}\n nodeid: {number}\n}}\n"
                     for number, address in enumerate(addresses, 1))
     topology, draft = imported(source("crm", "node alpha\nnode beta\nprimitive v IPaddr2 params ip=10.0.0.200\n"),
                                _corosync(nodes, "  two_node: 1\n"))
     assert (topology.cluster_nodes, topology.stack.quorum.policy) == (("alpha", "beta"), "two_node")
-    assert _has_note(draft, "10.0.0.1 is assumed to be alpha") is says
+    assert _has_note(draft, "10.0.0.1 is assumed to be alpha") is is_noted
 
 
 def test_node_missing_from_the_cib_is_noted():
@@ -243,11 +243,11 @@ def test_a_comment_may_have_any_bytes(tmp_path, content):
     assert detect_kind(read_source(str(path))).name in ("cib", "ha.cf")
 
 
-@pytest.mark.parametrize(("notify", "says"), [("yes", False), ("1", False), ("TRUE", False), ("no", True), ("", True)])
-def test_boolean_synonyms_are_equal(notify, says):
+@pytest.mark.parametrize(("notify", "is_noted"), [("yes", False), ("1", False), ("TRUE", False), ("no", True), ("", True)])
+def test_boolean_synonyms_are_equal(notify, is_noted):
     _, draft = imported(_cib(DRBD.replace('<nvpair id="n" name="promotable"', f'<nvpair id="n" name="notify" value="'
                                           f'{notify}"/><nvpair id="n" name="promotable"') + _vip("v")))
-    assert _has_note(draft, "c: notify=") is says
+    assert _has_note(draft, "c: notify=") is is_noted
 
 
 def test_never_promoted_drbd_clone_is_noted():
@@ -266,13 +266,13 @@ def test_daemon_parameters_and_drbd_operations_are_noted():
     assert _has_note(draft, "d: its operations use Fenceline's defaults")
 
 
-@pytest.mark.parametrize(("options", "left", "told"), [
+@pytest.mark.parametrize(("options", "left", "settings"), [
     ("rw,hard,vers=3", "rw", {"hard": True, "version": "3"}), ("defaults", "defaults", {}),
     ("nfsvers=4.2,soft,timeo=150,retrans=5", "", {"version": "4.2", "hard": False, "timeo": "15s", "retrans": 5}),
     ("noatime,vers=4,minorversion=1,nolock", "noatime", {"version": "4.1"})])
-def test_nfs_client_options_also_configure_the_server(options, left, told):
+def test_nfs_client_options_also_configure_the_server(options, left, settings):
     """A mount with the version given twice would fail."""
-    assert nfs_options(options) == (left, told)
+    assert nfs_options(options) == (left, settings)
 
 
 def test_an_nfs_mount_of_haresources_has_one_version():
@@ -339,8 +339,8 @@ def test_priority_fencing_delay(priority, wait, delay):
 
 def test_group_parameters_are_inherited_by_members():
     inner = _vip("v") + '<primitive id="w" class="ocf" provider="heartbeat" type="IPaddr2"/>'
-    told = f'<instance_attributes id="i" score="9">{_pairs(ip="192.168.50.209")}</instance_attributes>'
-    topology, _ = imported(_cib(f'<group id="g">{told}{inner}</group>'))
+    parameters = f'<instance_attributes id="i" score="9">{_pairs(ip="192.168.50.209")}</instance_attributes>'
+    topology, _ = imported(_cib(f'<group id="g">{parameters}{inner}</group>'))
     assert [str(part.address) for part in topology.services["g"].group] == ["192.168.50.200", "192.168.50.209"]
 
 

@@ -170,7 +170,7 @@ class DraftResources(NoteCollector):
 
     def _format_drbd(self, resource: str, fstype: str, location: str, everywhere: bool) -> str:
         """Set the file system of the DRBD ``resource``, and return the resource's name."""
-        mirror = next(one for one in self.raw["storage"]["drbd"] if one["name"] == resource)
+        mirror = next(entry for entry in self.raw["storage"]["drbd"] if entry["name"] == resource)
         mirror |= self._filesystem_settings(fstype, f"the DRBD resource {resource}", location, everywhere)
         if everywhere and not mirror.get("dual_primary"):
             mirror["dual_primary"] = True
