@@ -37,7 +37,7 @@ class Night(Log):
                 self.parts(0.01, name, node, node == owner)
         self.ready(1)
 
-    def occurrence(self, t: float, name: str, healed: float | None = None, **params: Any) -> Night:
+    def strike(self, t: float, name: str, healed: float | None = None, **params: Any) -> Night:
         """A fault, with what it really costs and how it ends."""
         self.faults += 1
         fault = make_fault(name, **params)

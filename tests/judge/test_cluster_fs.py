@@ -1,4 +1,4 @@
-"""A cluster file system freezes, and is the same everywhere: what turns it red, and what must not."""
+"""Tests of the invariants for cluster file systems."""
 
 from __future__ import annotations
 
@@ -37,26 +37,26 @@ def fenced(log: Log) -> Log:
 
 
 def test_a_survivor_that_waits_for_the_fencing():
-    finding = fenced(lost()).check(FREEZE)
-    assert finding.verdict is PASS
-    assert finding.reason == "rs-01 froze for 6.500 s when it lost rs-02"
+    result = fenced(lost()).check(FREEZE)
+    assert result.verdict is PASS
+    assert result.reason == "rs-01 froze for 6.500 s when it lost rs-02"
 
 
 def test_a_survivor_that_does_not():
-    finding = fenced(lost().append(14, 250, A, to=A)).check(FREEZE)
-    assert finding.verdict is FAIL and finding.evidence
+    result = fenced(lost().append(14, 250, A, to=A)).check(FREEZE)
+    assert result.verdict is FAIL and result.evidence
     for word in (A, B, "acknowledged 1 records of web", "14.000 s", "11.990 s", "before it was fenced"):
-        assert word in finding.reason
+        assert word in result.reason
 
 
-def test_what_was_sent_before_the_loss_was_seen_or_shortly_after_it_is_left_out():
+def test_records_sent_around_the_loss_are_ignored():
     assert fenced(lost().append(11.9, 250, A, took=2, to=A).append(12.9, 251, A, to=A)).check(FREEZE).verdict is PASS
 
 
-def test_one_that_is_never_fenced_stays_lost():
+def test_an_unfenced_node_stays_lost():
     assert lost().end(60).check(FREEZE).reason == "rs-01 froze when it lost rs-02, and wrote no more"
-    finding = lost().append(50, 250, A, to=A).end(60).check(FREEZE)
-    assert finding.verdict is FAIL and "never fenced" in finding.reason
+    result = lost().append(50, 250, A, to=A).end(60).check(FREEZE)
+    assert result.verdict is FAIL and "never fenced" in result.reason
 
 
 @pytest.mark.parametrize("action", ["off", "reset", "cycle", "status"])
@@ -70,11 +70,11 @@ def test_a_device_that_fails_has_fenced_nobody():
     assert lost().bmc(13, B, ok=False).append(17, 250, A, to=A).end(30).check(FREEZE).verdict is FAIL
 
 
-def test_a_device_that_finds_it_off_already_has_said_enough():
+def test_a_status_reply_of_off_counts_as_fencing():
     assert lost().bmc(13, B, "status").append(17, 250, A, to=A).end(30).check(FREEZE).verdict is PASS
 
 
-def test_an_operator_who_says_that_it_is_off_has_fenced_it_only_if_it_was():
+def test_manual_fencing_counts_only_if_the_node_was_off():
     def told(log: Log) -> Verdict:
         log.fault(13, "manual-fencing", B, node=B, by=A).append(17, 250, A, to=A).end(30)
         return log.check(FREEZE).verdict
@@ -84,7 +84,7 @@ def test_an_operator_who_says_that_it_is_off_has_fenced_it_only_if_it_was():
     assert other.check(FREEZE).verdict is FAIL
 
 
-def test_who_was_said_to_be_off_is_what_the_fault_says():
+def test_the_impact_names_the_node_that_was_declared_off():
     """Whatever it is called."""
     said = lost().fault(13, "told-by-a-script", cost=Impact(said_off=frozenset({B}))).append(17, 250, A, to=A).end(30)
     assert said.check(FREEZE).verdict is PASS
@@ -92,11 +92,11 @@ def test_who_was_said_to_be_off_is_what_the_fault_says():
     assert silent.check(FREEZE).verdict is FAIL
 
 
-def test_one_that_was_switched_on_again_has_forgotten_its_locks():
+def test_a_rebooted_node_holds_no_locks():
     assert lost().power(20, B, "on").append(25, 250, A, to=A).end(30).check(FREEZE).verdict is PASS
 
 
-def test_one_that_was_fenced_while_it_was_a_member_is_seen_to_leave_only_afterwards():
+def test_a_fencing_may_precede_the_membership_change():
     """Its Pacemaker died, not its corosync: rs-01 goes on as soon as the lock manager has heard of the fencing."""
     log = both().bmc(10.9, B).off(10.95, B).power(11.2, B, "on").append(13.5, 250, A, to=A)
     assert log.quorum(20, B, True, A, B).quorum(20, A, True, A, B).end(30).check(FREEZE).verdict is PASS
@@ -105,15 +105,15 @@ def test_one_that_was_fenced_while_it_was_a_member_is_seen_to_leave_only_afterwa
 def test_a_fencing_of_long_ago_does_not_count():
     """It was fenced at 1 s, came back and was a member; nobody fenced it when it was lost at 12 s."""
     log = both().bmc(1, B).off(1.05, B).power(1.2, B, "on").mount(3, B, fstype="gfs2").quorum(3, B, True, A, B)
-    finding = log.append(17, 250, A, to=A).end(30).check(FREEZE)
-    assert finding.verdict is FAIL and "never fenced" in finding.reason
+    result = log.append(17, 250, A, to=A).end(30).check(FREEZE)
+    assert result.verdict is FAIL and "never fenced" in result.reason
 
 
-def test_one_that_is_a_member_again_is_not_lost_any_more():
+def test_a_node_that_rejoined_is_no_longer_lost():
     assert both().quorum(20, A, True, A, B).append(25, 250, A, to=A).end(30).check(FREEZE).verdict is PASS
 
 
-def test_one_that_unmounted_has_left_in_peace():
+def test_a_node_that_unmounted_has_left_cleanly():
     log = both().mount(11, B, False, fstype="gfs2").append(17, 250, A, to=A).end(30)
     assert log.check(FREEZE).verdict is PASS
     assert "no node was lost" in log.check(FREEZE).reason
@@ -121,11 +121,11 @@ def test_one_that_unmounted_has_left_in_peace():
 
 def test_both_sides_of_a_split_must_freeze():
     log = both().quorum(12, B, True, B).append(14, 250, B, to=B).off(16, B).bmc(15.95, B).end(30)
-    finding = log.check(FREEZE)
-    assert finding.verdict is FAIL and "rs-02 acknowledged 1 records" in finding.reason
+    result = log.check(FREEZE)
+    assert result.verdict is FAIL and "rs-02 acknowledged 1 records" in result.reason
 
 
-def test_an_observer_that_ends_itself_has_lost_nobody():
+def test_a_member_that_leaves_has_lost_nobody():
     log = both().quorum(12.5, B, False).end(30)
     assert {loss.survivor for _, loss in cluster_fs_losses(build_history(log.events, log.topology))} == {A}
 
@@ -138,8 +138,8 @@ def test_without_a_cluster_file_system_nothing_is_judged():
 def test_the_same_on_every_node():
     log = both().end(30)
     log.read_back(20, [1, A, 1], [2, B, 1], node=A).read_back(21, [1, A, 1], [2, B, 1], [3, A, 2], node=B)
-    finding = log.check(SAME)
-    assert finding.verdict is PASS and "read 2 times through rs-01, rs-02" in finding.reason
+    result = log.check(SAME)
+    assert result.verdict is PASS and "read 2 times through rs-01, rs-02" in result.reason
 
 
 @pytest.mark.parametrize("other", [
@@ -147,17 +147,17 @@ def test_the_same_on_every_node():
 def test_a_node_that_reads_something_else(other):
     log = both().end(30)
     log.read_back(20, [1, A, 1], [2, B, 1], node=A).read_back(21, *other, node=B)
-    finding = log.check(SAME)
-    assert finding.verdict is FAIL and "differs" in finding.reason and A in finding.reason and B in finding.reason
-    assert all(isinstance(event["data"]["records"], int) for event in finding.evidence)
+    result = log.check(SAME)
+    assert result.verdict is FAIL and "differs" in result.reason and A in result.reason and B in result.reason
+    assert all(isinstance(event["data"]["records"], int) for event in result.evidence)
 
 
-def test_a_broken_freeze_is_a_verdict_of_its_own():
+def test_a_missing_freeze_decides_the_verdict():
     log = fenced(lost().append(14, 250, A, to=A))
     assert judge(log.events, log.topology).verdict is FAIL
 
 
-def test_what_is_promised_of_groups_that_run_on_one_node_is_not_promised_of_one_on_all():
+def test_single_node_invariants_do_not_apply_to_a_service_on_all_nodes():
     """One node has only the mount for a while, the other only the daemon; and the first gets its own back."""
     log = Log(farm()).ready(1).mount(1, A, fstype="gfs2").listen(1.1, B).mount(9, A, False, fstype="gfs2")
     log.mount(12, B, fstype="gfs2").mount(20, B, False, fstype="gfs2").mount(21, A, fstype="gfs2").end(30)
@@ -183,10 +183,10 @@ def test_while_another_node_is_written_to_there_is_no_outage():
     assert outages(build_history(log.events, log.topology)) == ()
 
 
-def test_records_of_two_nodes_may_stand_in_either_order_unless_one_was_there_before_the_other_was_sent():
+def test_only_sequential_records_of_two_nodes_must_be_in_order():
     log = Log(farm()).ready(1).append(2, 1, A, took=0.5, to=A).append(2.1, 2, B, to=B).append(3, 3, A, to=A).end(30)
     check = "no lost acknowledgement"
     assert log.read_back(20, [2, B, 1], [1, A, 1], [3, A, 2]).check(check).verdict is PASS
     log = Log(farm()).ready(1).append(2, 1, A, took=0.5, to=A).append(2.1, 2, B, to=B).append(3, 3, A, to=A).end(30)
-    finding = log.read_back(20, [3, A, 2], [2, B, 1], [1, A, 1]).check(check)
-    assert finding.verdict is FAIL and "record 2 of web stands after record 3" in finding.reason
+    result = log.read_back(20, [3, A, 2], [2, B, 1], [1, A, 1]).check(check)
+    assert result.verdict is FAIL and "record 2 of web comes after record 3" in result.reason

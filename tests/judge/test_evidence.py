@@ -1,4 +1,4 @@
-"""Whether the log can carry a verdict."""
+"""Tests of the check that a log can support a verdict."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
 
 
 @pytest.mark.parametrize(("what", "log", "verdict", "word"), [
-    ("usable", base(), PASS, "answers"),
+    ("usable", base(), PASS, "replies to clients"),
     ("never ready", base(ready=False), INVALID, "never ready"),
     ("broken", base().add(5, "scenario", None, "broken", reason="the disk is full"), BROKEN, "the disk is full"),
     ("broken beats invalid", base(ready=False).add(5, "scenario", None, "broken", reason="x"), BROKEN, "x"),
@@ -34,15 +34,15 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
                                           params={}), INVALID, "panic on rs-02"),
     ("one of two", base().fault(5, "hang", A).fault(6, "panic", B, id=2, confirmed=False), INVALID, "panic"),
     ("a mistake that was never planted", base().add(3, "guest", A, "rc.failed", command="iptable -F", status="127"),
-     INVALID, "the rc_local of rs-01 failed: `iptable -F` ended with status 127"),
-    ("no load", base(load=False), INVALID, "no client asked web"),
+     INVALID, "the rc_local of rs-01 failed: `iptable -F` exited with status 127"),
+    ("no load", base(load=False), INVALID, "no client probed web"),
     ("load for another service only", base(load=False).add(5, "client", None, "reply", service="db", ok=True,
-                                                           sent_ns=0), INVALID, "no client asked web"),
+                                                           sent_ns=0), INVALID, "no client probed web"),
     ("load only after the fault", base(load=False).fault(5, "hang", A).good(6, 30, A), INVALID, "before the first"),
     ("stalled", base(load=False).good(0.1, 10, A).good(13, 30, A), BROKEN, "stalled for 3.0 s from 9.984 s"),
     ("a pause that is short beside the budget", base(load=False).good(0.1, 10, A).good(12, 30, A), PASS, ""),
     ("many of them", base(load=False).good(0.1, 3, A).good(5, 8, A).good(10, 12, A).good(14, 16, A).good(18, 20, A)
-        .good(22, 24, A).good(26, 30, A), BROKEN, "for 12.1 s in all"),
+        .good(22, 24, A).good(26, 30, A), BROKEN, "for 12.1 s in total"),
     ("stalled while requests waited", base(load=False).good(0.1, 10, A).bad(10, 12, took=2).good(15, 30, A), BROKEN,
      "stalled for 3.0 s from 11.980 s"),
     ("a client that waits for each answer", base(load=False).good(0.1, 10, A).bad(10, 20, took=2, every=2.02)
@@ -51,7 +51,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
     ("a short stall", base().add(9, "client", None, "observer.stall", seconds=1.7), PASS, ""),
     ("stalled before it was ready", Log().baseline().ready(5).good(0.1, 1, A).good(4, 30, A).ticks(0, 30, A, B), PASS,
      ""),
-    ("asked no more", base(load=False).good(0.1, 15, A), BROKEN, "for the last time"),
+    ("asked no more", base(load=False).good(0.1, 15, A), BROKEN, "it last probed web"),
     ("an agent was never heard", Log().add(0, "scenario", None, "ready").good(0, 30, A).ticks(0, 30, A), INVALID,
      "rs-02"),
     ("an agent fell silent", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B), UNKNOWN, "rs-02 was silent"),
@@ -62,7 +62,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
     ("silent, as it is off", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B).off(15, B), PASS, ""),
     ("silent, as it is paused", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B).power(15, B, "paused"), PASS, ""),
     ("silent, as it boots", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B).off(15, B).power(16, B, "on"), PASS, ""),
-    ("an agent that speaks from the grave", base().off(10, B), BROKEN, "its agent spoke at 11.250 s"),
+    ("an agent that speaks from the grave", base().off(10, B), BROKEN, "its agent sent an event at 11.250 s"),
     ("the rest of a dead agent's pipe", base(ticks=False).ticks(0, 30, A).ticks(0, 10.5, B).off(10, B), PASS, ""),
     ("a machine that died by itself", base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "crash"), BROKEN,
      "stopped by itself"),
@@ -73,18 +73,18 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
     ("a machine that died after a fault", base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "crash")
         .fault(9, "panic", B), PASS, ""),
     ("a machine that died of no fault", base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "panic")
-        .fault(9, "reset", A), BROKEN, "of which no fault is the cause"),
+        .fault(9, "reset", A), BROKEN, "and no fault explains that"),
     ("what it expects does not exist", base().expect_break("two mounts"), INVALID, "'two mounts'"),
     ("an outage of what does not exist", base().add(1, "scenario", None, "expect", outage="db"), INVALID, "'db'"),
 ])
 def test_evidence(what, log, verdict, word):
-    finding = log.end(30).check("evidence")
-    assert finding.verdict is verdict, finding.reason
-    assert word in finding.reason
+    result = log.end(30).check("evidence")
+    assert result.verdict is verdict, result.reason
+    assert word in result.reason
 
 
 @pytest.mark.parametrize(("end", "verdict"), [(13.12, PASS), (14.3, BROKEN)])
-def test_questions_that_wait_for_their_answer_when_the_log_ends_were_asked(end, verdict):
+def test_requests_in_flight_at_the_end_are_no_stall(end, verdict):
     log = Log().baseline().ready(0.05).ticks(0, 13, A, B).good(0.1, 10, A).good(13.05, 13.1, A)
     assert log.end(end).check("evidence").verdict is verdict
 
@@ -99,7 +99,7 @@ def test_what_the_tear_down_does_is_not_held_against_the_run():
     ("once, as it formed", (3,), True, BROKEN),
     ("again and again, and the harness failed", (3, 9), False, BROKEN),
 ])
-def test_a_cluster_that_never_was_ready_as_it_shot_itself_is_no_failure_of_the_harness(what, shots, awaited, verdict):
+def test_a_fencing_loop_at_start_is_not_a_harness_failure(what, shots, awaited, verdict):
     """Seen: a watchdog shorter than the quorum device takes: both reset themselves every ten seconds, and BROKEN."""
     log = Log().baseline().bad(0.1, 15).ticks(0, 2.9, A, B)
     for at in shots:

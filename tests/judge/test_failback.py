@@ -1,4 +1,4 @@
-"""A service with ``failback: true`` goes back once the cluster is whole: what turns it red, and what must not."""
+"""Tests of the invariant "failback"."""
 
 from __future__ import annotations
 
@@ -54,12 +54,12 @@ def back(log: Log, t: float) -> Log:
     return log.mount(t + 1, A).vip(t + 1, A).listen(t + 1, A)
 
 
-def test_a_service_that_does_not_go_back():
+def test_a_missing_failback():
     """The stickiness that was left from a test keeps it where it is."""
-    finding = relieved().end(90).check("failback")
-    assert finding.verdict is FAIL
-    for word in ("web was still on rs-02", "60.0 s after the cluster was whole again", f"goes back to {A}"):
-        assert word in finding.reason
+    result = relieved().end(90).check("failback")
+    assert result.verdict is FAIL
+    for word in ("web was still on rs-02", "60.0 s after the cluster had recovered", f"goes back to {A}"):
+        assert word in result.reason
 
 
 @pytest.mark.parametrize(("what", "log"), [
@@ -73,16 +73,16 @@ def test_a_service_that_does_not_go_back():
     ("its node was lost again", lambda: relieved().off(35, A, "power_off")),
     ("the scenario expects it to be away", lambda: relieved().add(0.2, "scenario", None, "expect", outage="web")),
 ])
-def test_what_owes_no_return(what, log):
-    finding = log().end(90).check("failback")
-    assert finding.verdict is PASS, finding.reason
+def test_cases_that_require_no_failback(what, log):
+    result = log().end(90).check("failback")
+    assert result.verdict is PASS, result.reason
 
 
-def test_a_service_that_does_not_go_back_between_two_faults():
+def test_a_missing_failback_between_two_faults():
     """What the second one brings about hides it: at the end all is where it belongs."""
-    finding = between_two().end(170).check("failback")
-    assert finding.verdict is FAIL
-    assert "web was still on rs-02 60.0 s after the cluster was whole again" in finding.reason
+    result = between_two().end(170).check("failback")
+    assert result.verdict is FAIL
+    assert "web was still on rs-02 60.0 s after the cluster had recovered" in result.reason
 
 
 @pytest.mark.parametrize(("what", "log"), [
@@ -94,12 +94,12 @@ def test_a_service_that_does_not_go_back_between_two_faults():
     ("something failed when it was to go back", lambda: told_whole(between_two(), 40, failures=["web-vip start"])),
     ("it went back", lambda: back(between_two(), 35)),
 ])
-def test_between_two_faults_it_is_owed_only_where_all_was_well(what, log):
-    finding = log().end(170).check("failback")
-    assert finding.verdict is PASS, finding.reason
+def test_failback_between_faults_is_required_only_in_a_healthy_cluster(what, log):
+    result = log().end(170).check("failback")
+    assert result.verdict is PASS, result.reason
 
 
-def test_a_scenario_waits_for_it():
+def test_a_scenario_waits_for_the_failback():
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
         return [matter.description for matter in pending_items(build_history(events, log.topology), ns(at))]
@@ -125,7 +125,7 @@ def test_a_director_that_does_not_preempt(stack, verdict):
 
 
 @pytest.mark.parametrize(("joined", "verdict"), [(True, FAIL), (False, PASS)])
-def test_heartbeat_gives_a_service_back_to_who_joins(joined, verdict):
+def test_heartbeat_fails_back_only_to_a_node_that_rejoins(joined, verdict):
     about = load_topology("web-nfs-heartbeat")
     log = Log(about)
     keys = [("mount", {"mountpoint": part.mountpoint, "source": "x", "fstype": "nfs"}, "mounted")

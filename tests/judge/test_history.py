@@ -1,4 +1,4 @@
-"""Intervals: who executed, held what and was quorate, when."""
+"""Tests of the intervals in which nodes ran, held resources and had quorum."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def test_mount_and_unmount():
     assert spans(history(log).facts[KEY]) == [(A, 1, 2, "released", True), (B, 3, None, "open", True)]
 
 
-def test_a_repeated_report_does_not_start_anew():
+def test_a_repeated_report_starts_no_new_interval():
     log = Log().mount(1, A).mount(2, A).vip(1, A).vip(2, A).listen(1, A).listen(2, A)
     facts = history(log).facts
     for key in (KEY, ("address", VIP), ("listen", PORT)):
@@ -70,7 +70,7 @@ def test_a_paused_node_keeps_what_it_has():
     assert found.power_at(A, ns(3)) == "paused"
 
 
-def test_power_over_a_life():
+def test_power_intervals():
     log = Log().power(1, A, "on").power(2, A, "paused").power(3, A, "resumed").off(4, A).power(5, A, "on")
     log.add(0, "scenario", None, "scenario.begin")
     assert [(s, e, v) for _, s, e, _, v in spans(history(log).power[A])] == [
@@ -85,7 +85,7 @@ def test_power_over_a_life():
     (lambda log: log.mount(0.5, A).power(1, A, "on"), "on"),  # a baseline in any order
     (lambda log: log.mount(1, A), "on"),
 ])
-def test_what_was_before_the_first_power_event(build, before):
+def test_the_power_state_before_the_first_power_event(build, before):
     log = build(Log().add(0, "scenario", None, "scenario.begin"))
     assert history(log).power_at(A, ns(0.9)) == before
 
@@ -105,7 +105,7 @@ def test_after_a_reboot_everything_is_new():
     assert spans(history(log).facts[KEY]) == [(A, 1, 2, "off", True), (A, 9, None, "open", True)]
 
 
-def test_an_agent_that_restarts_and_says_the_same_changes_nothing():
+def test_a_restarted_agent_that_reports_the_same_changes_nothing():
     # it says "not there" of everything before it looks
     log = Log().mount(1, A).quorum(1, A, True, A).agent(5, A).mount(5.05, A).quorum(5.1, A, True, A)
     found = history(log)
@@ -113,7 +113,7 @@ def test_an_agent_that_restarts_and_says_the_same_changes_nothing():
     assert spans(found.quorum[A]) == [(A, 1, None, "open", True)]
 
 
-def test_what_a_restarted_agent_does_not_say_again_is_void():
+def test_a_resource_that_a_restarted_agent_does_not_report_has_ended():
     log = Log().mount(1, A).ticks(2, 3, A).agent(5, A)
     interval = history(log).facts[KEY][0]
     assert interval.ended is Ended.VOID
@@ -121,7 +121,7 @@ def test_what_a_restarted_agent_does_not_say_again_is_void():
     assert (interval.end.earliest_ns, interval.end.latest_ns) == (ns(2.75), ns(5))
 
 
-def test_said_again_much_later_is_a_new_start():
+def test_a_report_long_after_an_agent_restart_is_a_new_start():
     log = Log().mount(1, A).agent(5, A).mount(9, A)
     assert spans(history(log).facts[KEY]) == [(A, 1, 5, "void", True), (A, 9, None, "open", True)]
 
@@ -166,6 +166,6 @@ def test_a_reset_is_over_when_its_machine_is_back_though_it_was_off_for_no_time(
     assert impairment_timeline(history(log))[-1][1].impact.lost == frozenset()
 
 
-def test_what_has_one_stamp_keeps_its_order():
+def test_events_with_equal_timestamps_keep_their_order():
     found = history(Log().off(10, A, "reset").power(10, A, "on"))
     assert [event.kind for event in found.events_of("power.on", "power.off")] == ["power.off", "power.on"]

@@ -1,4 +1,4 @@
-"""Liveness: demanded when it is due, and only then."""
+"""Tests of the liveness invariant and its exemptions."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def test_a_node_that_cannot_be_fenced_blocks():
     ("a member's management network neither", lambda log: log.fault(
         5, "network-cut", A, node=A, networks=["management"]), ""),
 ])
-def test_who_is_lost_at_the_end(what, build, lost):
+def test_nodes_lost_at_the_end(what, build, lost):
     log = build(Log().baseline())
     assert sorted(impairment_timeline(build_history(log.events, log.topology))[-1][1].impact.lost) == lost.split()
 
@@ -116,12 +116,12 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
     ("no outage", outage(base(), 5), PASS, "no outage"),
     ("in time", outage(cut(base()), 12), PASS, "was back within"),
     ("too late", outage(cut(base()), 17), FAIL, "budget 10 s"),
-    ("too late, by less than the error", outage(cut(base()), 14.95), UNKNOWN, "leaves open"),
+    ("too late, by less than the error", outage(cut(base()), 14.95), UNKNOWN, "within the error bound"),
     ("too late without any fault", outage(base(), 17), FAIL, "budget"),
     ("too late, though healed", outage(cut(base(), healed=8), 17), FAIL, "budget"),
     ("still away, time is left", outage(cut(base()), 12, until=12), UNKNOWN, "before its budget"),
     ("still away, time is up", outage(cut(base()), 20, until=20), FAIL, "to the end"),
-    ("both off", outage(base().fault(5, "power-off", A).fault(6, "power-off", B, id=2), 300), PASS, "not demanded"),
+    ("both off", outage(base().fault(5, "power-off", A).fault(6, "power-off", B, id=2), 300), PASS, "is exempt"),
     ("both off, but one only after it was due", outage(base().fault(5, "power-off", A)
         .fault(40, "power-off", B, id=2), 300), FAIL, "to 40.000 s"),
     ("storage off", outage(base().fault(5, "power-off", SAN), 300), PASS, "storage host"),
@@ -138,13 +138,13 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
     ("and the service is, too", outage(base().fault(5, "hang", A, healed=30).fault(
         4, "fence-device-dead", A, id=2, healed=30), 90), PASS, "can't be fenced"),
     ("all healed, back after booting", outage(base().fault(5, "power-off", A, healed=30).fault(
-        6, "power-off", B, id=2, healed=30), 90), PASS, "not demanded"),
+        6, "power-off", B, id=2, healed=30), 90), PASS, "is exempt"),
     ("unhealed counts as in force", outage(base().fault(5, "hang", A).fault(6, "hang", B, id=2).add(
-        9, "fault", None, "fault.unhealed", id=1, reason="x"), 300), PASS, "not demanded"),
+        9, "fault", None, "fault.unhealed", id=1, reason="x"), 300), PASS, "is exempt"),
     ("two of three cut", outage(cut(cut(base(3)), B, 6, id=2), 300), PASS, "no quorum"),
     ("one of three cut", outage(cut(base(3)), 300), FAIL, "budget"),
-    ("parts of three", outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B, C]]), 300), FAIL, "budget"),
-    ("parts of one", outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B], [C]]), 300), PASS, "no quorum"),
+    ("parts of three", outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B, C]], networks=["heartbeat"]), 300), FAIL, "budget"),
+    ("parts of one", outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B], [C]], networks=["heartbeat"]), 300), PASS, "no quorum"),
     ("standby of both", outage(base().fault(5, "standby", A).fault(6, "standby", B, id=2), 300), PASS, "domain"),
     ("a move takes nothing away", outage(base().fault(5, "move", B, service="web"), 300), FAIL, "budget"),
     ("a killed service is restarted", outage(base().fault(5, "service-kill", A, service="web"), 300), FAIL, "budget"),
@@ -176,9 +176,9 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
      "from 100"),
 ])
 def test_liveness(what, log, verdict, word):
-    finding = log.check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
-    assert word in finding.reason
+    result = log.check("liveness at the end")
+    assert result.verdict is verdict, result.reason
+    assert word in result.reason
 
 
 def starved() -> Log:
@@ -201,9 +201,9 @@ def watched() -> Log:
     ("it was fenced before", watched().add(2, "guest", B, "unclean", target=A, why="x").add(
         3, "machine", A, "power.off", why="fence").add(3.5, "machine", A, "power.on"), FAIL),
 ])
-def test_who_may_be_fenced_and_cannot_be_excuses_only_where_the_cluster_wants_to(what, log, verdict):
-    finding = outage(log, 300).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
+def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(what, log, verdict):
+    result = outage(log, 300).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("what", "log", "verdict"), [
@@ -228,9 +228,9 @@ def test_who_may_be_fenced_and_cannot_be_excuses_only_where_the_cluster_wants_to
         8, "service-kill", A, cost=Impact(disturbed=frozenset({"web"}))).listen(8, A, False).listen(9, A), 9), FAIL),
     ("as it was stopped, which is judged elsewhere", outage(base().listen(5, A, False).listen(9, A), 9), PASS),
 ])
-def test_a_budget_is_for_what_has_a_cause(what, log, verdict):
-    finding = log.check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
+def test_the_budget_applies_only_to_outages_with_a_cause(what, log, verdict):
+    result = log.check("liveness at the end")
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("slow", "fenced", "verdict"), [(A, A, PASS), (B, A, FAIL), (A, None, FAIL)])
@@ -239,19 +239,19 @@ def test_a_slow_fencing_device_gives_time_only_where_it_has_to_act(slow, fenced,
         4, "power-off", A, cost=Impact(lost=frozenset({A})))
     if fenced:
         log.bmc(6, fenced, took=9).off(15, fenced)
-    finding = outage(log, 19).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
+    result = outage(log, 19).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("times", "verdict"), [(1, PASS), (2, PASS), (8, FAIL)])
-def test_nor_is_a_service_away_for_a_moment_again_and_again(times, verdict):
+def test_repeated_short_unexplained_outages_add_up(times, verdict):
     """Nothing had befallen it, and each time was too short to be judged by itself."""
     log = base().fault(5, "clock-step", B, healed=8, cost=Impact())
     for begin in range(10, 10 + 5 * times, 5):
         log.good(begin, begin + 4.2, A).bad(begin + 4.2, begin + 5, took=0.01)
-    finding = log.good(10 + 5 * times, 60, A).end(60).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
-    assert "did not answer 8 times" in finding.reason or verdict is PASS
+    result = log.good(10 + 5 * times, 60, A).end(60).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
+    assert "was down 8 times" in result.reason or verdict is PASS
 
 
 @pytest.mark.parametrize(("silent", "build", "verdict"), [
@@ -260,40 +260,40 @@ def test_nor_is_a_service_away_for_a_moment_again_and_again(times, verdict):
     (60, lambda log: log.fault(9, "session-logout", B, cost=Impact(unfit_for=frozenset({("web", B)}))), PASS),
     (60, lambda log: log.listen(10, B, False), PASS),  # which is judged elsewhere
 ])
-def test_of_a_service_that_is_active_on_all_nodes_none_is_silent_for_nothing(silent, build, verdict):
+def test_each_node_of_a_service_on_all_nodes_must_answer(silent, build, verdict):
     """The others answer for it: no client has an outage."""
     log = Log(farm(budget=30)).baseline().mount(0.02, B, fstype="gfs2").listen(0.02, B).ready(1)
     for step in range(400):
         node, sent = (A, B)[step % 2], 0.5 + step / 4
         log.append(sent, step, node, ok=node == A or not 10 < sent < 10 + silent, to=node)
-    finding = build(log).end(100).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
-    assert verdict is PASS or f"web did not answer on {B}" in finding.reason
+    result = build(log).end(100).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
+    assert verdict is PASS or f"web did not answer on {B}" in result.reason
 
 
-def test_a_cluster_whose_nodes_fence_each_other_has_no_excuse():
+def test_nodes_that_fence_each_other_get_no_exemption():
     # the standby was not at fault: fencing it as well is the cluster's own doing
     log = outage(cut(base()).off(6, A).off(6.1, B), 300)
     assert log.check("liveness at the end").verdict is FAIL
 
 
-def test_a_fenced_node_that_still_boots_is_no_reserve():
+def test_a_fenced_node_that_is_still_booting_is_not_eligible():
     # the victim of the first fault is on again, but no member yet, when the other node's power is cut
     log = cut(base(), healed=8).off(6, A).power(6.5, A, "on")
     log.fault(10, "power-off", B, id=2).off(10, B, "power_off").agent(11, A).quorum(80, A, True, A)
-    finding = outage(log, 90, begin=10).check("liveness at the end")
-    assert finding.verdict is PASS and "not demanded" in finding.reason
+    result = outage(log, 90, begin=10).check("liveness at the end")
+    assert result.verdict is PASS and "is exempt" in result.reason
 
 
 @pytest.mark.parametrize(("stopped", "verdict"), [(15, PASS), (30, FAIL)])
-def test_nor_is_one_whose_pacemaker_sbd_holds_back_at_its_boot(stopped, verdict):
+def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
     """Seen: Corosync had its quorum 14 s before Pacemaker was started, and the other node was stopped in between."""
     log = Log(topology().model_copy(update={"fencing": load_topology("web-iscsi-sbd").fencing})).baseline().ready(0.5)
     log.fault(2, "reset", B, healed=8, cost=Impact(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
     log.agent(7, B).quorum(9, B, True, A, B).fault(stopped, "software-stop", A, id=2, cost=Impact(left=frozenset({A})))
     log.listen(stopped, A, False).mount(stopped + 33, B).vip(stopped + 33, B).listen(stopped + 33, B)
-    finding = outage(log, stopped + 33, begin=stopped).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
+    result = outage(log, stopped + 33, begin=stopped).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("waits", "cost", "seen", "verdict"), [
@@ -304,8 +304,8 @@ def test_a_corosync_that_was_killed_waits_for_all_as_after_a_boot(waits, cost, s
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
     log.fault(2, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(2, C, "power_off")
     log.fault(5, "daemon-kill", B, id=2, healed=8, cost=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
-    finding = log.listen(6, A, False).good(0, 6, A).bad(6, 299, every=1).end(300).check("liveness at the end")
-    assert finding.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in finding.reason
+    result = log.listen(6, A, False).good(0, 6, A).bad(6, 299, every=1).end(300).check("liveness at the end")
+    assert result.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in result.reason
 
 
 def test_a_slow_machine_may_take_longer_to_come_back():
@@ -320,42 +320,42 @@ def test_the_longest_outage_is_named():
     assert "3.020 s" in log.check("liveness at the end").reason
 
 
-def test_an_end_that_nobody_saw_is_not_known():
+def test_an_unobserved_end_is_unknown():
     log = base().good(0, 5, A).end(9)
-    finding = log.check("liveness at the end")
-    assert finding.verdict is UNKNOWN and "4.0 s before" in finding.reason
+    result = log.check("liveness at the end")
+    assert result.verdict is UNKNOWN and "4.0 s earlier" in result.reason
 
 
 @pytest.mark.parametrize(("end", "verdict", "word"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")])
-def test_who_answers_and_takes_no_record_is_of_no_use(end, verdict, word):
+def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, word):
     """Its disk is full, or can only be read."""
     log = base().fault(10, "disk-full", A, cost=Impact(victims=frozenset({A}))).good(0, 60, A, every=.1)
     for number, sent in enumerate([*range(1, 11), *range(11, end, 2), *range(end, 59)]):
         log.append(sent, number, A, ok=not 10 < sent < end, took=2 if 10 < sent < end else .01)
-    finding = log.end(60).check("liveness at the end")
-    assert finding.verdict is verdict and word in finding.reason, finding.reason
+    result = log.end(60).check("liveness at the end")
+    assert result.verdict is verdict and word in result.reason, result.reason
 
 
-def test_a_record_that_was_under_way_at_the_end_tells_nothing():
+def test_a_record_in_flight_at_the_end_is_ignored():
     log = base().good(0, 20, A, every=.1).append(18, 1, A).append(18.2, 2, A, ok=False, took=1.8).end(20)
     assert log.check("liveness at the end").verdict is PASS
 
 
-def test_a_service_that_has_only_just_come_back_may_have_a_record_under_way():
+def test_a_service_that_just_returned_may_have_a_record_in_flight():
     log = base().fault(12, "hang", A, cost=Impact(victims=frozenset({A}))).append(11.8, 1, A)
     log.good(0, 12, A, every=.1).bad(12, 17).good(17, 18, A, every=.1)
     log.append(12, 2, A, ok=False, took=2).append(14.1, 3, A, ok=False, took=2).end(18)
     assert log.check("liveness at the end").verdict is PASS
 
 
-def test_two_outages_between_two_records_are_none_of_its_own():
+def test_two_outages_between_two_records_are_no_write_outage():
     """It was back for a moment when the next fault came."""
     log = base().fault(10, "hang", A, cost=Impact(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, every=.1)
     log.fault(18, "hang", B, id=2, cost=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, every=.1).bad(18, 25)
     for number, sent in enumerate(range(10, 25, 2), 2):
         log.append(sent, number, A, ok=False, took=2)
-    finding = log.good(25, 60, A, every=.1).append(26.1, 20, A).end(60).check("liveness at the end")
-    assert finding.verdict is PASS, finding.reason
+    result = log.good(25, 60, A, every=.1).append(26.1, 20, A).end(60).check("liveness at the end")
+    assert result.verdict is PASS, result.reason
 
 
 def times(count: int, each: float, budget: float = 10.0, second_fault: bool = False) -> Log:
@@ -372,10 +372,10 @@ def times(count: int, each: float, budget: float = 10.0, second_fault: bool = Fa
 
 
 def test_the_outages_of_one_fault_keep_within_one_budget():
-    finding = times(3, 4).check("liveness at the end")
-    assert finding.verdict is Verdict.FAIL
-    for word in ("web did not answer 3 times", "after one fault", "budget 10 s"):
-        assert word in finding.reason
+    result = times(3, 4).check("liveness at the end")
+    assert result.verdict is Verdict.FAIL
+    for word in ("web was down 3 times", "after one fault", "budget 10 s"):
+        assert word in result.reason
     assert times(2, 4).check("liveness at the end").verdict is Verdict.PASS
     assert times(3, 4, budget=13).check("liveness at the end").verdict is Verdict.PASS
     assert times(3, 4, second_fault=True).check("liveness at the end").verdict is Verdict.PASS
@@ -410,7 +410,7 @@ def three(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), *
     ("too many votes are expected", topology(3), Impact(votes=5, left=frozenset({A})), False, set()),
     ("a network that shakes", topology(2), Impact(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
 ])
-def test_what_is_owed_and_who_may_be_fenced(what, about, cost, owed, victims):
+def test_required_services_and_legitimate_victims(what, about, cost, owed, victims):
     assert (exemption_reason(about, "web", cost) is None) is owed
     assert legitimate_victims(about, cost) == victims
 
@@ -438,7 +438,7 @@ def left_alone(**cost) -> Log:
     ("of another node", left_alone(unmanaged_on=frozenset({("web", B)}), unfit=frozenset({B})).fault(
         5, "hang", A, id=2), FAIL),
 ])
-def test_what_is_left_alone_is_excused_only_if_something_befell_it(what, log, verdict):
+def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(what, log, verdict):
     assert outage(log, 300).check("liveness at the end").verdict is verdict
 
 
@@ -455,27 +455,27 @@ def test_what_is_left_alone_is_excused_only_if_something_befell_it(what, log, ve
 def test_a_late_service_whose_node_was_never_fenced_says_so(what, build, said):
     """Seen: of three nodes the one that was to shoot had no cable to the devices, and nobody else did."""
     log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
-    finding = build(log.bad(5, 40, every=0.5)).end(42).check("liveness at the end")
-    assert finding.verdict is FAIL and (f"{A}, which had it, was missed and never fenced" in finding.reason) == said
+    result = build(log.bad(5, 40, every=0.5)).end(42).check("liveness at the end")
+    assert result.verdict is FAIL and (f"its owner {A} was lost and never fenced" in result.reason) == said
 
 
 @pytest.mark.parametrize(("answered", "what", "verdict"), [
     (True, {"unfenceable": frozenset({A})}, FAIL), (True, {"disarmed": frozenset({B})}, FAIL),
     (False, {"unfenceable": frozenset({A})}, PASS)])
-def test_who_is_known_to_be_fenced_need_not_be_fenced_again(answered, what, verdict):
+def test_a_node_known_to_be_fenced_need_not_be_fenced_again(answered, what, verdict):
     """The device breaks when it has done its work, or before it could say so."""
     log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
     log.power(5, A, "paused").quorum(6, B, True, B).bmc(7, A, "off").off(7.1, A)
     if answered:
         log.bmc(7.5, A, "status")
     log.fault(8, "fence-device-dead", A, id=2, cost=Impact(**what))
-    finding = log.bad(5, 100, every=.2).end(100).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
+    result = log.bad(5, 100, every=.2).end(100).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("back", "end", "verdict"), [(None, 60, FAIL), (30, 60, FAIL), (10, 60, PASS),
                                                       (None, 12, UNKNOWN)])
-def test_a_service_that_no_client_can_ask_has_its_budget_too(back, end, verdict):
+def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
     """A file system and an address: what uses them the cluster does not start."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     del raw["services"]["web"]["group"][2]
@@ -484,37 +484,37 @@ def test_a_service_that_no_client_can_ask_has_its_budget_too(back, end, verdict)
     if back:
         log.mount(back - .2, B).vip(back, B)
     log.end(end)
-    finding = log.check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
+    result = log.check("liveness at the end")
+    assert result.verdict is verdict, result.reason
     history = build_history(log.events, log.topology)
     assert bool(pending_items(history, history.end_ns)) is (verdict is UNKNOWN)
 
 
 @pytest.mark.parametrize(("cost", "verdict"), [
     (Impact(unfit=frozenset({A})), FAIL), (Impact(unfit=frozenset({B})), PASS), (Impact(disturbed=frozenset({"web"})), PASS)])
-def test_a_fault_elsewhere_excuses_no_node_that_is_silent_while_the_others_write(cost, verdict):
+def test_a_fault_elsewhere_does_not_exempt_a_silent_node(cost, verdict):
     log = Log(farm(3, budget=30)).baseline().ready(1)
     for node in (B, C):
         log.mount(0.02, node, fstype="gfs2").listen(0.02, node)
     for step in range(400):
         node, sent = (A, B, C)[step % 3], 1.5 + step / 4
         log.append(sent, step, node, ok=node != B or not 10 < sent < 80, to=node)
-    finding = log.fault(9, "standby", A, cost=cost).end(101).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
+    result = log.fault(9, "standby", A, cost=cost).end(101).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("silent", "verdict"), [(20, PASS), (50, FAIL)])
-def test_what_took_a_service_away_from_its_node_is_felt_where_it_went_only_for_a_moment(silent, verdict):
+def test_the_cause_of_a_move_affects_the_new_node_only_briefly(silent, verdict):
     """The other node stays off; where the service is now, all is well."""
     log = base().fault(10, "power-off", A, cost=Impact(lost=frozenset({A}))).off(10.1, A, "power_off").bad(10, 14)
     log.quorum(11, B, True, B).mount(13, B).vip(13.2, B).listen(13.9, B).good(14, silent, B)
-    finding = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
-    assert "has nothing to do with it" in finding.reason or verdict is PASS
+    result = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
+    assert "does not affect this service" in result.reason or verdict is PASS
 
 
 @pytest.mark.parametrize(("served", "verdict"), [(45, PASS), (100, FAIL)])
-def test_who_is_a_member_again_serves_again(served, verdict):
+def test_a_node_that_rejoined_must_serve_again(served, verdict):
     """Of a service that is active on all nodes the others answer for one that comes home and runs nothing."""
     log = Log(farm(3, budget=30)).baseline().ready(1)
     for node in (B, C):
@@ -525,6 +525,6 @@ def test_who_is_a_member_again_serves_again(served, verdict):
     for step in range(480):
         node, sent = (A, B, C)[step % 3], 1.5 + step / 4
         log.append(sent, step, node, ok=node != B or not 10 < sent < served, to=node)
-    finding = log.end(121).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
-    assert f"did not answer on {B}, a member again since 25.000 s" in finding.reason or verdict is PASS
+    result = log.end(121).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
+    assert f"did not answer on {B}, a member again since 25.000 s" in result.reason or verdict is PASS

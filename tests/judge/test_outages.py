@@ -1,4 +1,4 @@
-"""Outages: what counts as one, its bounds, and phases that add up."""
+"""Tests of outages: what counts as one, the error bounds, and the phases."""
 
 from __future__ import annotations
 
@@ -82,13 +82,13 @@ def test_the_error_bound_is_one_probe_and_the_stamps():
     assert outage.plus_minus == pytest.approx((0.016 + 0.004 + 0.001) + (0.02 + 0.004 + 0.001))
 
 
-def test_a_service_that_stalls_now_and_then_may_have_been_there_for_as_long_as_its_stalls():
+def test_occasional_stalls_widen_the_error_bound():
     stalled = base().good(0, 2, A).request(2.001, 0.09, True, A).good(2.1, 4, A).bad(4, 6).good(6, 9, A)
     outage, = of(stalled)
     assert outage.plus_minus == pytest.approx((0.016 + 0.09 + 0.001) + (0.02 + 0.004 + 0.001))
 
 
-def test_a_client_that_asks_seldom_knows_less():
+def test_infrequent_probes_widen_the_error_bound():
     log = base().good(0, 4, A).bad(4, 8.5, took=1, every=1.02).good(9, 12, A)
     outage, = of(log)
     assert outage.plus_minus == pytest.approx((4 + 0.004 - 3.984 + 0.001) + (9.004 - 7.06 + 0.001))
@@ -101,7 +101,7 @@ def test_an_answer_whose_packets_were_repeated_does_not_widen_the_bound():
     assert outage.plus_minus < 0.1
 
 
-def test_the_owner_is_who_had_the_address_where_replies_do_not_say():
+def test_the_owner_is_the_vip_holder_if_replies_do_not_name_it():
     log = base().good(0, 4, None).vip(4.1, A, False).bad(4, 6).vip(5, B).good(6, 9, None)
     outage, = of(log)
     assert (outage.owner_before, outage.owner_after) == (A, B)
@@ -134,7 +134,7 @@ def test_fenced_by_a_power_off():
     assert phases(of(log)[0]) == {"detect": 1.216, "fence": 1.8, "storage": 2.0, "first reply": 3.004}
 
 
-def test_what_was_detected_before_the_clients_noticed_takes_none_of_their_time():
+def test_detection_before_the_outage_takes_none_of_its_time():
     outage = of(green())[0]
     assert phases(outage) == {"fence": .016, "storage": 1.9, "vip": .5, "service": .6, "first reply": .104}
 
@@ -172,7 +172,7 @@ def test_a_clean_move():
     assert phases(of(log)[0]) == {"detect": .516, "storage": 1.5, "vip": 1.0, "service": .5, "first reply": .504}
 
 
-def test_what_belongs_to_others_is_left_out():
+def test_events_of_other_nodes_and_services_are_ignored():
     """Reports of another outage, another node, another address, and a fencing that failed."""
     log = failover(base())
     log.mount(.6, B).mount(1, B, False).vip(.6, B).vip(1, B, False).listen(.6, B).listen(1, B, False)  # long before
@@ -216,7 +216,7 @@ def test_linear_enough_for_a_long_log():
     assert len(of(log)) == 20
 
 
-def test_what_may_be_off_by_its_whole_length_is_told_as_no_outage():
+def test_an_outage_within_its_error_bound_is_not_reported():
     from fenceline.judge import certain_outages
     from fenceline.model.verdict import Outage
     found = [Outage("web", 0, 7, seconds, error) for seconds, error in ((0.016, 0.02), (0.5, 0.5), (0.5, 0.4999))]

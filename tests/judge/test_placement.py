@@ -1,4 +1,4 @@
-"""Services that depend on each other: each bond red and green."""
+"""Tests of the invariant "placement"."""
 
 from __future__ import annotations
 
@@ -70,8 +70,8 @@ def beside() -> Two:
     ("there when the log began", lambda: web_up(log(after=["web"]).app(-4.9, A), -4.8), PASS),
 ])
 def test_after(what, build, verdict):
-    finding = build().end(60).check("placement")
-    assert finding.verdict is verdict, finding.reason
+    result = build().end(60).check("placement")
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -81,14 +81,14 @@ def test_after(what, build, verdict):
     ("at the same moment", lambda: apart().vip(6, A, False, late=2).app(5.5, A, late=1.5), UNKNOWN),
 ])
 def test_apart(what, build, verdict):
-    finding = build().end(60).check("placement")
-    assert finding.verdict is verdict, finding.reason
+    result = build().end(60).check("placement")
+    assert result.verdict is verdict, result.reason
 
 
-def test_who_must_be_apart_from_another_makes_room_on_the_last_node():
+def test_a_service_gives_way_on_the_last_node_to_one_that_it_must_be_apart_from():
     about, lost = apart().topology, Impact(lost=frozenset({A}))
     assert exemption_reason(about, "app", Impact()) is None
-    assert exemption_reason(about, "app", lost) == f"{B} alone is left, and is for web, which it must be apart from"
+    assert exemption_reason(about, "app", lost) == f"only {B} is left, and is needed for web, which must run on a different node"
     assert exemption_reason(about, "app", lost | Impact(stopped=frozenset({"web"}))) is None, "nobody else wants it"
     assert exemption_reason(about, "web", lost) is None
 
@@ -102,14 +102,14 @@ def test_who_must_be_apart_from_another_makes_room_on_the_last_node():
     ("left behind for a moment", lambda: web_up(beside().app(3, A).listen(8, A, False).vip(9, A, False), 10, B)
         .app(12, A, False).app(13, B), PASS),
 ])
-def test_beside(what, build, verdict):
-    finding = build().end(60).check("placement")
-    assert finding.verdict is verdict, finding.reason
+def test_colocation(what, build, verdict):
+    result = build().end(60).check("placement")
+    assert result.verdict is verdict, result.reason
 
 
-def test_what_was_broken_is_named():
-    finding = apart().app(3, A).end(60).check("placement")
-    assert f"app and web were both on {A} at 8.000 s" in finding.reason
+def test_the_reason_names_the_violated_constraint():
+    result = apart().app(3, A).end(60).check("placement")
+    assert f"app and web were both on {A} at 8.000 s" in result.reason
     assert "not judged" in Log().end(5).check("placement").reason
 
 
@@ -119,8 +119,8 @@ def test_nothing_runs_outside_of_a_domain_that_is_restricted(restricted, to, ver
     raw["services"]["web"]["domain"] = {"nodes": [A, B], "restricted": restricted}
     one = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, cost=Impact(unfit=frozenset({B})))
     one.off(10, A).mount(12, to).vip(13, to).listen(14, to)
-    finding = one.end(60).check("placement")
-    assert finding.verdict is verdict, finding.reason
+    result = one.end(60).check("placement")
+    assert result.verdict is verdict, result.reason
 
 
 def taken_over(node: str, about: dict | None = None, before=lambda log: log) -> Log:
@@ -161,8 +161,8 @@ def rebooted(made: Log, at: float) -> Log:
     ("an administrator has sent it there", lambda: taken_over(C, before=lambda log: log.fault(
         20, "ban", B, id=2, cost=Impact(disturbed=frozenset({"web"})))), PASS)])
 def test_a_service_comes_to_the_node_that_its_domain_prefers(what, build, verdict):
-    finding = build().check("placement")
-    assert finding.verdict is verdict, finding.reason
+    result = build().check("placement")
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("group", "left", "verdict"), [
@@ -183,5 +183,5 @@ def test_the_addresses_of_a_sync_group_are_on_one_director(group, left, verdict)
         if service != left:
             has(10, service, "lb2")
             has(10.1, service, "lb1", False)
-    finding = made.end(20).check("placement")
-    assert finding.verdict is verdict, finding.reason
+    result = made.end(20).check("placement")
+    assert result.verdict is verdict, result.reason

@@ -1,4 +1,4 @@
-"""The judge finds what is planted into good logs, whenever it is; and what tells nothing raises no alarm.
+"""The judge finds defects that are seeded into good logs, and ignores harmless changes.
 
 ``python -m tests.judge.planted RUNS...`` does the same with saved runs of real clusters."""
 
@@ -64,7 +64,7 @@ def scenes() -> tuple[Scene, ...]:
     return tuple(Scene(tuple(longer(log.events, log.topology)), log.topology) for log in logs)
 
 
-def test_the_logs_are_good_and_stay_so_whatever_else_they_tell():
+def test_good_logs_pass_with_harmless_changes():
     for scene in scenes():
         told = judge(scene.events, scene.topology)
         assert told.is_clean, told.reason
@@ -74,7 +74,7 @@ def test_the_logs_are_good_and_stay_so_whatever_else_they_tell():
 
 
 @pytest.mark.parametrize("plant", PLANTS, ids=lambda plant: plant.name)
-def test_what_is_planted_is_found(plant):
+def test_seeded_defects_are_found(plant):
     answers = [answer for scene in scenes() for answer in tried(scene, plant, Random(plant.name), 3)]
     assert bool(answers) is (plant.name not in ELSEWHERE)
     for answer in answers:

@@ -1,4 +1,4 @@
-"""No service without quorum, and a healthy cluster fences nobody."""
+"""Tests of the invariants "no service without quorum" and "healthy cluster fences nobody"."""
 
 from __future__ import annotations
 
@@ -87,14 +87,14 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
         .vip(11.02, A).listen(11.1, A).quorum(11.1, A, False, A).off(15, A), PASS),
 ])
 def test_no_service_without_quorum(what, build, verdict):
-    finding = build(base()).end(60).check(QUORUM)
-    assert finding.verdict is verdict, finding.reason
+    result = build(base()).end(60).check(QUORUM)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("cost", "healed", "verdict"), [
     (Impact(unmanaged=frozenset({"web"})), None, PASS), (Impact(unmanaged_on=frozenset({("web", A)})), None, PASS),
     (Impact(unmanaged_on=frozenset({("web", B)})), None, FAIL), (Impact(unmanaged=frozenset({"web"})), 30, FAIL)])
-def test_who_is_told_to_leave_it_alone_does_not_stop_it_without_quorum(cost, healed, verdict):
+def test_an_unmanaged_resource_need_not_stop_without_quorum(cost, healed, verdict):
     """The cluster software is updated under services that run on."""
     log = base().fault(5, "maintenance", healed=healed, cost=cost).quorum(10, A, False).end(60)
     assert log.check(QUORUM).verdict is verdict
@@ -106,8 +106,8 @@ def test_the_topology_sets_the_time_to_stop():
 
 
 def test_ignore_is_not_judged_and_says_so():
-    finding = base(without_quorum="ignore").quorum(10, B, False, B).mount(12, B).end(60).check(QUORUM)
-    assert finding.verdict is PASS and "ignore" in finding.reason
+    result = base(without_quorum="ignore").quorum(10, B, False, B).mount(12, B).end(60).check(QUORUM)
+    assert result.verdict is PASS and "ignore" in result.reason
 
 
 def test_freeze_judges_only_starting_and_says_so():
@@ -123,24 +123,24 @@ def test_both_halves_of_a_two_node_cluster_stay_quorate():
 
 
 @pytest.mark.parametrize(("waits", "seen", "verdict"), [(True, False, FAIL), (True, True, PASS), (False, False, PASS)])
-def test_one_of_two_that_starts_waits_for_the_other_one(waits, seen, verdict):
+def test_a_starting_node_of_two_must_wait_for_the_other(waits, seen, verdict):
     log = Log(topology(2, wait_for_all=waits)).baseline().off(10, B, "power_off").power(12, B, "on").agent(15, B)
     log.quorum(16, B, False, B)
     if seen:
         log.quorum(17, B, True, A, B).off(18, A, "power_off")
-    finding = log.quorum(20, B, True, B).listen(22, B).end(60).check(QUORUM)
-    assert finding.verdict is verdict, finding.reason
+    result = log.quorum(20, B, True, B).listen(22, B).end(60).check(QUORUM)
+    assert result.verdict is verdict, result.reason
 
 
 def test_the_moment_is_the_latest_that_it_may_have_been():
-    finding = base().quorum(10, A, False, A, late=1).mount(39, A, False, late=.5).vip(12, A, False).listen(
+    result = base().quorum(10, A, False, A, late=1).mount(39, A, False, late=.5).vip(12, A, False).listen(
         12, A, False).end(60).check(QUORUM)
-    assert finding.at_ns == ns(30) and "until 39.000 s" in finding.reason
-    finding = base().quorum(10, B, False, B).mount(12, B, late=.5).end(60).check(QUORUM)
-    assert finding.at_ns == ns(12)
+    assert result.at_ns == ns(30) and "until 39.000 s" in result.reason
+    result = base().quorum(10, B, False, B).mount(12, B, late=.5).end(60).check(QUORUM)
+    assert result.at_ns == ns(12)
 
 
-def test_the_reason_names_node_part_and_times():
+def test_the_reason_names_node_resource_and_times():
     reason = base().quorum(10, B, False, B).mount(12, B).end(60).check(QUORUM).reason
     assert "rs-02 mounted /srv/www at 12.000 s" in reason and "10.000 s" in reason
 
@@ -165,8 +165,8 @@ def test_the_reason_names_node_part_and_times():
     ("switched off before it was ready, by who plays", lambda log: log.off(.2, B, "power_off"), PASS),
 ])
 def test_a_healthy_cluster_fences_nobody(what, build, verdict):
-    finding = build(base().ready(0.5)).end(60).check(HEALTHY)
-    assert finding.verdict is verdict, finding.reason
+    result = build(base().ready(0.5)).end(60).check(HEALTHY)
+    assert result.verdict is verdict, result.reason
 
 
 def test_while_it_forms_a_cluster_may_place_its_services():
@@ -175,17 +175,17 @@ def test_while_it_forms_a_cluster_may_place_its_services():
 
 
 @pytest.mark.parametrize(("at", "verdict"), [(12, PASS), (100, FAIL)])
-def test_a_wrong_number_of_votes_excuses_until_it_is_set_right(at, verdict):
+def test_wrong_expected_votes_exempt_until_corrected(at, verdict):
     log = base().fault(5, "expected-votes", healed=20, cost=Impact(votes=1)).quorum(at, B, True, B).vip(at + 1, B)
-    finding = log.quorum(at + 3, B, True, A, B, C).end(200).check(QUORUM)
-    assert finding.verdict is verdict, finding.reason
+    result = log.quorum(at + 3, B, True, A, B, C).end(200).check(QUORUM)
+    assert result.verdict is verdict, result.reason
 
 
-def test_who_swallows_a_pill_after_the_first_fault_that_was_written_before_it_was_fenced_for_nothing():
+def test_a_poison_pill_written_before_the_first_fault_has_no_cause():
     two = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("pill",)))})
     log = Log(two).baseline().ready(1).write(9, A, lun="pill").fault(9.5, "clock-step", B, cost=Impact())
-    finding = log.off(10, B, "sysrq").end(60).check(HEALTHY)
-    assert finding.verdict is FAIL, finding.reason
+    result = log.off(10, B, "sysrq").end(60).check(HEALTHY)
+    assert result.verdict is FAIL, result.reason
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -202,5 +202,5 @@ def test_who_swallows_a_pill_after_the_first_fault_that_was_written_before_it_wa
 ])
 def test_a_quorum_device_has_one_vote(what, build, verdict):
     log = build(Log(topology(policy="qdevice", algorithm="ffsplit")).baseline().ready(1))
-    finding = log.end(60).check(QUORUM)
-    assert finding.verdict is verdict, finding.reason
+    result = log.end(60).check(QUORUM)
+    assert result.verdict is verdict, result.reason

@@ -1,4 +1,4 @@
-"""Runs that were played and saved are judged as they were then, to the byte.
+"""Saved real runs must give exactly the saved verdict.json.
 
 A change that is meant is written down by ``python -m tests.judge.test_saved``; its diff is to be read.
 """

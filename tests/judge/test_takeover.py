@@ -1,4 +1,4 @@
-"""The standby takes over: red where it could have, and green where it could not."""
+"""Tests of the invariant "standby takes over"."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from fenceline.model.impact import Impact
 from fenceline.model.fencing import Fencing, Sbd
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, green, topology
-from tests.judge.test_moves import about, directors, vrrp
+from tests.judge.test_interruption_causes import about, directors, vrrp
 
 TAKES_OVER = "standby takes over"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
@@ -55,7 +55,7 @@ def judged(log: Log):
     ("the standby was paused", lambda: on(off(base().power(9, B, "paused").power(11, B, "resumed")), A), PASS),
     ("the standby had no quorum", lambda: on(off(base().quorum(10.5, B, False, B)), A), PASS),
     ("the standby noticed nothing", lambda: on(off(base(), noticed=False), A), PASS),
-    ("a third one was fit", lambda: on(off(base(3).off(5, B, "power_off").quorum(11, C, True, C)), A), PASS),
+    ("a third one was eligible", lambda: on(off(base(3).off(5, B, "power_off").quorum(11, C, True, C)), A), PASS),
     ("of three, one was fit", lambda: on(off(base(3).fault(5, "standby", C, id=2, cost=Impact(unfit=frozenset({C})))), A),
      FAIL),
     ("its node can't be fenced", lambda: on(off(base().fault(
@@ -66,12 +66,12 @@ def judged(log: Log):
         10, A, "paused").quorum(11, B, True, B).power(45, A, "resumed").quorum(46, B, True, A, B), FAIL),
 ])
 def test_standby_takes_over(what, build, verdict):
-    finding = judged(build())
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build())
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("msgwait", "verdict"), [(10.0, PASS), (5.0, Verdict.UNKNOWN), (1.0, Verdict.UNKNOWN)])
-def test_with_sbd_nobody_takes_over_before_the_pill_is_taken_for_swallowed(msgwait, verdict):
+def test_with_sbd_no_takeover_is_required_before_msgwait(msgwait, verdict):
     """Seen: a node that hung was reset by its watchdog, and back 0.9 s after the other one was told that it is off."""
     sbd = Sbd(luns=("sbd",), watchdog_timeout=1, msgwait=msgwait)
     made = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
@@ -100,22 +100,22 @@ def out(log: Log, healed: float = 40, **cost) -> Log:
         2, "agent-fails", B, id=2, healed=8, cost=Impact(unfit_for=frozenset({("web", B)})))), A, 42), PASS),
 ])
 def test_a_service_does_not_wait_for_a_node_that_is_out_of_service(what, build, verdict):
-    finding = judged(build())
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build())
+    assert result.verdict is verdict, result.reason
 
 
-def test_with_sbd_a_standby_that_had_the_time_is_not_excused():
+def test_with_sbd_a_standby_that_had_the_time_is_not_exempt():
     made = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("sbd",), watchdog_timeout=1))})
     log = Log(made).baseline().ready(1).fault(10, "power-cut", A, healed=12, cost=LOST_A).off(10, A, "power_off")
     log.quorum(11, B, True, B).power(20, A, "on").agent(22, A).quorum(24, A, True, A, B).quorum(24, B, True, A, B)
     assert judged(on(log, A, 30)).verdict is FAIL
 
 
-def test_who_could_have_taken_over_is_named():
-    finding = judged(on(off(base()), A))
+def test_the_reason_names_the_eligible_standby():
+    result = judged(on(off(base()), A))
     for word in (f"web was lost with {A} at 10.000 s and came back only with it, at 20.000 s", f"{B} was fit",
                  "had noticed at 11.000 s"):
-        assert word in finding.reason
+        assert word in result.reason
 
 
 def test_a_backup_director_knows_no_members():
@@ -142,5 +142,5 @@ def test_a_takeover_under_which_the_preferred_node_comes_back(what, nodes, failb
     assert judged(on(log, A)).verdict is verdict
 
 
-def test_a_standby_that_did_nothing_is_not_excused_by_failback():
+def test_failback_does_not_exempt_an_idle_standby():
     assert judged(on(off(about(domain={"nodes": [A, B], "failback": True})), A)).verdict is FAIL

@@ -1,4 +1,4 @@
-"""The verdict: precedence, expectations, files, and one green run that every mutation turns red."""
+"""Tests of the verdict: precedence, expectations, saved runs, and mutations of a good run."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def judged(log: Log) -> Judgement:
 
 
 def verdicts(judgement: Judgement) -> dict[str, Verdict]:
-    return {finding.check: finding.verdict for finding in judgement.results}
+    return {result.check: result.verdict for result in judgement.results}
 
 
 def without(log: Log, *kinds: str, node: str | None = None) -> Log:
@@ -53,10 +53,10 @@ def failing(log: Log, begin: float) -> Log:
     return log
 
 
-def test_the_green_run_is_green():
+def test_the_good_run_passes():
     judgement = judged(green())
     assert judgement.verdict is PASS, judgement.reason
-    assert judgement.reason == "every promise was kept"
+    assert judgement.reason == "all invariants hold"
     assert set(verdicts(judgement)) == {"evidence", *INVARIANTS, "steps"}
     assert set(verdicts(judgement).values()) == {PASS}
 
@@ -117,7 +117,7 @@ MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
 
 
 @pytest.mark.parametrize(("what", "mutate", "check", "verdict"), MUTATIONS, ids=[item[0] for item in MUTATIONS])
-def test_every_mutation_of_the_green_run_is_found(what, mutate, check, verdict):
+def test_every_mutation_of_the_good_run_is_found(what, mutate, check, verdict):
     judgement = judged(mutate(green()))
     assert verdicts(judgement)[check] is verdict, [f for f in judgement.results if f.verdict is not PASS]
     assert judgement.verdict is not PASS
@@ -146,7 +146,7 @@ def unknown(log: Log) -> Log:
 
 
 @pytest.mark.parametrize(("mutations", "verdict", "reason"), [
-    ((), PASS, "every promise"),
+    ((), PASS, "all invariants"),
     ((unknown,), UNKNOWN, "single mount"),
     ((unknown, step), FAIL, "steps"),
     ((unknown, invalid), INVALID, "evidence"),
@@ -169,37 +169,37 @@ def test_precedence(mutations, verdict, reason):
 
 
 @pytest.mark.parametrize("check", list(INVARIANTS))
-def test_a_break_that_is_expected_and_does_not_come_fails(check):
+def test_an_expected_violation_that_does_not_occur_fails(check):
     judgement = judged(green().expect_break(check))
     assert judgement.verdict is FAIL
-    assert judgement.reason.startswith(f"{check}: expected to break and did not")
+    assert judgement.reason.startswith(f"{check}: a violation was expected and did not occur")
 
 
-def test_a_break_that_is_expected_and_comes_passes():
+def test_an_expected_violation_that_occurs_passes():
     log = violated(green())
     for name in ("single mount", "fence before takeover"):
         log.expect_break(name)
     judgement = judged(log)
     assert judgement.verdict is PASS, judgement.reason
-    mount = next(finding for finding in judgement.results if finding.check == "single mount")
-    assert mount.reason.startswith("broken as expected: /srv/www was mounted on two nodes")
+    mount = next(result for result in judgement.results if result.check == "single mount")
+    assert mount.reason.startswith("violated as expected: /srv/www was mounted on two nodes")
     assert mount.evidence
 
 
-def test_an_undecided_expected_break_stays_undecided():
+def test_an_undecided_expected_violation_stays_undecided():
     assert verdicts(judged(unknown(green()).expect_break("single mount")))["single mount"] is UNKNOWN
 
 
-def test_a_break_that_had_not_come_when_a_step_was_left_open_may_have_come_yet():
+def test_an_undecided_step_makes_a_missing_violation_unknown():
     """A starved host ends the scenario at its step's deadline: neither the step nor the break was decided."""
     left_open = green().expect_break("single mount").add(21, "scenario", None, "step", text="x", status="undecided",
                                                          error="the host took it", seconds=1)
     judgement = judged(left_open)
     assert judgement.verdict is UNKNOWN and verdicts(judgement)["single mount"] is UNKNOWN
-    assert "had not when a step was left open" in judgement.reason
+    assert "had not occurred when a step was left undecided" in judgement.reason
 
 
-def test_an_expected_break_that_did_not_come_proves_nothing_in_an_invalid_run():
+def test_a_missing_expected_violation_proves_nothing_in_an_invalid_run():
     assert judged(invalid(green()).expect_break("single mount")).verdict is INVALID
 
 
@@ -218,7 +218,7 @@ def test_a_log_without_an_end_is_broken_but_hides_no_violation():
     """Its harness was killed, or its disk was full: what would have come is not known."""
     log = green()
     log.events = [event for event in log.events if event.kind != "scenario.end"]
-    assert judged(log).verdict is BROKEN and "the log has no end" in judged(log).reason
+    assert judged(log).verdict is BROKEN and "the log is incomplete" in judged(log).reason
     assert judged(log.mount(20, A)).verdict is FAIL
 
 
@@ -266,10 +266,18 @@ def test_a_half_written_last_line_is_left_out(saved):
     assert load_run(saved(log, "\xff"[:1]))[0] == log.events
 
 
-def test_a_whole_last_line_without_a_newline_is_read(saved):
+def test_a_complete_last_line_without_a_newline_is_read(saved):
     log = green()
     extra = log.events[0].to_json()
     assert len(load_run(saved(log, extra))[0]) == len(log.events) + 1
+
+
+def test_a_saved_run_without_fault_impacts_is_refused(tmp_path):
+    log = green()
+    for event in log.events:
+        event.data.pop("cost", None)
+    with pytest.raises(ValueError, match="does not record the impact of its faults"):
+        load_run(saved(tmp_path, log))
 
 
 def test_a_bad_line_in_the_middle_is_an_error(saved):

@@ -19,7 +19,7 @@ CONFTEST = """
 import os, pathlib, pytest, allure
 from pytest_bdd import given, when, then, parsers
 from fenceline.core.errors import MachineError
-from fenceline.model.verdict import Finding, Judgement, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Verdict
 from fenceline.report.allure_bridge import AllureBridge, attach_run
 
 def pytest_addoption(parser):
@@ -66,7 +66,7 @@ def skipped(): pytest.skip("not today")
 @then(parsers.parse("the run is judged {verdict} and raises {kind}"))
 def judged(verdict, kind):
     attach_run(pathlib.Path(os.environ["RUN"]), Judgement(Verdict(verdict), (
-        Finding("single mount", Verdict(verdict), "two nodes at 50.20 s"),)))
+        CheckResult("single mount", Verdict(verdict), "two nodes at 50.20 s"),)))
     if kind == "nothing": return
     raise {"AssertionError": AssertionError, "MachineError": MachineError}[kind]("as raised")
 """

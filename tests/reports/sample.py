@@ -63,7 +63,8 @@ def heartbeat_cut() -> list[Event]:
     log += _service_up(16, "rs-01")
     log += _replies(20.5, CUT_S + 3.1, "rs-01", 4)
     log += [event(26, "ready", service="web"),
-            event(CUT_S - 0.02, "fault.begin", id="f1", fault="heartbeat cut", targets=["rs-01"], params={}),
+            event(CUT_S - 0.02, "fault.begin", id="f1", fault="heartbeat cut", targets=["rs-01"], params={},
+                  cost={"lost": ["rs-01"]}),
             event(CUT_S, "fault.injected", id="f1"),
             event(CUT_S, "link.down", "rs-01", network="heartbeat"),
             event(CUT_S + 0.3, "fault.confirmed", id="f1", evidence={"frames": 0}),

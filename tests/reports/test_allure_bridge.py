@@ -1,5 +1,4 @@
-"""The bridge, seen from outside: throwaway features are run by a pytest of their own, and the result files of
-Allure are read."""
+"""Black-box tests of the Allure bridge: a pytest subprocess runs temporary features."""
 
 from __future__ import annotations
 
@@ -67,7 +66,7 @@ def test_the_history_goes_on_when_the_seed_changes_but_not_when_the_driver_does(
     assert ids[1] != first
 
 
-def test_a_broken_promise_is_failed_and_later_steps_are_shown_as_skipped(run):
+def test_a_violation_is_failed_and_later_steps_are_shown_as_skipped(run):
     result = run("""
         Feature: F
           Scenario: S

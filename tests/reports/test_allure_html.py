@@ -1,4 +1,4 @@
-"""Allure's own report: what is run, and what is said where it can't be. Node and npm are scripts of this test."""
+"""Tests of generating the Allure report, and of the errors when that is impossible."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def calls(tmp_path):
     return (tmp_path / "calls").read_text().splitlines()
 
 
-def test_it_is_installed_once_in_one_version_and_made(tools, tmp_path):
+def test_the_pinned_version_is_installed_once_and_run(tools, tmp_path):
     for _ in range(2):
         target = allure_html(tmp_path / "allure-results", tmp_path / "allure.html")
         assert target.read_text() == "<html>\n"
@@ -68,7 +68,7 @@ def test_without_node_or_npm(tools, tmp_path, gone, words):
 
 
 @pytest.mark.parametrize(("how", "words"), [("BROKEN", "node failed: Error: no"), ("SILENT", "wrote no index.html")])
-def test_an_allure_that_fails_is_told_in_one_line(tools, tmp_path, monkeypatch, how, words):
+def test_a_failure_of_allure_is_reported_in_one_line(tools, tmp_path, monkeypatch, how, words):
     monkeypatch.setenv(how, "1")
     with pytest.raises(NoAllure, match=words) as caught:
         allure_html(tmp_path / "allure-results", tmp_path / "allure.html")
@@ -78,7 +78,7 @@ def test_an_allure_that_fails_is_told_in_one_line(tools, tmp_path, monkeypatch, 
 def test_an_allure_that_hangs(tools, tmp_path, monkeypatch):
     (tools / "sleep").symlink_to("/bin/sleep")
     (tools / "node").write_text("#!/bin/sh\nexec sleep 60\n")
-    monkeypatch.setattr(module, "MAKE_WITHIN", 0.3)
+    monkeypatch.setattr(module, "GENERATE_TIMEOUT_S", 0.3)
     with pytest.raises(NoAllure, match="timed out"):
         allure_html(tmp_path / "allure-results", tmp_path / "allure.html")
 
@@ -98,7 +98,7 @@ def test_links_to_run_folders_can_be_moved_with_the_page(tools, tmp_path, monkey
     assert run.as_uri() in (results / "1-result.json").read_text()  # the results stay as they were
 
 
-def test_the_page_asks_nobody_on_the_net(tools, tmp_path):
+def test_the_page_has_no_tracking_script(tools, tmp_path):
     (tools / "node").write_text("""#!/bin/sh
 mkdir -p report && echo '<p><script async src="https://www.googletagmanager.com/gtag/js?id=G-X"></script><p>' \\
   > report/index.html
@@ -116,7 +116,7 @@ def test_where_the_results_are(tools, tmp_path, monkeypatch):
         results_folder("elsewhere", tmp_path)
 
 
-def test_the_command_goes_on_without_unless_it_was_asked_for(tools, tmp_path, monkeypatch, capsys):
+def test_the_command_continues_without_allure_unless_it_was_requested(tools, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     make_run(tmp_path / "runs", 1)
     page = ["report", "--runs-dir", str(tmp_path / "runs"), "-o", str(tmp_path / "page.html")]

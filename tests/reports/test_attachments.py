@@ -1,4 +1,4 @@
-"""What of a run is attached to the report, and that nothing about it can fail a test."""
+"""Tests of a run's Allure attachments, which must never fail a test."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ def test_a_run_takes_up_no_more_than_its_share(run_folder, seen, size):
     assert seen["link"].decode() == run_folder.resolve().as_uri()
 
 
-def test_what_fits_is_attached_whole(run_folder, seen):
+def test_small_files_are_attached_completely(run_folder, seen):
     attachments.attach_run_files(run_folder, failed())
     assert seen["consoles/rs-01.log"] == b"boot\n" and not [name for name in seen if "(end)" in name]
     (run_folder / "report.html").write_text("<p>")
@@ -127,7 +127,7 @@ def test_what_fits_is_attached_whole(run_folder, seen):
     assert seen["link"].decode().endswith("/run/report.html")
 
 
-def test_answers_are_told_where_they_become_others(tmp_path, seen):
+def test_replies_are_attached_only_when_their_outcome_changes(tmp_path, seen):
     def reply(number, ok, node):
         return Event(number, "client", node, "reply", {"service": "web", "ok": ok, "sent_ns": 0, "from": node})
     events = [reply(number, True, "rs-01") for number in range(100)]
@@ -138,4 +138,4 @@ def test_answers_are_told_where_they_become_others(tmp_path, seen):
     attachments._attach_events(attachments._RunAttachments(tmp_path))
     note, *lines = seen["events"].decode().splitlines()
     assert [json.loads(line)["t_ns"] for line in lines[:-1]] == [0, 100, 200, 300] and lines[-1] == "half a li"
-    assert "the last 5 of 5 events that tell something, of 303" in note
+    assert "the last 5 of 5 significant events, of 303" in note

@@ -1,4 +1,4 @@
-"""Run folders into SQLite, out again, compared and drawn."""
+"""Tests of the run history: recording, loading, comparing and drawing."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_the_rows_of_an_outline_are_no_runs_of_one_scenario(tmp_path):
 
 
 @pytest.mark.parametrize("missing", ["run.json", "verdict.json", "topology.yaml"])
-def test_what_is_no_run(tmp_path, missing):
+def test_folders_that_are_not_runs(tmp_path, missing):
     folder = make_run(tmp_path, 1)
     (folder / missing).unlink()
     with history.opened(tmp_path / "h.sqlite") as db:
@@ -71,7 +71,7 @@ def test_what_is_no_run(tmp_path, missing):
         assert history.record_new_runs(db, tmp_path) == 0
 
 
-def test_what_is_no_history(tmp_path):
+def test_files_that_are_not_histories(tmp_path):
     (tmp_path / "text").write_text("not SQLite, but long enough to be taken for a header of it" * 20)
     with pytest.raises(ValueError, match="not a history"):
         history.load(tmp_path / "text")
@@ -101,7 +101,7 @@ def test_slower_or_not(tmp_path, new, answer):
     assert answer in comparison_text([found])
 
 
-def test_what_is_smaller_than_the_error_is_not_slower(tmp_path):
+def test_a_change_within_the_error_bound_is_not_slower(tmp_path):
     found, = compare(make_runs(tmp_path / "a", OLD, plus_minus=2.0),
                      make_runs(tmp_path / "b", [value + 1 for value in OLD], plus_minus=2.0))
     assert found.p_slower < 0.05 and found.answer == "same"
@@ -120,7 +120,7 @@ def test_versions_are_told_apart_and_a_new_one_may_be_compared(tmp_path):
     assert "pacemaker 2.1.5 -> 2.1.6" in comparison_text([found])
 
 
-def test_a_package_that_older_runs_said_nothing_of_makes_no_other_software(tmp_path):
+def test_a_package_that_older_runs_did_not_record_does_not_split_the_series(tmp_path):
     make_run(tmp_path, 1, pacemaker="2.1.5")
     make_run(tmp_path, 2, drbd="9.22")
     make_run(tmp_path, 3, drbd="9.23")

@@ -1,5 +1,4 @@
-"""Our pages as a person has them: in Chromium, without a display. No script error, links that lead somewhere, readable
-at 1280 and at 390 pixels, and in print."""
+"""Tests of the report pages in headless Chromium."""
 
 import html
 import re
@@ -15,7 +14,7 @@ from fenceline.report.run_page import write_run_page
 from tests.accept.test_acceptance import project, run_folder  # noqa: F401  (a fixture)
 from tests.reports import sample
 from tests.reports.test_history import OLD, make_runs
-from tests.reports.test_html import save
+from tests.reports.test_run_page import save
 
 BROWSER = next((found for name in acceptance._BROWSERS if (found := shutil.which(name))), None)
 WIDTHS = (1280, 390)

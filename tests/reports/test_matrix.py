@@ -1,4 +1,4 @@
-"""The matrix of planted defects: caught, missed, clean, false alarm."""
+"""Tests of the matrix of seeded defects: caught, missed, clean and false alarm."""
 
 from __future__ import annotations
 

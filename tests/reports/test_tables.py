@@ -1,4 +1,4 @@
-"""The tables: they add up, they say the verdict first, they hold any text."""
+"""Tests of the text and HTML tables."""
 
 from __future__ import annotations
 
@@ -57,10 +57,10 @@ def outage(*seconds: float, total: float | None = None) -> Judgement:
 
 def test_the_phases_have_bounds_and_the_sum():
     rows = [row for row in Cells(phases_html(sample.passed())).rows if row]
-    assert rows[0] == ["detect", "1.20", "± 0.25"] and rows[-1] == ["away", "19.20", "± 0.02"]
+    assert rows[0] == ["detect", "1.20", "± 0.25"] and rows[-1] == ["down", "19.20", "± 0.02"]
     assert sum(float(row[1]) for row in rows[:-1]) == pytest.approx(float(rows[-1][1]))
     text = outages_text(sample.passed())
-    assert text.startswith("web was away for 19.20 s ± 0.02 s (rs-01 → rs-02)") and "fence 7.30" in text
+    assert text.startswith("web was down for 19.20 s ± 0.02 s (rs-01 → rs-02)") and "fence 7.30" in text
 
 
 def test_what_is_shown_adds_up_though_every_phase_is_rounded():
@@ -84,8 +84,8 @@ def test_no_outage_and_an_outage_without_an_end():
     assert outages_text(Judgement(Verdict.PASS)) == "no outage was seen by the client"
     assert "no outage" in phases_html(Judgement(Verdict.PASS))
     endless = Judgement(Verdict.FAIL, (), (replace(sample.web_outage(), end_ns=None, owner_after=None),))
-    assert outages_text(endless).startswith("web did not come back: away for at least 19.20 s (rs-01 → ?)")
-    assert "away so far" in phases_html(endless)
+    assert outages_text(endless).startswith("web did not come back: down for at least 19.20 s (rs-01 → ?)")
+    assert "down so far" in phases_html(endless)
     assert "so far" not in phases_html(sample.passed())
 
 
@@ -94,18 +94,18 @@ def test_the_headline_is_the_worst_outage():
     endless = replace(sample.web_outage(), end_ns=None, seconds=3.0)
     assert headline(Judgement(Verdict.FAIL, (), (short, endless))).startswith("web did not come back")
     assert headline(Judgement(Verdict.FAIL, (), (short, endless))).endswith("and 1 more outage")
-    assert "not known" in headline(Judgement(Verdict.PASS), has_client=False)
+    assert "unknown" in headline(Judgement(Verdict.PASS), has_client=False)
 
 
-def test_findings_begin_with_the_verdict_and_give_every_reason():
+def test_results_begin_with_the_verdict_and_give_every_reason():
     judgement = sample.failed()
     text = results_table_text(judgement)
     assert text.startswith("FAIL: single mount: /srv/www was mounted on rs-01 and rs-02")
     assert re.search(r"^  PASS +liveness of web +back after 19\.20 s", text, re.MULTILINE)
     cells = Cells(results_html(judgement))
     rows = [row for row in cells.rows if row]
-    assert [row[:2] for row in rows] == [[str(finding.verdict), finding.check] for finding in judgement.results]
-    assert [row[2] for row in rows] == [finding.reason for finding in judgement.results]
+    assert [row[:2] for row in rows] == [[str(result.verdict), result.check] for result in judgement.results]
+    assert [row[2] for row in rows] == [result.reason for result in judgement.results]
 
 
 def test_a_run_without_checks_says_so():
@@ -115,9 +115,9 @@ def test_a_run_without_checks_says_so():
 
 
 def test_hostile_text_neither_becomes_markup_nor_moves_the_cursor():
-    finding = CheckResult(NASTY, Verdict.FAIL, NASTY)
+    result = CheckResult(NASTY, Verdict.FAIL, NASTY)
     bad = Outage(NASTY, 0, 1, 1.0, 0.1, (Phase(NASTY, 1.0, 0.1),), NASTY, NASTY)
-    judgement = Judgement(Verdict.FAIL, (finding,), (bad,))
+    judgement = Judgement(Verdict.FAIL, (result,), (bad,))
     for html in (results_html(judgement), phases_html(judgement)):
         assert "script" not in Cells(html).tags and "&lt;script&gt;" in html
     for text in (results_table_text(judgement), outages_text(judgement)):
@@ -129,27 +129,27 @@ def test_long_reasons_are_wrapped_below_each_other():
     assert all(len(line) <= 110 for line in lines[1:]) and len(lines) > 4
 
 
-def test_a_line_an_outage_names_the_phases_that_took_time_and_counts_what_it_leaves_out():
+def test_each_outage_gets_a_line_with_its_phases_and_the_rest_are_counted():
     from fenceline.report.tables import outages_text
     outages = tuple(Outage("web", 0, 1, seconds, 0.02, (Phase("detect", seconds, 0.02), Phase("fence", 0.0, 0.0)),
                            "rs-01", "rs-02") for seconds in (3.0, 1.0, 2.0))
     text = outages_text(Judgement(Verdict.PASS, (), outages), limit=2)
-    assert text.splitlines() == ["web was away for 3.00 s ± 0.02 s (rs-01 → rs-02): detect 3.00",
-                                 "web was away for 2.00 s ± 0.02 s (rs-01 → rs-02): detect 2.00", "and 1 shorter"]
+    assert text.splitlines() == ["web was down for 3.00 s ± 0.02 s (rs-01 → rs-02): detect 3.00",
+                                 "web was down for 2.00 s ± 0.02 s (rs-01 → rs-02): detect 2.00", "and 1 shorter"]
     assert outages_text(Judgement(Verdict.PASS, (), ())) == "no outage was seen by the client"
 
 
-def test_a_pass_says_which_promises_were_to_break():
+def test_a_pass_names_the_expected_violations():
     from fenceline.model.verdict import VIOLATED_AS_EXPECTED
-    findings = (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)
-    assert "broken, as the scenario expected: single mount" in Judgement(Verdict.PASS, findings).reason
+    results = (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)
+    assert "violated as the scenario expected: single mount" in Judgement(Verdict.PASS, results).reason
 
 
-def test_what_the_healing_cost_is_told_apart_from_the_failover():
+def test_outages_during_healing_are_marked():
     healing = Outage("web", 0, 1, 9.0, 0.02, (), "rs-02", "rs-01", True)
     both = Judgement(Verdict.PASS, (), (*outage(1.0, 2.0).outages, healing))
-    assert headline(both) == "web was away for 3.00 s ± 0.02 s"
-    assert "while the faults were healed, web was away for 9.00 s" in outages_text(both)
+    assert headline(both) == "web was down for 3.00 s ± 0.02 s"
+    assert "while the faults were healed, web was down for 9.00 s" in outages_text(both)
     assert headline(Judgement(Verdict.PASS, (), (healing,))) == "no outage was seen by the client"
 
 
@@ -157,7 +157,7 @@ def test_what_the_healing_cost_is_told_apart_from_the_failover():
     ({}, ""),
     ({"settled_s": 0.04}, "settled within 0.0 s after the last step"),
     ({"settled_s": 1.2, "whole_again_s": 9.8, "redundancy": None},
-     "settled within 1.2 s after the last step, whole again 9.8 s after the faults were healed"),
+     "settled within 1.2 s after the last step, recovered 9.8 s after the faults were healed"),
     ({"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": 40.0, "after_heal_s": 9.8}},
      "redundancy was restored after 31.2 s ± 0.0 s, 9.8 s after the last fault was healed"),
     ({"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": 40.0, "after_heal_s": None}},
@@ -168,15 +168,15 @@ def test_how_the_scenario_ended(figures, text):
     assert closing_text(Judgement(Verdict.PASS, (), (), figures)) == text
 
 
-def test_what_clients_behind_a_router_lost_stands_beside_what_the_others_lost():
+def test_routed_outages_are_listed_with_the_others():
     from fenceline.report.tables import outages_text
     figures = {"routed_outages": [
         {"service": "web", "start_s": 10.0, "seconds": 14.98, "plus_minus": 0.31, "is_over": True},
         {"service": "<b>", "start_s": 40.0, "seconds": 60.0, "plus_minus": 0.25, "is_over": False}]}
     judgement = Judgement(Verdict.PASS, (), (), figures)
     text = outages_text(judgement)
-    assert text.splitlines()[1:] == ["web was away for 14.98 s ± 0.31 s for clients behind a router",
-                                     "<b> is away, for at least 60.00 s ± 0.25 s for clients behind a router"]
-    assert outages_text(judgement, limit=1).splitlines()[1:] == [text.splitlines()[2], "and 1 shorter of theirs"]
+    assert text.splitlines()[1:] == ["web was down for 14.98 s ± 0.31 s for clients behind a router",
+                                     "<b> is down, for at least 60.00 s ± 0.25 s for clients behind a router"]
+    assert outages_text(judgement, limit=1).splitlines()[1:] == [text.splitlines()[2], "and 1 shorter for clients behind a router"]
     page = phases_html(judgement)
-    assert "web was away for 14.98 s" in page and "&lt;b&gt;" in page and "<b>" not in page
+    assert "web was down for 14.98 s" in page and "&lt;b&gt;" in page and "<b>" not in page

@@ -1,4 +1,4 @@
-"""The picture: well-formed whatever the log says, true to it, and readable."""
+"""Tests that the timeline is well-formed, accurate and readable for any log."""
 
 from __future__ import annotations
 
@@ -67,15 +67,15 @@ def busy() -> tuple[list, Judgement]:
             events.append(event(t + 4, "fault.healed", id=f"c{number}"))
         outages.append(replace(sample.web_outage(), start_ns=at(t), end_ns=at(t + 1), seconds=1.0,
                                phases=tuple(Phase(name, 0.2, 0.01) for name in "abcde")))
-    findings = tuple(CheckResult(f"check {number}", Verdict.FAIL, "x", at(50 + number * 0.2)) for number in range(12))
-    return events, Judgement(Verdict.FAIL, findings, tuple(outages))
+    results = tuple(CheckResult(f"check {number}", Verdict.FAIL, "x", at(50 + number * 0.2)) for number in range(12))
+    return events, Judgement(Verdict.FAIL, results, tuple(outages))
 
 
 def test_title_verdict_and_failover_time_are_in_words():
     shown = texts(picture())
     assert "Heartbeat cut triggers fence then relocate" in shown
     assert "PASS" in shown
-    assert "web was away for 19.20 s ± 0.02 s (rs-01 → rs-02)" in shown
+    assert "web was down for 19.20 s ± 0.02 s (rs-01 → rs-02)" in shown
     assert "Heartbeat loss · topology web-iscsi · seed 42" in shown
 
 
@@ -86,7 +86,7 @@ def test_the_phases_are_drawn_and_their_sum_is_written():
     widths = [float(node.get("width")) for node in root.iter(f"{SVG}rect")
               if phase.match(node.findtext(f"{SVG}title") or "")]
     whole = next(float(node.get("width")) for node in root.iter(f"{SVG}rect")
-                 if (node.findtext(f"{SVG}title") or "").startswith("web was away"))
+                 if (node.findtext(f"{SVG}title") or "").startswith("web was down"))
     assert sum(widths) == pytest.approx(whole, abs=0.5)
 
 
@@ -175,7 +175,7 @@ def test_silence_of_the_client_is_not_drawn_as_an_answer():
         (at(0), at(0.5)), (at(5), at(5.5))]
 
 
-def test_without_an_agents_word_the_wire_tells_the_owner_of_the_vip():
+def test_arp_shows_the_vip_owner_if_no_agent_reported_it():
     log = [entry for entry in sample.heartbeat_cut() if entry.kind != "address"]
     assert f"VIP {sample.VIP}: yes, 18.45 s to 52.65 s" in tips(picture(log))
     assert not [tip for tip in tips(picture()) if "18.45 s" in tip]
@@ -226,20 +226,20 @@ def test_a_short_log_a_log_without_faults_and_one_with_an_endless_outage_are_not
     assert window.end_ns == at(80)
     shown = texts(picture(judgement=Judgement(Verdict.FAIL, (), (endless,))))
     assert "= 19.20 s ± 0.02 s so far" in shown
-    assert "web did not come back: away for at least 19.20 s (rs-01 → rs-02)" in shown
+    assert "web did not come back: down for at least 19.20 s (rs-01 → rs-02)" in shown
 
 
-def test_a_broken_promise_is_never_cut_off_and_is_flagged():
+def test_a_violation_is_never_cropped_and_is_flagged():
     late = Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "two", at(79)),))
     assert lanes.window_of(lanes.in_order(sample.heartbeat_cut()), late).end_ns == at(80)
     assert "FAIL: single mount" in texts(picture(judgement=late))
     assert "FAIL: single mount" not in texts(picture())
 
 
-def test_a_promise_that_broke_as_expected_is_flagged_too():
-    expected = CheckResult("single mount", Verdict.PASS, "broken as expected: twice", at(50))
+def test_an_expected_violation_is_flagged_too():
+    expected = CheckResult("single mount", Verdict.PASS, "violated as expected: twice", at(50))
     root = picture(judgement=Judgement(Verdict.PASS, (expected, CheckResult("steps", Verdict.PASS, "all", at(50)))))
-    assert "broken: single mount" in texts(root) and not any("steps" in text for text in texts(root))
+    assert "violated: single mount" in texts(root) and not any("steps" in text for text in texts(root))
 
 
 @pytest.mark.parametrize("topology", [None, "web-iscsi"])
@@ -251,9 +251,9 @@ def test_next_to_nothing_in_the_log_still_gives_a_picture(events, topology):
     assert "BROKEN: harness: no host" in texts(root)
 
 
-def test_no_outage_is_only_said_where_a_client_was_there():
+def test_no_outage_is_claimed_only_if_a_client_probed():
     assert "no outage was seen by the client" in texts(picture(judgement=Judgement(Verdict.PASS)))
-    assert "no client asked: outages are not known" in texts(picture([], judgement=Judgement(Verdict.PASS)))
+    assert "no client probed: outages are unknown" in texts(picture([], judgement=Judgement(Verdict.PASS)))
 
 
 def test_text_is_escaped_everywhere():

@@ -1,4 +1,4 @@
-"""A trend is found where there is one, and not where there is none."""
+"""Tests of the trend detection."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from fenceline.report.trend import MIN_SAMPLES, Sample, trend
 
 
-def test_what_grows_is_found_with_its_slope_in_spite_of_an_outlier():
+def test_growth_and_its_slope_are_found_despite_an_outlier():
     values = [2.0 * hour for hour in range(20)]
     values[7] = 1000.0
     found = trend([Sample(hour, value) for hour, value in enumerate(values)])
@@ -21,7 +21,7 @@ def test_the_score_and_its_p_are_those_of_the_literature():
     assert trend([Sample(i, i) for i in range(10)]).p == pytest.approx(8.303e-5, rel=1e-3)
 
 
-def test_what_shrinks_has_a_slope_below_zero():
+def test_a_decline_has_a_negative_slope():
     assert trend([Sample(i, -3.0 * i) for i in range(12)]).slope == pytest.approx(-3.0)
 
 
@@ -31,11 +31,11 @@ def test_noise_has_a_trend_no_more_often_than_it_should():
     assert 6 <= found <= 36  # 5 % of 400 are 20
 
 
-def test_what_stays_the_same_is_no_trend():
+def test_a_constant_has_no_trend():
     assert trend([Sample(i, 7.0) for i in range(30)]).p == 1.0
 
 
-def test_what_begins_anew_is_compared_with_its_like_only():
+def test_samples_are_compared_only_within_their_block():
     # five boots, in each of which it grows from 100 on: over all the time it does not, within each boot it does
     samples = [Sample(boot * 4 + i, 100.0 + 5 * i, str(boot)) for boot in range(5) for i in range(4)]
     assert trend([Sample(one.at, one.value) for one in samples]).p > 0.05

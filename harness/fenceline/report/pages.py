@@ -58,5 +58,5 @@ def _shown_phases(outage: Outage) -> list[tuple[Phase, float]]:
 
 _ENVIRONMENT = Environment(loader=FileSystemLoader(Path(__file__).with_name("templates")), autoescape=True,
                      undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True)
-_ENVIRONMENT.filters |= {"away_text": outage_text, "gap_text": gap_text, "headline": headline, "outage_text": routed_texts,
+_ENVIRONMENT.filters |= {"outage_text": outage_text, "gap_text": gap_text, "headline": headline, "routed_texts": routed_texts,
                    "row_class": _row_class, "shown_phases": _shown_phases, "verdict_style": _verdict_style}

@@ -86,7 +86,7 @@ def _describe(history: History, interruption: Interruption) -> str:
     text = f"{interruption.service} was interrupted on {interruption.old_owner} at {history.at(interruption.begin_ns)}"
     if interruption.new_owner is None:
         return f"{text} and never ran fully again in this log,"
-    how = "was there again" if interruption.new_owner == interruption.old_owner else "was back there"
+    how = "was there again" if interruption.new_owner == interruption.old_owner else f"was on {interruption.new_owner}"
     return f"{text} and {how} from {history.at(interruption.end_ns)},"
 
 

@@ -82,7 +82,7 @@ def _judge_split(history: History, tally: Tally, service: str, first_key: Key, s
             split = max(_subtract(begin_ns, end_ns, _held_together(history, first_key, second_key)),
                         key=lambda piece: piece[1] - piece[0], default=(0, 0))
             if split[1] - split[0] >= MAX_SPLIT_NS:
-                tally.add(Verdict.FAIL, split[0], f"{service} was split over two nodes from {history.at(split[0])} to {history.at(split[1])}: {first.node} had {describe_start(first_key)}, and {second.node} had {describe_start(second_key)}", *first.events, *second.events)
+                tally.add(Verdict.FAIL, split[0], f"{service} was split over two nodes from {history.at(split[0])} to {history.at(split[1])}: {first.node} {describe_start(first_key)}, but {second.node} {describe_start(second_key)}", *first.events, *second.events)
 
 
 def _held_together(history: History, first_key: Key, second_key: Key) -> list[tuple[int, int]]:

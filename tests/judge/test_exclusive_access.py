@@ -1,4 +1,4 @@
-"""Single mount, single VIP owner, fence before takeover: each rule red and green."""
+"""Tests of the invariants "single mount", "single VIP owner" and "fence before takeover"."""
 
 from __future__ import annotations
 
@@ -45,8 +45,8 @@ def judged(log: Log, check: str):
     ("the last event of the log", lambda log: log.end(60).mount(61, B), FAIL),
 ])
 def test_single_mount(what, build, verdict):
-    finding = judged(build(base()), MOUNTED)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build(base()), MOUNTED)
+    assert result.verdict is verdict, result.reason
 
 
 def test_a_cluster_file_system_may_be_mounted_everywhere_and_the_topology_says_what_is_one():
@@ -57,11 +57,11 @@ def test_a_cluster_file_system_may_be_mounted_everywhere_and_the_topology_says_w
 
 def test_the_reason_names_nodes_and_times_and_the_evidence_is_the_events():
     log = base().mount(10.5, B)
-    finding = judged(log, MOUNTED)
+    result = judged(log, MOUNTED)
     for word in (A, B, "/srv/www", "10.500 s", "0.010 s", "the end of the log"):
-        assert word in finding.reason
-    assert [(e["kind"], e["node"]) for e in finding.evidence] == [("mount", A), ("mount", B)]
-    assert finding.at_ns == finding.evidence[1]["t_ns"]
+        assert word in result.reason
+    assert [(e["kind"], e["node"]) for e in result.evidence] == [("mount", A), ("mount", B)]
+    assert result.at_ns == result.evidence[1]["t_ns"]
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -91,8 +91,8 @@ def test_the_reason_names_nodes_and_times_and_the_evidence_is_the_events():
                                                            how="reply"), PASS),
 ])
 def test_single_vip_owner(what, build, verdict):
-    finding = judged(build(base()), OWNER)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build(base()), OWNER)
+    assert result.verdict is verdict, result.reason
 
 
 def machine_claims(log: Log, *claims: tuple[float, str]) -> Log:
@@ -102,7 +102,7 @@ def machine_claims(log: Log, *claims: tuple[float, str]) -> Log:
     return log
 
 
-def test_two_nodes_that_run_one_machine_are_seen_on_their_cables():
+def test_two_nodes_that_run_the_same_vm_are_distinguished_by_their_links():
     assert judged(machine_claims(base(), (5, A), (6, A)), OWNER).verdict is PASS
     moved = base().vip(10, A, False).vip(10.1, B)
     assert judged(machine_claims(moved, (5, A), (11, B), (12, B)), OWNER).verdict is PASS
@@ -130,17 +130,17 @@ def vrrp() -> Log:
     ("hangs, wakes up and goes on", lambda log: log.power(9, A, "paused").vip(10, B).power(20, A, "resumed").vip(
         23, A, False), FAIL),
 ])
-def test_what_changes_hands_by_vrrp_has_two_owners_no_longer_than_an_advert(what, build, verdict):
+def test_a_vrrp_handover_may_overlap_for_one_advert_interval(what, build, verdict):
     for check in (OWNER, FENCE):
-        finding = judged(build(vrrp()), check)
-        assert finding.verdict is verdict, (check, finding.reason)
+        result = judged(build(vrrp()), check)
+        assert result.verdict is verdict, (check, result.reason)
     # no other stack has that excuse
     assert judged(vrrp().arp(10, B).vip(10.1, A, False).vip(10.1, B).arp(10.5, A), OWNER).verdict is FAIL
     log = base()
     assert judged(log.vip(10, B).vip(10.1, A, False), OWNER).verdict is FAIL
 
 
-def test_a_log_that_ends_before_an_advert_can_have_been_heard_leaves_it_open():
+def test_a_log_that_ends_during_a_vrrp_handover_is_unknown():
     for check in (OWNER, FENCE):
         for end, verdict in ((10.05, UNKNOWN), (10.6, UNKNOWN), (11, FAIL)):
             assert vrrp().vip(10, B).end(end).check(check).verdict is verdict, (check, end)
@@ -163,7 +163,7 @@ def elected() -> Log:
     ("the second comes back for a moment", lambda log: log.vip(1.15, B, False).vip(9, B).vip(9.1, B, False), FAIL),
     ("the second is switched off with it", lambda log: log.off(1.1, B, "power_off"), FAIL),
 ])
-def test_two_that_take_an_address_at_once_settle_it_within_an_advert(what, build, verdict):
+def test_a_simultaneous_vrrp_takeover_is_resolved_within_one_advert_interval(what, build, verdict):
     worst = {judged(build(elected()), check).verdict for check in (OWNER, FENCE)}
     assert worst == {PASS} if verdict is PASS else FAIL in worst
 
@@ -184,8 +184,8 @@ def test_two_that_take_an_address_at_once_settle_it_within_an_advert(what, build
         .vip(12.1, A, late=2).vip(12.2, A, False).vip(13, B), PASS),
 ])
 def test_the_bounds_of_power_and_address_add_up(what, build, verdict):
-    finding = judged(build(base()), OWNER)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build(base()), OWNER)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("start", "late", "verdict"), [
@@ -207,12 +207,12 @@ def test_how_far_a_guests_report_may_be_from_the_wire(start, late, verdict):
         .good(11.2, 12, B).good(10, 10.9, A), PASS),
 ])
 def test_clients_are_answered_by_one_owner_after_the_other(what, build, verdict):
-    finding = judged(build(base()), OWNER)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build(base()), OWNER)
+    assert result.verdict is verdict, result.reason
 
 
-def test_a_stranger_is_called_one():
-    assert "a stranger, 00:16:3e:00:00:66" in judged(base().arp(5, None), OWNER).reason
+def test_the_reason_names_an_unknown_claimer():
+    assert "an unknown machine, 00:16:3e:00:00:66" in judged(base().arp(5, None), OWNER).reason
 
 
 @pytest.mark.parametrize("take", [Log.mount, Log.vip, Log.listen])
@@ -229,24 +229,24 @@ def test_a_stranger_is_called_one():
     ("its agent restarted around then", lambda log, take: log.agent(13, A), UNKNOWN, "agent restarted"),
 ])
 def test_fence_before_takeover(take, what, before, verdict, word):
-    finding = judged(take(before(base(), take), 12, B), FENCE)
-    assert finding.verdict is verdict, finding.reason
-    assert word in finding.reason
+    result = judged(take(before(base(), take), 12, B), FENCE)
+    assert result.verdict is verdict, result.reason
+    assert word in result.reason
 
 
-def test_the_takeovers_moment_is_its_stamp():
+def test_the_result_has_the_timestamp_of_the_takeover():
     log = base().mount(12, B, late=.3)
-    finding = judged(log, FENCE)
-    assert finding.at_ns == log.events[-2].t_ns
+    result = judged(log, FENCE)
+    assert result.at_ns == log.events[-2].t_ns
 
 
-def test_good_news_names_what_it_is_about():
+def test_a_pass_names_the_resources_that_were_checked():
     assert judged(base(), MOUNTED).reason.endswith("/srv/www")
     assert judged(base(), OWNER).reason.endswith("192.168.98.244")
     assert judged(base().mount(9, A, False).mount(10, A), MOUNTED).reason.endswith("/srv/www")
 
 
-def test_the_end_is_said_by_its_stamp():
+def test_the_reason_gives_the_end_by_its_timestamp():
     assert "to 10.200 s" in judged(base().mount(9, B).mount(10.2, A, False, late=.3), MOUNTED).reason
 
 
@@ -284,11 +284,11 @@ def test_without_a_takeover_it_says_so():
         .bmc(20, A, "off", ok=False), PASS),
     ("shot the other one", lambda log: log.bmc(10, A, "off").off(10.05, B), FAIL),
 ])
-def test_the_fencing_device_tells_the_truth(what, build, verdict):
-    finding = judged(build(base()), FENCE)
-    assert finding.verdict is verdict, finding.reason
+def test_a_fence_device_that_reports_success_must_have_cut_the_power(what, build, verdict):
+    result = judged(build(base()), FENCE)
+    assert result.verdict is verdict, result.reason
     if verdict is FAIL:
-        assert "went on executing" in finding.reason
+        assert "kept running" in result.reason
 
 
 def test_an_old_power_cut_is_no_answer_to_an_unseen_request():
@@ -312,9 +312,9 @@ def test_many_violations_are_counted_and_the_first_decides():
     log = base()
     for second in range(10, 20):
         log.arp(second, None)
-    finding = judged(log, OWNER)
-    assert "10.000 s" in finding.reason and "(and 7 more)" in finding.reason
-    assert len(finding.evidence) == 10
+    result = judged(log, OWNER)
+    assert "10.000 s" in result.reason and "(and 7 more)" in result.reason
+    assert len(result.evidence) == 10
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -326,10 +326,10 @@ def test_many_violations_are_counted_and_the_first_decides():
     ("it was asked for its state only", lambda log: log.bmc(10, A, "status", took=.5).off(10.4, B), PASS),
 ])
 def test_a_device_cuts_the_power_of_its_own_node(what, build, verdict):
-    finding = build(base()).end(10.6).check(FENCE)
-    assert finding.verdict is verdict, finding.reason
+    result = build(base()).end(10.6).check(FENCE)
+    assert result.verdict is verdict, result.reason
     if verdict is FAIL:
-        assert "wired to another node" in finding.reason
+        assert "wired to another node" in result.reason
 
 
 def _plugged(log: Log, *steps: tuple[float, str, bool]) -> Log:
@@ -355,6 +355,6 @@ def test_a_node_with_two_power_supplies_is_off_when_both_are(what, build, verdic
     supplies = {"outlets": {1: A, 2: B}}
     raw = topology().model_dump(mode="json", exclude_unset=True) | {"fencing": {
         "method": "levels", "levels": [["left", "right"]], "pdus": {"left": supplies, "right": supplies}}}
-    finding = build(Log(parse_topology(raw, "a test")).baseline()).end(120).check(FENCE)
-    assert finding.verdict is verdict, finding.reason
-    assert verdict is PASS or "left at 9.000 s, right at 9.600 s" in finding.reason
+    result = build(Log(parse_topology(raw, "a test")).baseline()).end(120).check(FENCE)
+    assert result.verdict is verdict, result.reason
+    assert verdict is PASS or "left at 9.000 s, right at 9.600 s" in result.reason

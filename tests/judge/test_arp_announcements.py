@@ -1,4 +1,4 @@
-"""A new owner announces itself: red, green, and where it can't be told."""
+"""Tests of the invariant "new owner announces itself"."""
 
 from __future__ import annotations
 
@@ -48,18 +48,18 @@ def base() -> Log:
     ("a stalled BMC sees no wire anyway", lambda log: log.add(11.5, "bmc", None, "observer.stall", seconds=0.9), FAIL),
 ])
 def test_a_takeover(what, build, verdict):
-    finding = build(base()).end(40).check(CHECK)
-    assert finding.verdict is verdict, finding.reason
+    result = build(base()).end(40).check(CHECK)
+    assert result.verdict is verdict, result.reason
 
 
 def test_the_reason_names_who_took_what_from_whom():
-    finding = base().end(40).check(CHECK)
+    result = base().end(40).check(CHECK)
     for word in (A, B, VIP, "10.000 s", "to nobody", "2 s"):
-        assert word in finding.reason
+        assert word in result.reason
     assert "0.300 s" in base().sent(10.3, B).end(40).check(CHECK).reason
 
 
-def test_where_no_cable_was_watched_nothing_is_proven_but_what_was_heard_counts():
+def test_a_missing_announcement_is_unknown_if_the_link_was_not_observed():
     def log():
         return Log().baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
     assert log().end(40).check(CHECK).verdict is UNKNOWN
@@ -67,12 +67,12 @@ def test_where_no_cable_was_watched_nothing_is_proven_but_what_was_heard_counts(
     assert log().agent_settings(10.5).end(40).check(CHECK).verdict is UNKNOWN
 
 
-def test_a_log_that_ends_before_it_was_due_leaves_it_open():
+def test_a_log_that_ends_before_the_deadline_is_unknown():
     log = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 10, A, B).vip(9.5, A, False).vip(10, B).end(10.5)
     assert log.check(CHECK).verdict is UNKNOWN
 
 
-def test_a_guest_that_was_not_run_has_the_time_that_it_lost_and_no_more():
+def test_a_starved_guest_gets_exactly_the_time_that_it_lost():
     def log():
         return (Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 10, A, B).ticks(12, 40, A, B)
                 .vip(9.5, A, False).vip(10, B))
@@ -81,7 +81,7 @@ def test_a_guest_that_was_not_run_has_the_time_that_it_lost_and_no_more():
     assert log().end(40).check(CHECK).verdict is FAIL
 
 
-def test_what_is_no_takeover_is_not_judged():
+def test_only_takeovers_are_judged():
     log = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 40, A, B)
     assert log.end(40).check(CHECK).reason == "no address was taken over"
     back = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, A)
@@ -92,8 +92,8 @@ def test_what_is_no_takeover_is_not_judged():
 
 def test_each_takeover_counts():
     log = base().sent(10.1, B).vip(20, B, False).vip(20.5, A).end(40)
-    finding = log.check(CHECK)
-    assert finding.verdict is FAIL and f"{A} took {VIP}" in finding.reason
+    result = log.check(CHECK)
+    assert result.verdict is FAIL and f"{A} took {VIP}" in result.reason
 
 
 def test_emulated_machines_have_longer():
@@ -102,12 +102,12 @@ def test_emulated_machines_have_longer():
     assert log.end(40).check(CHECK).verdict is PASS
 
 
-def test_a_green_run_is_green_for_it():
+def test_a_good_run_passes():
     assert green().check(CHECK).verdict is PASS
     assert logs.farm() and Log(logs.farm()).baseline().ready(1).end(9).check(CHECK).verdict is PASS
 
 
-def test_what_the_host_took_is_no_ones_lateness_and_excuses_no_more():
+def test_host_delay_makes_a_late_announcement_unknown_only_if_it_explains_it():
     def waited(log, seconds):
         return log.add(13, "host", None, "host.waited", over=3.0, seconds={B: seconds})
     assert waited(base().sent(13.5, B), 2.5).end(40).check(CHECK).verdict is UNKNOWN

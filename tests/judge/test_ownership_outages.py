@@ -1,4 +1,4 @@
-"""A service is there when a node has all its parts: also those that nobody asks."""
+"""Tests that a service is up only while one node runs all its resources, probed or not."""
 
 from __future__ import annotations
 
@@ -45,12 +45,12 @@ def taken_over(again: float | None, data: float | None = 0.01) -> Two:
     (taken_over(None), 18, UNKNOWN),  # its budget is not used up yet
     (taken_over(12.1, data=5), 40, PASS), (taken_over(12.1, data=30), 40, FAIL),
     (taken_over(12.1, data=None), 40, FAIL)])
-def test_what_no_client_asks_is_to_be_there_too(log, end, verdict):
-    finding = log.end(end).check(LIVENESS)
-    assert finding.verdict is verdict, finding.reason
+def test_unprobed_resources_must_run_too(log, end, verdict):
+    result = log.end(end).check(LIVENESS)
+    assert result.verdict is verdict, result.reason
 
 
-def test_what_is_lost_as_the_cluster_is_found_ready_is_lost():
+def test_a_loss_at_the_moment_of_readiness_counts():
     """In virtual time the first fault has the same stamp; the service had started half a second before."""
     log = Log(topology(budget=30)).baseline(B).listen(0.02, B, False).listen(0.7, B).ready(1).fault(
         1, "power-cut", B, cost=Impact(lost=frozenset({B}))).off(1, B, "power_off").quorum(2, A, True, A)

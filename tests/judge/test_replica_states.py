@@ -1,4 +1,4 @@
-"""A source that is lost in the middle of a resync: what is half filled can't be promoted, and nobody owes it."""
+"""Tests of the exemption for a DRBD replica whose sync source is lost during a resync."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import pytest
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
-from tests.judge.test_replicas import ONE, OTHER, drbd
+from tests.judge.test_drbd_replicas import ONE, OTHER, drbd
 
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
 CUT = Impact(disturbed=frozenset({"ledger"}))
@@ -64,11 +64,11 @@ def returned(log: Log, t: float) -> Log:
     ("behind, as it was off until just now", lambda log: returned(log, 18), PASS),
     ("behind, though it had the time to catch up", lambda log: returned(log, 12), FAIL),
 ])
-def test_whether_the_other_node_owes_the_service(what, build, verdict):
-    finding = lost(build(begun()), 90).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
+def test_whether_the_other_node_is_required_to_run_the_service(what, build, verdict):
+    result = lost(build(begun()), 90).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
 
 
-def test_who_was_not_promoted_is_owed_once_the_source_is_back():
-    finding = lost(disk(begun(), 10, "Inconsistent"), 399).check("liveness at the end")
-    assert finding.verdict is FAIL, finding.reason
+def test_the_service_is_required_again_once_the_sync_source_is_back():
+    result = lost(disk(begun(), 10, "Inconsistent"), 399).check("liveness at the end")
+    assert result.verdict is FAIL, result.reason

@@ -1,4 +1,4 @@
-"""Whether the cluster was whole again, and for how long it had no full standby."""
+"""Tests of the invariant "whole again" and of the redundancy figures."""
 
 from __future__ import annotations
 
@@ -21,31 +21,31 @@ def closed(log: Log | None = None, problems: list[str] | None = None, **told) ->
         "seconds": 1.0, "within": 240.0, "problems": problems or [], "switched_on": [], "cleaned": []} | told)
 
 
-def test_a_whole_cluster():
-    finding = closed().check("whole again")
-    assert (finding.verdict, finding.reason) == (PASS, "the cluster was whole 1.0 s after the faults were healed")
+def test_a_recovered_cluster():
+    result = closed().check("whole again")
+    assert (result.verdict, result.reason) == (PASS, "the cluster recovered 1.0 s after the faults were healed")
 
 
-def test_what_is_missing_breaks_the_promise_and_is_said():
+def test_remaining_problems_are_a_violation_and_are_named():
     judgement = judge(closed(problems=["rs-01 is not online", "r0 on rs-02 is StandAlone"], seconds=240.1).events,
                       topology())
     assert judgement.verdict is FAIL
-    assert judgement.reason == ("whole again: not whole 240.1 s after the faults were healed, 240 s are allowed: "
+    assert judgement.reason == ("whole again: not recovered 240.1 s after the faults were healed, 240 s are allowed: "
                                 "rs-01 is not online; r0 on rs-02 is StandAlone")
 
 
-def test_who_is_shot_for_an_old_fault_after_all_was_whole():
+def test_a_fencing_for_an_old_fault_after_the_recovery():
     """The heartbeat was back before the order to shoot went out, and nobody took it back."""
     log = closed(green())
     log.events = [event for event in log.events if event.kind != "scenario.end"]
-    finding = log.bmc(23, A).off(23.1, A).end(25).check("whole again")
-    assert finding.verdict is FAIL and f"lost {A} at 23.100 s, with no fault left" in finding.reason
+    result = log.bmc(23, A).off(23.1, A).end(25).check("whole again")
+    assert result.verdict is FAIL and f"lost {A} at 23.100 s, with no fault left" in result.reason
 
 
-def test_what_an_administrator_did_is_said():
-    finding = closed(switched_on=[A], cleaned=["web-nginx_monitor_0 on rs-01: error"]).check("whole again")
-    assert finding.verdict is PASS
-    assert finding.reason.endswith("rs-01 was left off and switched on by hand; failures were cleaned up: "
+def test_the_reason_lists_manual_actions():
+    result = closed(switched_on=[A], cleaned=["web-nginx_monitor_0 on rs-01: error"]).check("whole again")
+    assert result.verdict is PASS
+    assert result.reason.endswith("rs-01 was left off and switched on by hand; failures were cleaned up: "
                                    "web-nginx_monitor_0 on rs-01: error")
 
 
@@ -53,9 +53,9 @@ def test_a_fault_that_could_not_be_healed_leaves_it_open_and_hides_nothing():
     def unhealed(log: Log) -> Log:
         log.fault(20.5, "standby", B, id=7).add(21, "scenario", None, "healing", faults=["standby"])
         return log.add(21.5, "fault", None, "fault.unhealed", id=7, reason="rs-02 does not answer")
-    finding = unhealed(green()).check("whole again")
-    assert finding.verdict is UNKNOWN
-    assert "the fault standby on rs-02 could not be healed: rs-02 does not answer" in finding.reason
+    result = unhealed(green()).check("whole again")
+    assert result.verdict is UNKNOWN
+    assert "the fault standby on rs-02 could not be healed: rs-02 does not answer" in result.reason
     assert judge(unhealed(green()).events, topology()).verdict is UNKNOWN
     # a broken promise of safety, and a step that failed, decide as without it
     assert judge(unhealed(green().mount(16, A)).events, topology()).reason.startswith("single mount")
@@ -70,26 +70,26 @@ def test_a_fault_that_was_healed_at_the_second_try_does_not_leave_it_open():
 
 
 def test_a_log_that_ends_in_the_middle_of_it_leaves_it_open():
-    finding = green().add(21, "scenario", None, "healing", faults=[]).check("whole again")
-    assert finding.verdict is UNKNOWN and "is not told" in finding.reason
+    result = green().add(21, "scenario", None, "healing", faults=[]).check("whole again")
+    assert result.verdict is UNKNOWN and "does not say" in result.reason
 
 
 @pytest.mark.parametrize(("log", "why"), [
     (green(), "the log was closed before anything was healed"),
     (green().add(22, "scenario", None, "whole", skipped="the run was FAIL before (steps)"), "the run was FAIL before")])
-def test_where_it_was_not_asked_for_that_is_said(log, why):
-    finding = log.check("whole again")
-    assert finding.verdict is PASS and finding.reason.startswith(f"not asked for: {why}")
+def test_the_reason_says_why_the_check_was_skipped(log, why):
+    result = log.check("whole again")
+    assert result.verdict is PASS and result.reason.startswith(f"not checked: {why}")
 
 
-def test_a_break_that_is_expected():
+def test_an_expected_violation():
     assert judge(closed(problems=["x"]).expect_break("whole again").events, topology()).verdict is PASS
     assert judge(closed().expect_break("whole again").events, topology()).verdict is FAIL
     # it excuses nothing else
     assert judge(closed(green().mount(16, A), ["x"]).expect_break("whole again").events, topology()).verdict is FAIL
 
 
-def test_what_the_healing_cost_is_no_failover_time_but_must_be_in_time():
+def test_an_outage_during_healing_is_no_failover_time_but_has_a_budget():
     def log(until: float, budget: float = 10.0) -> Log:
         made = Log(topology(budget=budget)).baseline().ready(0.5).good(0, 22, A)
         made.add(20, "scenario", None, "healing", faults=[])
@@ -100,7 +100,7 @@ def test_what_the_healing_cost_is_no_failover_time_but_must_be_in_time():
     assert judgement.figures["longest_outage_s"] == 0.0 and judgement.figures["outages"] == 0
     assert judgement.figures["healing_outage_s"] == pytest.approx(2, abs=0.1)
     late = judge(log(40).events, topology())
-    assert {finding.check: finding.verdict for finding in late.results}["liveness at the end"] is FAIL
+    assert {result.check: result.verdict for result in late.results}["liveness at the end"] is FAIL
 
 
 def test_the_figures_say_how_long_the_end_took():
@@ -145,7 +145,7 @@ def test_a_log_that_ends_before():
     assert found["restored_s"] is None and found["seconds"] == 15 and found["after_heal_s"] is None
 
 
-def test_a_node_is_away_until_it_is_a_member():
+def test_a_node_is_down_until_it_is_a_member():
     log = base().off(5, A, "power_off").quorum(6, B, True, B).power(8, A, "on").quorum(9, B, True, A, B)
     assert told(log.quorum(12, A, True, A, B).end(20))["restored_s"] == 12
 
@@ -185,6 +185,6 @@ def test_the_longest_counts():
     (lambda log: log, UNKNOWN), (lambda log: log.add(21.5, "storage", B, "scsi.key", lun="www", registered=True,
                                                      writes=True, preempted=False), PASS),
     (lambda log: log.off(20.2, B, "reset").power(20.5, B, "on"), PASS)])
-def test_who_can_not_write_to_its_disk_is_no_standby(since, verdict):
+def test_a_node_locked_out_of_its_disk_is_no_standby(since, verdict):
     log = green().add(20, "storage", B, "scsi.key", lun="www", registered=False, writes=False, preempted=True)
     assert closed(since(log)).check("whole again").verdict is verdict

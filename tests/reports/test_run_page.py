@@ -1,4 +1,4 @@
-"""The page of a run: complete, self-contained, safe."""
+"""Tests that the page of a run is complete, self-contained and safe."""
 
 from __future__ import annotations
 

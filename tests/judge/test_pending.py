@@ -1,4 +1,4 @@
-"""What is still open when a scenario's steps are done, and until when it is worth waiting."""
+"""Tests of what is still pending after a scenario's last step, and of its deadlines."""
 
 from __future__ import annotations
 
@@ -55,10 +55,10 @@ def test_a_failover_that_is_over_has_settled():
     ("the active node was shot a moment ago", costs(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(
         5.01, A, "power_off"), 5.5,
      [("power-off on rs-01, which may not have shown yet", 9.22),
-      ("the end of rs-01, which may not have shown yet", 6.51), ("an answer of web, which rs-01 had", 15.02)]),
+      ("the stop of rs-01, which may not have shown yet", 6.51), ("an answer of web, which rs-01 had", 15.02)]),
     # seen: somebody's script had it shot, the promise was broken, and 1 s later the log was closed on an open outage
     ("it was shot for nothing", base().good(0, 11.5, A).off(11.5, A), 12,
-     [("the end of rs-01, which may not have shown yet", 13.0)]),
+     [("the stop of rs-01, which may not have shown yet", 13.0)]),
     ("and another one has answered", base().good(0, 11.5, A).off(11.5, A).good(11.6, 12, B), 12, []),
     ("who was shot did not serve", base().good(0, 12, A).off(11.5, B), 12, []),
     # seen: an address was added by hand, and the log closed 0.3 s later: whether it would be announced nobody knew
@@ -103,7 +103,7 @@ def test_a_failover_that_is_over_has_settled():
     ("one that is known not to work", costs(base().good(0, 12, A), 2, "fence-device-dead", B, unfenceable=[B]).add(
         11.5, "bmc", B, "bmc.request", action="reset"), 12, []),
 ])
-def test_what_is_open(what, log, at, wanted):
+def test_pending_items(what, log, at, wanted):
     assert matters(log, at) == wanted
 
 
@@ -113,7 +113,7 @@ def test_what_is_open(what, log, at, wanted):
     ("it has fenced: the same again and again", False, lambda log: log.power(9, A, "on").agent(10, A).off(11, B), None),
     ("alone it has no quorum", True, lambda log: log, None),
 ])
-def test_who_was_fenced_may_fence_when_it_is_back(what, waits, later, due):
+def test_a_fenced_node_may_fence_when_it_is_back(what, waits, later, due):
     """Seen in a cluster without wait_for_all whose servers boot for 30 s: PASS, and half a minute later the other one
     would have been shot."""
     log = costs(base(topology(wait_for_all=waits)).good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A)
@@ -138,7 +138,7 @@ def test_a_service_that_answers_and_takes_no_record_is_waited_for_too():
     assert [what for what, _ in matters(log, 12)] == ["web, which does not answer"]
 
 
-def test_an_outage_that_is_excused_or_expected_is_not_waited_for():
+def test_an_exempt_or_expected_outage_is_not_waited_for():
     both = costs(costs(base().good(0, 5, A), 5, "power-off", A, lost=[A]), 5, "power-off", B, lost=[B], id=2)
     assert matters(both.bad(5.1, 12, took=0.001), 12) == []
     log = base().good(0, 5, A).bad(5, 12, took=0.001)
@@ -157,11 +157,11 @@ def test_delays_of_fencing_and_sbds_own_time_are_added():
 
 @pytest.mark.parametrize(("name", "seconds"), [
     ("web-iscsi", 4.2), ("web-nfs-heartbeat", 5.0), ("lvs-keepalived", 3.6)])
-def test_what_each_stack_takes_to_notice(name, seconds):
+def test_the_detection_time_of_each_stack(name, seconds):
     assert detection_s(load_topology(name)) == pytest.approx(seconds)
 
 
-def test_of_what_real_servers_answer_the_director_must_be_another():
+def test_replies_of_real_servers_count_only_through_a_new_director():
     about = load_topology("lvs-keepalived")
     vip, web = "192.168.70.200", "www1"
     first, second = about.cluster_nodes
@@ -179,7 +179,7 @@ def test_of_what_real_servers_answer_the_director_must_be_another():
     assert matters(log(True), 11) == []
 
 
-def test_of_a_service_on_all_nodes_one_that_is_left_must_answer():
+def test_a_survivor_must_answer_for_a_service_on_all_nodes():
     log = costs(base(farm()).good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off")
     assert ("an answer of web, which rs-01 had", 15.02) in matters(log, 11)
     assert matters(log.good(8, 12, B), 12) == []
@@ -201,7 +201,7 @@ def test_a_cluster_without_fencing_still_takes_its_time_to_notice():
     assert matters(log, 8) == [("cut-off on rs-02, which may not have shown yet", 9.22)]
 
 
-def test_what_tells_that_it_is_worth_looking_again():
+def test_events_that_may_change_what_is_pending():
     events = {event.kind: event for event in green().events if event.data.get("ok", True)}
     always = {"power.on", "power.off", "mount", "address", "listen", "quorum", "agent.start", "bmc.request", "bmc.done",
               "fault.healed"}

@@ -1,4 +1,4 @@
-"""A service that fails a part of what it is asked: as good as away for those clients."""
+"""Tests of a service that keeps failing a share of its requests."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
     ("things are slower", 40, 8, Impact(slower_s=0.3), PASS),
     ("something is wrong with who has it", 40, 8, Impact(victims=frozenset({A})), PASS),
 ])
-def test_a_part_that_fails_all_the_time_is_no_hiccup(what, until, share, cost, verdict):
+def test_a_persistent_share_of_failures_violates_liveness(what, until, share, cost, verdict):
     log = Log().baseline().ready(1).fault(5, "a fault", B, cost=cost)
     for step in range(1200):
         sent = 1 + step / 20
         is_good = not 5 < sent < until or step % share
         log.request(sent, 0.004 if is_good else 0.5, bool(is_good), A if is_good else None)
-    finding = log.end(61).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
-    assert verdict is PASS or "all the time" in finding.reason
+    result = log.end(61).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
+    assert verdict is PASS or " requests from " in result.reason

@@ -1,4 +1,4 @@
-"""No lost acknowledgement: what turns it red, and what must not."""
+"""Tests of the invariant "no lost acknowledgement"."""
 
 from __future__ import annotations
 
@@ -18,39 +18,39 @@ ALL = [[1, A, 1], [2, A, 2], [3, A, 3], [4, A, 4], [5, B, 1]]
 
 
 def red(log: Log, *words: str) -> None:
-    finding = log.check(CHECK)
-    assert finding.verdict is Verdict.FAIL, finding.reason
-    assert finding.evidence
+    result = log.check(CHECK)
+    assert result.verdict is Verdict.FAIL, result.reason
+    assert result.evidence
     for word in words:
-        assert word in finding.reason
+        assert word in result.reason
 
 
 def fine(log: Log) -> None:
-    finding = log.check(CHECK)
-    assert finding.verdict is Verdict.PASS, finding.reason
+    result = log.check(CHECK)
+    assert result.verdict is Verdict.PASS, result.reason
 
 
 def test_without_a_ledger_nothing_is_judged():
     assert "not judged" in green().check(CHECK).reason
 
 
-def test_all_is_there_with_or_without_what_got_no_answer():
+def test_unacknowledged_records_may_be_present_or_missing():
     fine(written().read_back(20, *ALL))
     fine(written().read_back(20, *[record for record in ALL if record[0] != 4]))
 
 
 def test_a_lost_acknowledgement():
-    red(written().read_back(20, ALL[0], ALL[1], ALL[4]), "1 acknowledged records of web are lost (3)", A)
+    red(written().read_back(20, ALL[0], ALL[1], ALL[4]), "1 acknowledged records of web were lost (3)", A)
     red(written().read_back(20), "4 acknowledged", "(1 to 5)")
 
 
-def test_what_was_acknowledged_in_a_quiet_hour_is_looked_for_too():
+def test_records_from_a_thinned_part_of_the_log_are_checked():
     def log() -> Log:
         quiet = green().append(1, 1, A).append(3, 9, A)
         return quiet.add(2.9, "scenario", None, "quiet", since_ns=ns(1), nodes=[], services=[], records={"web": [2, 8]})
     there = [[number, A, number] for number in range(1, 10)]
     fine(log().read_back(20, *there))
-    red(log().read_back(20, *there[:4], *there[6:]), "2 acknowledged records of web are lost (5 to 6)")
+    red(log().read_back(20, *there[:4], *there[6:]), "2 acknowledged records of web were lost (5 to 6)")
 
 
 def test_a_record_that_is_there_twice():
@@ -59,10 +59,10 @@ def test_a_record_that_is_there_twice():
 
 
 def test_records_out_of_order():
-    red(written().read_back(20, ALL[0], ALL[2], ALL[1], ALL[4]), "record 2 of web stands after record 3")
+    red(written().read_back(20, ALL[0], ALL[2], ALL[1], ALL[4]), "record 2 of web comes after record 3")
 
 
-def test_a_late_record_without_an_answer_may_stand_anywhere():
+def test_an_unacknowledged_record_may_be_anywhere():
     fine(written().read_back(20, *ALL[:3], ALL[4], ALL[3]))
 
 
@@ -71,21 +71,21 @@ def test_a_record_that_nobody_wrote():
     red(written().read_back(20, *ALL, [None, "\x00\x00", None]), "a line that nobody wrote")
 
 
-def test_zeros_may_stand_for_what_was_not_acknowledged_and_for_nothing_else():
+def test_zeros_may_replace_only_an_unacknowledged_record():
     """Seen: a false alarm, where an NFS server had refused three records."""
     zeros = [None, "\x00" * 9, None]
     fine(written().read_back(20, *ALL[:3], zeros, ALL[4]))
-    red(written().read_back(20, *ALL[:2], zeros, ALL[4]), "1 acknowledged records of web are lost (3)")
+    red(written().read_back(20, *ALL[:2], zeros, ALL[4]), "1 acknowledged records of web were lost (3)")
     red(written().read_back(20, *ALL[:2], zeros, *ALL[2:]), "a line that nobody wrote")
     assert written().read_back(20, zeros, *ALL).check(CHECK).verdict is Verdict.UNKNOWN, "of an earlier scenario"
     red(written().read_back(20, *ALL[:3], [None, "\x00x", None], ALL[4]), "a line that nobody wrote")
 
 
-def test_a_record_under_way_when_it_was_read():
+def test_a_record_in_flight_during_the_read():
     fine(written().read_back(20, *ALL, [6, B, 2]))
 
 
-def test_what_was_acknowledged_after_the_reading_is_not_missed_in_it():
+def test_a_record_acknowledged_after_the_read_is_not_missing():
     fine(written().read_back(8, *ALL[:3]).read_back(20, *ALL))
 
 
@@ -101,26 +101,26 @@ def test_a_record_from_before_the_fencing_that_was_answered_late():
 
 
 def test_nobody_read_it_back():
-    finding = written().check(CHECK)
-    assert finding.verdict is Verdict.UNKNOWN
+    result = written().check(CHECK)
+    assert result.verdict is Verdict.UNKNOWN
     log = written().add(20, "client", None, "ledger.unread", service="web", error="timed out")
     assert "timed out" in log.check(CHECK).reason
 
 
-def test_records_of_an_earlier_scenario_are_not_asked_for():
+def test_records_of_an_earlier_scenario_are_ignored():
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).append(5, 11, A)
     fine(log.read_back(20, *[[number, A, number] for number in range(1, 12)]).end(25))
 
 
 def test_the_evidence_leaves_the_records_out():
-    finding = written().read_back(20).check(CHECK)
-    assert all(isinstance(event["data"].get("records", 0), int) for event in finding.evidence)
-    assert finding.at_ns == ns(1.01)
+    result = written().read_back(20).check(CHECK)
+    assert all(isinstance(event["data"].get("records", 0), int) for event in result.evidence)
+    assert result.at_ns == ns(1.01)
 
 
-def test_what_was_read_in_the_middle_says_nothing_of_what_was_acknowledged_later():
+def test_an_early_read_does_not_verify_later_records():
     log = written().read_back(13, *ALL).append(14, 6, B)
     fine(log)
-    finding = log.add(24, "client", None, "ledger.unread", service="web", error="no answer").check(CHECK)
-    assert finding.verdict is Verdict.UNKNOWN and "1 records of web were acknowledged after" in finding.reason
+    result = log.add(24, "client", None, "ledger.unread", service="web", error="no answer").check(CHECK)
+    assert result.verdict is Verdict.UNKNOWN and "1 records of web were acknowledged after" in result.reason
     fine(log.read_back(24.5, *ALL, [6, B, 2]))

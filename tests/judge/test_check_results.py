@@ -1,4 +1,4 @@
-"""Order and overlap within error bounds, to the nanosecond; and how findings are put together."""
+"""Tests of order and overlap within error bounds, and of how problems become a check result."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def test_overlap(one, other, expected, at):
     assert check_overlap(one, other) == (expected, at)
 
 
-def test_the_worst_decides_and_of_those_the_first():
+def test_the_earliest_of_the_most_severe_problems_decides():
     tally = Tally("x")
     tally.add(UNKNOWN, 1, "early")
     tally.add(FAIL, 5, "late")

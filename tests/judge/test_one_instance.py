@@ -1,4 +1,4 @@
-"""One instance: the daemon of a group on two nodes."""
+"""Tests of the invariant "one instance"."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
     ("before the cluster was ready, too", lambda log: log.listen(0.5, B).listen(1.5, B, False), FAIL),
 ])
 def test_a_daemon(what, build, verdict):
-    finding = build(Log().baseline().ready(2)).end(60).check(CHECK)
-    assert finding.verdict is verdict, finding.reason
+    result = build(Log().baseline().ready(2)).end(60).check(CHECK)
+    assert result.verdict is verdict, result.reason
 
 
 def test_the_reason_names_the_daemon_and_both_nodes():
@@ -40,7 +40,7 @@ def test_the_reason_names_the_daemon_and_both_nodes():
         assert word in reason
 
 
-def test_what_runs_on_every_node_is_left_out():
+def test_applications_that_run_on_every_node_are_ignored():
     log = Log(logs.farm()).baseline().ready(2).listen(5, B).end(60)
     assert log.check(CHECK).verdict is PASS
 

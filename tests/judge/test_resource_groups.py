@@ -1,4 +1,4 @@
-"""A group's order and its togetherness: each rule red and green."""
+"""Tests of the invariants "start order" and "group together"."""
 
 from __future__ import annotations
 
@@ -48,15 +48,15 @@ def about(**service) -> Log:
     ("the whole failover of the heartbeat cut", green, PASS),
 ])
 def test_start_order(what, build, verdict):
-    finding = judged(build(), ORDER)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build(), ORDER)
+    assert result.verdict is verdict, result.reason
 
 
 def test_a_wrong_order_is_named():
-    finding = judged(fenced().vip(12, B).mount(13.5, B).listen(14, B), ORDER)
+    result = judged(fenced().vip(12, B).mount(13.5, B).listen(14, B), ORDER)
     for word in (B, "took 192.168.98.244 at 12.000 s", "mounted /srv/www only at 13.500 s", "web"):
-        assert word in finding.reason
-    assert [(event["kind"], event["t_ns"]) for event in finding.evidence][:1] == [("address", 5_012_000_000_000)]
+        assert word in result.reason
+    assert [(event["kind"], event["t_ns"]) for event in result.evidence][:1] == [("address", 5_012_000_000_000)]
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -73,26 +73,26 @@ def test_a_wrong_order_is_named():
     ("the whole failover of the heartbeat cut", green, PASS),
 ])
 def test_group_together(what, build, verdict):
-    finding = judged(build(), TOGETHER)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build(), TOGETHER)
+    assert result.verdict is verdict, result.reason
 
 
-def test_a_group_apart_is_named():
-    finding = judged(base().listen(10, A, False).listen(12, B), TOGETHER)
-    for word in ("web was torn apart from 12.000 s to 60.000 s", A, B, "opened port 80"):
-        assert word in finding.reason
+def test_the_reason_names_a_split_group():
+    result = judged(base().listen(10, A, False).listen(12, B), TOGETHER)
+    for word in ("web was split over two nodes from 12.000 s to 60.000 s", A, B, "opened port 80"):
+        assert word in result.reason
 
 
 def test_keepalived_has_no_groups():
     log = Log(load_topology("haproxy-keepalived")).listen(1, "lb1").listen(1, "lb2")
     log = log.add(2, "guest", "lb1", "address", 0.02, ip="192.168.71.200", device="eth1", present=True).end(9)
     for check in (ORDER, TOGETHER):
-        finding = log.check(check)
-        assert finding.verdict is PASS
-        assert "not judged" in finding.reason
+        result = log.check(check)
+        assert result.verdict is PASS
+        assert "not judged" in result.reason
 
 
-def test_a_port_of_two_services_tells_of_neither():
+def test_a_port_shared_by_two_services_is_ignored():
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["other"] = {"group": [{"kind": "vip", "address": "192.168.98.245"},
                                           {"kind": "daemon", "name": "nginx", "port": 80, "document_root": "/srv"}],

@@ -1,4 +1,4 @@
-"""The membership settles and the cluster answers: red, green, and what excuses what."""
+"""Tests of the invariants "membership settles" and "cluster answers"."""
 
 from __future__ import annotations
 
@@ -47,7 +47,6 @@ def stood_still(log: Log) -> Log:
     ("one is lost", lambda log: fault(log, 10, **CUT).quorum(12, B, True, B, C).quorum(12, C, True, B, C), PASS),
     ("without end", lambda log: flap(fault(log, 10, **CUT), 12, 60), FAIL),
     ("for as long as it may", lambda log: flap(fault(log, 10, **CUT), 12, 21), PASS),
-    ("a fault that does not say what it costs", lambda log: flap(fault(log, 10), 12, 60), UNKNOWN),
     ("before any fault", lambda log: flap(log, 20, 60), FAIL),
     ("while links lose a part", lambda log: flap(fault(log, 10, cost={"restless": True}), 12, 60), PASS),
     ("while links are unsteady", lambda log: flap(fault(log, 10, cost={"unsteady": [["heartbeat", A, B]]}), 12, 60),
@@ -91,16 +90,16 @@ def stood_still(log: Log) -> Log:
         for t in range(20, 60, 3)] and log, PASS),
 ])
 def test_the_membership(what, build, verdict):
-    finding = build(trio()).end(60).check(SETTLES)
-    assert finding.verdict is verdict, finding.reason
+    result = build(trio()).end(60).check(SETTLES)
+    assert result.verdict is verdict, result.reason
 
 
-def test_the_reason_says_who_how_often_and_how_long_it_may_take():
+def test_the_reason_gives_node_frequency_and_settling_time():
     reason = flap(fault(trio(), 10, **CUT), 12, 60).end(60).check(SETTLES).reason
     assert C in reason and "one every 2.8 s" in reason and "within 11 s" in reason
 
 
-def test_what_it_may_take_follows_the_stack():
+def test_the_settling_time_follows_from_the_stack():
     assert logs.topology().stack.forming_s == pytest.approx(2.2)
     assert load_topology("mysql-drbd-heartbeat").stack.forming_s == pytest.approx(3.5)
     assert load_topology("lvs-keepalived").stack.forming_s is None
@@ -109,7 +108,7 @@ def test_what_it_may_take_follows_the_stack():
     assert slow.end(60).check(SETTLES).verdict is PASS
 
 
-def test_the_green_run_settles():
+def test_the_good_run_settles():
     assert green().check(SETTLES).verdict is PASS
 
 
@@ -144,8 +143,8 @@ def told(log: Log, t: float) -> Log:
     ("a fault that does not", lambda log: silent(fault(log, 10, **CUT), 20, 45), FAIL),
 ])
 def test_a_silent_cluster(what, build, verdict):
-    finding = build(Log().baseline().ready(2)).end(60).check(ANSWERS)
-    assert finding.verdict is verdict, finding.reason
+    result = build(Log().baseline().ready(2)).end(60).check(ANSWERS)
+    assert result.verdict is verdict, result.reason
 
 
 def test_the_budget_is_the_longest_of_its_services():
@@ -154,7 +153,7 @@ def test_the_budget_is_the_longest_of_its_services():
     assert silent(Log(logs.topology(budget=30)).baseline().ready(2), 20, 45).end(60).check(ANSWERS).verdict is PASS
 
 
-def test_what_the_host_took_leaves_both_open_and_excuses_no_more():
+def test_host_delay_makes_both_unknown_only_if_it_explains_them():
     def waited(log, share):
         for t in range(21, 60):
             log.add(t, "host", None, "host.waited", over=1.0, seconds={A: share})

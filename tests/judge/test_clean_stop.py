@@ -1,4 +1,4 @@
-"""A cluster that does not stop when its administrator tells it to: its failure, and no fault that took no effect."""
+"""Tests of the invariant "stops when told"."""
 
 from __future__ import annotations
 
@@ -35,5 +35,5 @@ def test_a_cluster_that_does_not_stop(what, log, verdict):
     judgement = judge(built.events, built.topology)
     assert judgement.verdict is verdict, judgement.reason
     if verdict is Verdict.FAIL:
-        assert judgement.reason == (f"stops when told: software-stop on {A}: told to at 20.000 s, the cluster had not "
+        assert judgement.reason == (f"stops when told: software-stop on {A}: requested at 20.000 s, the cluster had not "
                                     f"done it 90.0 s later ({WAITED})")

@@ -1,4 +1,4 @@
-"""The serving side survives a split, where the topology promises it."""
+"""Tests of the invariant "serving side survives"."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ import pytest
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, topology
-from tests.judge.test_fencings import deaf, shot
-from tests.judge.test_moves import mended
+from tests.judge.test_fencing_causes import deaf, shot
+from tests.judge.test_interruption_causes import mended
 
 SURVIVES = "serving side survives"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
@@ -39,18 +39,18 @@ def cut(log: Log) -> Log:
      PASS),
 ])
 def test_serving_side_survives(what, build, verdict):
-    finding = build().end(300).check(SURVIVES)
-    assert finding.verdict is verdict, finding.reason
+    result = build().end(300).check(SURVIVES)
+    assert result.verdict is verdict, result.reason
 
 
-def test_who_served_and_was_fenced_is_named():
-    finding = shot(cut(base()), 13, A).end(60).check(SURVIVES)
+def test_the_reason_names_the_fenced_serving_node():
+    result = shot(cut(base()), 13, A).end(60).check(SURVIVES)
     for word in (f"{A}, which had web, was fenced at 13.000 s", f"network-cut on {B}"):
-        assert word in finding.reason
-    assert "leaves it open" in base(survivor="any").end(9).check(SURVIVES).reason
+        assert word in result.reason
+    assert "does not say which side" in base(survivor="any").end(9).check(SURVIVES).reason
 
 
-def test_services_on_both_sides_leave_it_open():
+def test_a_split_with_services_on_both_sides_is_not_judged():
     log = cut(base(4, policy="qdevice"))
     assert C in log.topology.cluster_nodes
     log.vip(5, A, False).mount(5, A, False)  # nobody has it as a whole

@@ -1,4 +1,4 @@
-"""Fenced only for cause, and once for each: every rule red and green."""
+"""Tests of the invariants "fenced only for cause" and "one fault, one fencing"."""
 
 from __future__ import annotations
 
@@ -165,26 +165,26 @@ def loop() -> Log:
     ("before the first fault, which another promise judges", lambda: shot(base(), 13, A), PASS),
 ])
 def test_fenced_only_for_cause(what, build, verdict):
-    finding = judged(build(), CAUSE)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build(), CAUSE)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("fenced", "verdict"), [(45, PASS), (16, FAIL)])
-def test_who_waited_for_another_nodes_fencing_may_fail_to_stop_its_file_system(fenced, verdict):
+def test_a_node_with_a_frozen_file_system_may_be_fenced(fenced, verdict):
     """rs-02 lost its power and could not be fenced for long; its checks failed, and it shoots rs-01 when it is back."""
     log = lost().fault(10.6, "power-off", B, cost=Impact(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
     log.quorum(fenced + 4, B, True, A, B).quorum(fenced + 4, A, True, A, B)
-    finding = judged(shot(log, fenced + 12, A), CAUSE)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(shot(log, fenced + 12, A), CAUSE)
+    assert result.verdict is verdict, result.reason
 
 
-def test_who_was_fenced_without_a_cause_is_named():
-    finding = judged(shot(base().fault(10, "config-change", cost=HARMLESS), 24, B), CAUSE)
-    for word in (B, "was fenced at 24.000 s", "config-change is no reason"):
-        assert word in finding.reason
-    assert [event["kind"] for event in finding.evidence] == ["bmc.request", "power.off"]
+def test_the_reason_names_the_node_fenced_without_a_cause():
+    result = judged(shot(base().fault(10, "config-change", cost=HARMLESS), 24, B), CAUSE)
+    for word in (B, "was fenced at 24.000 s", "config-change does not justify"):
+        assert word in result.reason
+    assert [event["kind"] for event in result.evidence] == ["bmc.request", "power.off"]
     after = judged(shot(base().fault(10, "config-change", healed=12, cost=HARMLESS), 100, B), CAUSE)
-    assert "with no fault in force" in after.reason
+    assert "with no fault active" in after.reason
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -222,34 +222,34 @@ def test_who_was_fenced_without_a_cause_is_named():
         25, C, None), FAIL),
 ])
 def test_one_fault_one_fencing(what, build, verdict):
-    finding = judged(build(), ONCE)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build(), ONCE)
+    assert result.verdict is verdict, result.reason
 
 
 def test_a_fence_loop_is_named():
-    finding = judged(loop(), ONCE)
+    result = judged(loop(), ONCE)
     for word in (f"{B}, which had survived the fencing of {A}, was fenced at 32.100 s", f"network-cut on {A}"):
-        assert word in finding.reason
+        assert word in result.reason
     again = judged(shot(shot(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A), ONCE)
     for word in (f"{A} was fenced again at 40.000 s", f"hang on {A}", "had been fenced at 13.000 s"):
         assert word in again.reason
 
 
-def test_a_majority_that_is_off_leaves_nobody_to_go_on():
+def test_no_side_survives_if_the_majority_is_off():
     log = base(3).fault(10, "power-cut", B, id=2, cost=Impact(lost=frozenset({B}))).off(10, B, "power_off")
     log.fault(20, "network-cut", A, cost=deaf(A)).end(60)
     causes = Causes(build_history(log.events, log.topology))
     assert not causes.splitting(C, ns(22)), "one of three has no quorum: it may fence nobody"
 
 
-def test_the_time_to_answer_is_the_topologys_own():
+def test_the_reaction_time_follows_from_the_topology():
     quick, slow = load_topology("web-iscsi"), load_topology("web-iscsi-sbd")
     assert reaction_time_s(quick) == pytest.approx(1 + 1.2 + 4 + 10)
     assert reaction_time_s(slow) >= reaction_time_s(quick) - 4 + slow.fencing.sbd.watchdog_timeout + slow.fencing.sbd.message_wait
     assert reaction_time_s(load_topology("web-nfs-heartbeat")) > reaction_time_s(load_topology("lvs-keepalived"))
 
 
-def test_what_the_loss_of_most_pills_costs_comes_with_the_disk_that_leaves_too_few():
+def test_the_fault_that_leaves_too_few_sbd_devices_has_the_impact():
     """Of three disks one may be lost, for which nobody resets itself. With the second nobody can be fenced either."""
     sbd = Sbd(luns=("p1", "p2", "p3"), watchdog_timeout=5)
     three = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
@@ -266,7 +266,7 @@ def test_what_the_loss_of_most_pills_costs_comes_with_the_disk_that_leaves_too_f
 
 
 @pytest.mark.parametrize(("written", "verdict"), [(12.9, PASS), (13.5, FAIL)])
-def test_two_whose_pills_crossed_have_raced(written, verdict):
+def test_crossed_poison_pills_are_a_fence_race(written, verdict):
     """A pill is the order; who swallows it is off within a second or two."""
     two = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("pill",)))})
     log = Log(two).baseline().ready(1).fault(10, "network-cut", A, cost=deaf(A)).parted(12, (A,), (B,))
@@ -277,7 +277,7 @@ def test_two_whose_pills_crossed_have_raced(written, verdict):
 @pytest.mark.parametrize(("sbd", "device", "verdict"), [
     (Sbd(watchdog_timeout=8), True, PASS), (Sbd(watchdog_timeout=8), False, FAIL),
     (Sbd(luns=("p",), watchdog_timeout=8), True, FAIL)])
-def test_who_has_no_quorum_resets_itself_where_only_the_watchdog_fences(sbd, device, verdict):
+def test_a_node_without_quorum_resets_itself_with_diskless_sbd(sbd, device, verdict):
     """The quorum device was away, and the other node was shut down for an update."""
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=device))
@@ -286,7 +286,7 @@ def test_who_has_no_quorum_resets_itself_where_only_the_watchdog_fences(sbd, dev
 
 
 @pytest.mark.parametrize(("regained", "verdict"), [(False, FAIL), (True, PASS)])
-def test_who_resets_itself_at_every_boot_for_the_quorum_that_it_never_got_is_in_a_loop(regained, verdict):
+def test_a_reset_at_every_boot_without_quorum_is_a_loop(regained, verdict):
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(
         update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))})
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
@@ -309,8 +309,8 @@ def test_a_node_that_was_told_to_reboot_does_so_once(again, verdict):
     log.off(11, B, "reboot").power(12, B, "on").agent(30, B)
     if again:
         log.off(40, B, "reboot").power(41, B, "on").agent(60, B)
-    finding = judged(log.quorum(80, B, True, A, B), ONCE)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(log.quorum(80, B, True, A, B), ONCE)
+    assert result.verdict is verdict, result.reason
     twice = log.fault(100, "reboot", B, id=2, cost=Impact(left=frozenset({B}))).off(101, B, "reboot")
     assert judged(twice, ONCE).verdict is verdict
 
@@ -322,14 +322,14 @@ def test_a_node_that_was_told_to_reboot_does_so_once(again, verdict):
      PASS),
     ("the other one missed it again", lambda log: log.quorum(24, B, True, B), PASS),
 ])
-def test_who_lost_its_power_and_is_a_member_again_is_not_shot_for_that(what, build, verdict):
+def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(what, build, verdict):
     """Known of Pacemaker: a node that joins is shot, as corosync has it already, and pacemaker's own group not yet."""
     log = base().fault(5, "power-off", A, healed=9, cost=LOST).off(5, A, "power_off").quorum(6, B, True, B)
     log.power(9, A, "on").agent(15, A).parted(20, (A, B))
     at = 21 if what.startswith("a moment") else 27
-    finding = judged(build(log).bmc(at, A).off(at + 0.1, A), CAUSE)
-    assert finding.verdict is verdict, finding.reason
-    assert "it had been back since 20.000 s" in finding.reason or verdict is PASS
+    result = judged(build(log).bmc(at, A).off(at + 0.1, A), CAUSE)
+    assert result.verdict is verdict, result.reason
+    assert "it had been back since 20.000 s" in result.reason or verdict is PASS
 
 
 @pytest.mark.parametrize(("what", "unclean", "back", "fenced", "verdict"), [
@@ -339,7 +339,7 @@ def test_who_lost_its_power_and_is_a_member_again_is_not_shot_for_that(what, bui
     ("for what the cluster found long after the fault", 70, 80, 82, FAIL),
     ("by a peer that had been there all the time", 12, 9, 82, FAIL),
 ])
-def test_who_is_unclean_while_it_is_alone_is_fenced_when_somebody_can(what, unclean, back, fenced, verdict):
+def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(what, unclean, back, fenced, verdict):
     """Found by chaos: a stop failed on the only node that ran, and its peer took 40 s to boot."""
     log = base().fault(2, "power-off", B, id=2, cost=Impact(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
     log.power(back - 5, B, "on").agent(back - 4, B).quorum(back, B, True, A, B)
@@ -355,7 +355,7 @@ def test_who_is_unclean_while_it_is_alone_is_fenced_when_somebody_can(what, uncl
     ("gfs2-iscsi", Impact(unmanaged_on=frozenset({("farm", "gfs-02")})), None, FAIL),
     ("gfs2-iscsi", Impact(unmanaged=frozenset({"farm"})), 8, FAIL), ("gfs2-iscsi", HARMLESS, None, FAIL),
     ("web-iscsi", Impact(unmanaged=frozenset({"web"})), None, FAIL)])
-def test_who_leaves_in_maintenance_with_a_cluster_file_system_mounted_is_fenced(name, cost, healed, verdict):
+def test_a_node_that_leaves_in_maintenance_with_a_cluster_file_system_may_be_fenced(name, cost, healed, verdict):
     """Seen: dlm_controld's "fence request 1 ... procdown", after a reboot."""
     about = load_topology(name)
     node = about.cluster_nodes[0]
@@ -367,7 +367,7 @@ def test_who_leaves_in_maintenance_with_a_cluster_file_system_mounted_is_fenced(
 @pytest.mark.parametrize(("since", "until", "back", "fenced", "verdict"), [
     (5, 20, 28, 21, PASS), (5, 20, 28, 19.9, PASS), (5, 20, 28, 12, FAIL), (5, 20, 15, 21, FAIL),
     (12, 20, 28, 21, FAIL), (5, None, 28, 21, FAIL)])
-def test_who_left_in_maintenance_is_fenced_where_that_ends_before_it_is_back(since, until, back, fenced, verdict):
+def test_a_node_still_down_when_maintenance_ends_may_be_fenced(since, until, back, fenced, verdict):
     """Seen: "node2 will be fenced: fence-node1 is thought to be active there"."""
     log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, cost=Impact(unmanaged=frozenset({"web"})))
     log.fault(10, "software-stop", B, id=2, healed=back, cost=Impact(left=frozenset({B})))

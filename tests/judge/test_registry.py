@@ -1,4 +1,4 @@
-"""A promise is one function: that it is judged, expected, said and on the page comes from there."""
+"""Tests that one decorated function is enough to check, expect and document an invariant."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from fenceline.judge.check_results import Tally
 from fenceline.judge.registry import INVARIANTS, invariant, all_invariants
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import Verdict
-from fenceline.steps.promise_reference import page
+from fenceline.reference.invariants import page
 from tests.judge.logs import A, green
 
 OWN = [one for one in all_invariants() if one.check.__module__.startswith("fenceline.")]
@@ -37,12 +37,12 @@ def verdict(log):
     return judge(log.events, log.topology)
 
 
-def test_it_is_judged_in_its_place(coffee):
-    found = [finding.check for finding in verdict(green()).findings]
+def test_an_invariant_is_checked_in_its_order(coffee):
+    found = [finding.check for finding in verdict(green()).results]
     assert found.index("no second coffee") == found.index("single mount") + 1
 
 
-def test_its_break_is_fail_even_where_the_run_is_broken(coffee):
+def test_a_safety_violation_is_fail_even_in_a_broken_run(coffee):
     log = green().add(20, "guest", A, "coffee").add(21, "guest", A, "coffee")
     assert verdict(log).verdict is Verdict.FAIL
     broken = log.add(22, "scenario", None, "broken", why="the host")
@@ -50,34 +50,34 @@ def test_its_break_is_fail_even_where_the_run_is_broken(coffee):
     assert verdict(broken).reason.startswith("no second coffee: rs-01 had another cup")
 
 
-def test_it_may_be_expected_to_break(coffee):
+def test_a_violation_may_be_expected(coffee):
     log = green().add(0.6, "scenario", None, "expect", **{"break": "no second coffee"})
-    assert next(one for one in verdict(log).findings if one.check == "no second coffee").verdict is Verdict.FAIL
+    assert next(one for one in verdict(log).results if one.check == "no second coffee").verdict is Verdict.FAIL
     log.add(20, "guest", A, "coffee").add(21, "guest", A, "coffee")
-    assert next(one for one in verdict(log).findings if one.check == "no second coffee").verdict is Verdict.PASS
+    assert next(one for one in verdict(log).results if one.check == "no second coffee").verdict is Verdict.PASS
 
 
-def test_it_may_break_or_not(coffee):
+def test_a_violation_may_be_allowed(coffee):
     log = green().add(0.6, "scenario", None, "expect", **{"break": "no second coffee", "always": False})
     assert verdict(log).verdict is Verdict.PASS
     log.add(20, "guest", A, "coffee").add(21, "guest", A, "coffee")
-    assert next(one for one in verdict(log).findings if one.check == "no second coffee").verdict is Verdict.PASS
+    assert next(one for one in verdict(log).results if one.check == "no second coffee").verdict is Verdict.PASS
 
 
-def test_a_name_can_be_had_once(coffee):
-    with pytest.raises(TypeError, match="the promise 'single mount' is there twice"):
+def test_a_name_can_be_registered_only_once(coffee):
+    with pytest.raises(TypeError, match="'single mount' is registered twice"):
         invariant("single mount", order=1, violated_when="x")(no_second_coffee)
 
 
-def test_it_is_on_the_page(coffee):
+def test_an_invariant_appears_in_the_reference(coffee):
     assert "| no second coffee (**safety**) | somebody had two cups | `nobody had a second coffee` |" in page()
 
 
 def test_the_page_is_up_to_date():
-    written = Path(__file__).parents[2] / "docs" / "promises.md"
-    assert written.read_text() == page(OWN), "python -m fenceline.steps.promise_reference > docs/promises.md"
+    written = Path(__file__).parents[2] / "docs" / "reference" / "invariants.md"
+    assert written.read_text() == page(OWN), "python -m fenceline.reference.invariants > docs/reference/invariants.md"
 
 
-def test_each_says_when_it_breaks_and_has_a_place_of_its_own():
+def test_each_invariant_has_a_description_and_a_unique_order():
     assert all(one.violated_when for one in OWN)
     assert len({one.order for one in OWN}) == len(OWN)

@@ -1,4 +1,4 @@
-"""Clients behind a router: their outage beside that of the others, and against the same budget."""
+"""Tests of the invariant "clients behind a router"."""
 
 from __future__ import annotations
 
@@ -29,23 +29,23 @@ def moved(budget: float = 10.0) -> Log:
     ("after its time", lambda log: log.routed_replies(10, 22, None).routed_replies(22, 60, B), FAIL),
     ("so that the error decides", lambda log: log.routed_replies(10, 20, None).routed_replies(20.01, 60, B), UNKNOWN),
     ("never away", lambda log: log.routed_replies(10, 60, A), PASS),
-    ("nobody asked", lambda log: log, FAIL),
+    ("no client probed", lambda log: log, FAIL),
 ])
 def test_after_a_takeover(what, build, verdict):
     log = build(moved())
-    if what == "nobody asked":
+    if what == "no client probed":
         log = Log(topology()).agent_settings(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
         verdict = UNKNOWN
-    finding = log.end(60).check(CHECK)
-    assert finding.verdict is verdict, finding.reason
+    result = log.end(60).check(CHECK)
+    assert result.verdict is verdict, result.reason
 
 
-def test_a_log_of_before_there_was_such_a_client_is_not_judged():
+def test_a_log_without_a_routed_client_is_not_judged():
     assert green().check(CHECK).verdict is PASS
-    assert "nobody asked" in green().check(CHECK).reason
+    assert "no client probed" in green().check(CHECK).reason
 
 
-def test_where_the_others_were_away_for_longer_it_has_a_moment_more_and_no_longer():
+def test_a_longer_direct_outage_extends_the_deadline_slightly():
     def log():
         return (Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 40)
                 .good(40, 60, B).routed_replies(0.1, 10, A))
@@ -53,32 +53,32 @@ def test_where_the_others_were_away_for_longer_it_has_a_moment_more_and_no_longe
     assert log().routed_replies(10, 46, None).routed_replies(46, 60, B).end(60).check(CHECK).verdict is FAIL
 
 
-def test_where_nobody_is_served_the_others_outage_decides():
+def test_the_direct_outage_decides_if_no_client_is_served():
     log = Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed_replies(0.1, 10, A)
-    finding = log.routed_replies(10, 60, None).end(60).check(CHECK)
-    assert finding.verdict is PASS
-    assert finding.reason == "web was away to the end, and not for them alone"  # "was back within 60.5 s", it said
+    result = log.routed_replies(10, 60, None).end(60).check(CHECK)
+    assert result.verdict is PASS
+    assert result.reason == "web was down to the end, for other clients too"  # "was back within 60.5 s", it said
     assert log.check("liveness at the end").verdict is FAIL
 
 
 def test_a_log_that_ends_before_the_budget_leaves_it_open():
     log = Log(topology(budget=30)).agent_settings(0.05).baseline().ready(2).good(0.1, 60, A).routed_replies(0.1, 50, A)
-    finding = log.routed_replies(50, 59, None).end(60).check(CHECK)
-    assert finding.verdict is UNKNOWN, finding.reason
+    result = log.routed_replies(50, 59, None).end(60).check(CHECK)
+    assert result.verdict is UNKNOWN, result.reason
 
 
-def test_an_outage_that_is_expected_is_no_finding():
+def test_an_expected_outage_is_no_violation():
     log = moved().routed_replies(10, 59, None)
     log.add(0.3, "scenario", None, "expect", outage="web", why="so be it")
     assert log.end(60).check(CHECK).verdict is PASS
 
 
-def test_dropped_announcements_excuse_nothing():
+def test_dropped_announcements_are_no_exemption():
     log = moved().fault(5, "garp-drop", service="web").routed_replies(10, 59, None)
     assert log.end(60).check(CHECK).verdict is FAIL
 
 
-def test_its_figures_stand_beside_the_others_and_change_none_of_them():
+def test_routed_outages_have_separate_figures():
     without, with_it = moved().end(60), moved().routed_replies(10, 15, None).routed_replies(15.2, 60, B).end(60)
     one, other = (judge(log.events, log.topology) for log in (without, with_it))
     assert one.outages == other.outages
@@ -91,7 +91,7 @@ def test_its_figures_stand_beside_the_others_and_change_none_of_them():
     assert 0.25 <= outage.plus_minus < 0.8
 
 
-def test_what_the_host_took_leaves_it_open_and_excuses_no_more():
+def test_host_delay_makes_an_overrun_unknown_only_if_it_explains_it():
     def waited(log, seconds):
         return log.add(20, "host", None, "host.waited", over=9.0, seconds={B: seconds})
     late = moved().routed_replies(10, 25, None).routed_replies(25, 60, B)

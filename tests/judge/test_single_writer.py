@@ -1,4 +1,4 @@
-"""Single writer: what turns it red, and what must not."""
+"""Tests of the invariant "single writer"."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ CHECK = "single writer"
 
 
 def red(log: Log, *words: str) -> None:
-    finding = log.check(CHECK)
-    assert finding.verdict is Verdict.FAIL, finding.reason
-    assert finding.at_ns is not None and finding.evidence
+    result = log.check(CHECK)
+    assert result.verdict is Verdict.FAIL, result.reason
+    assert result.at_ns is not None and result.evidence
     for word in words:
-        assert word in finding.reason
+        assert word in result.reason
 
 
 def fine(log: Log) -> None:
-    finding = log.check(CHECK)
-    assert finding.verdict is Verdict.PASS, finding.reason
+    result = log.check(CHECK)
+    assert result.verdict is Verdict.PASS, result.reason
 
 
 def both() -> Log:
@@ -30,18 +30,18 @@ def both() -> Log:
 
 
 def test_without_a_write_nothing_is_judged():
-    finding = green().check(CHECK)
-    assert finding.verdict is Verdict.PASS
-    assert "not judged" in finding.reason
+    result = green().check(CHECK)
+    assert result.verdict is Verdict.PASS
+    assert "not judged" in result.reason
 
 
-def test_a_fenced_node_and_its_heir():
+def test_a_fenced_node_and_its_successor():
     log = green().write(1, A).write(6.9, A, 20, 0.1).write(8.95, B).write(9.3, B, 40, 0.1).write(20, B)
     fine(log)
     assert "62 writes" not in log.check(CHECK).reason and "63 writes" in log.check(CHECK).reason
 
 
-def test_writes_by_turns():
+def test_alternating_writes():
     red(both().write(5, A).write(9.1, B).write(10, A), "two writers", A, B, "10.000 s")
 
 
@@ -66,13 +66,13 @@ def test_a_write_after_the_power_was_cut():
     red(log, "off since 7.000 s")
 
 
-def test_what_was_in_the_card_when_the_power_was_cut():
+def test_packets_queued_when_the_power_was_cut():
     fine(Log().baseline().ready(1).ticks(0.1, 25, B).ticks(0.1, 7, A).off(7, A).write(7.05, A).end(25))
 
 
 def test_a_write_after_the_fencing_device_said_done():
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).bmc(6, A, "off").write(5, A).write(8, A).end(25)
-    red(log, "fencing device", "off")
+    red(log, "fence device", "off")
 
 
 def test_a_fencing_device_that_failed_proves_nothing():
@@ -112,14 +112,14 @@ def test_unmounting_that_writes_while_the_next_does():
     red(log.write(5.3, B).write(5.5, A).end(25), "two writers")
 
 
-def test_an_agent_that_was_not_heard_leaves_it_open():
+def test_a_silent_agent_makes_the_result_unknown():
     log = Log().baseline().ready(1).ticks(0.1, 12, A, B).ticks(18, 25, A, B).write(15, B).end(25)
-    finding = log.check(CHECK)
-    assert finding.verdict is Verdict.UNKNOWN
-    assert "not heard" in finding.reason
+    result = log.check(CHECK)
+    assert result.verdict is Verdict.UNKNOWN
+    assert "was silent" in result.reason
 
 
-def test_an_agent_that_was_not_heard_excuses_nothing_while_another_node_is_known_to_have_it():
+def test_a_silent_agent_is_no_exemption_while_another_node_has_the_mount():
     log = Log().baseline().ready(1).ticks(0.1, 25, A).ticks(0.1, 12, B).ticks(18, 25, B).write(15, B).end(25)
     red(log, f"while {A} had it mounted")
 
@@ -129,11 +129,11 @@ def dies_while_it_mounts() -> Log:
     return Log().baseline().ready(1).ticks(0.1, 7, A).ticks(0.1, 9, B).write(6, A).off(7, A).write(9.2, B).off(9.3, B)
 
 
-def test_who_dies_while_it_mounts_was_the_only_writer_if_nobody_else_had_it():
+def test_a_node_that_dies_while_mounting_may_be_the_only_writer():
     fine(dies_while_it_mounts().power(10, A, "on").agent(20, A).ticks(20, 25, A).mount(22, A).write(22.1, A).end(25))
 
 
-def test_who_dies_while_it_mounts_and_another_may_have_had_it():
+def test_a_node_that_dies_while_mounting_when_another_may_have_the_mount():
     base = Log().baseline().ready(1).ticks(0.1, 7, A).ticks(0.1, 9, B).write(6, A).write(9.2, B).off(9.3, B)
     # what it unmounts it may still write
     assert base.mount(7, A, False).end(25).check(CHECK).verdict is Verdict.UNKNOWN
@@ -147,7 +147,7 @@ def test_a_clean_move_there_and_back():
     fine(log.write(12, A).end(25))
 
 
-def test_an_expected_break_that_did_not_come():
+def test_an_expected_violation_that_did_not_occur():
     log = green().write(1, A).expect_break(CHECK)
     assert log.check(CHECK).verdict is Verdict.FAIL
 
@@ -172,7 +172,7 @@ def fenced_from_the_disk() -> Log:
     return keyed(7, log.parted(6.5, (A,), (B,)), A, False, preempted=True).mount(9, B).write(9.1, B)
 
 
-def test_who_was_fenced_from_the_disk_does_no_harm_with_its_mount():
+def test_a_node_locked_out_of_the_disk_does_no_harm_with_its_mount():
     log = fenced_from_the_disk().write(10, A).end(25)
     for check in (CHECK, "single mount", "fence before takeover", "fenced only for cause", "one fault, one fencing"):
         assert log.check(check).verdict is Verdict.PASS, (check, log.check(check).reason)
@@ -182,7 +182,7 @@ def test_who_was_fenced_from_the_disk_does_no_harm_with_its_mount():
     lambda log: keyed(12, log, A, True).write(13, A),                        # it may write again, and does
     lambda log: log.add(12, "storage", A, "scsi.key", 0.12, lun="www", registered=False, writes=True,
                         preempted=False).write(13, A)])                      # the target forgot the reservation
-def test_unless_it_may_write_there_again(harm):
+def test_a_node_that_regains_write_access_counts_again(harm):
     log = harm(fenced_from_the_disk()).write(14, B).end(25)
     assert log.check(CHECK).verdict is Verdict.FAIL
     assert log.check("single mount").verdict is Verdict.FAIL
@@ -197,12 +197,12 @@ def test_a_key_that_was_never_taken_away_makes_no_node_safe():
     assert log.check("fence before takeover").verdict is Verdict.FAIL
 
 
-def test_the_disk_is_all_that_is_taken_from_it():
+def test_scsi_fencing_removes_only_the_disk():
     """What clients ask is not: two nodes have the address."""
     log = fenced_from_the_disk().vip(9.5, B).arp(9.52, B, "gratuitous").end(25)
     assert log.check("single VIP owner").verdict is Verdict.FAIL
-    finding = log.check("fence before takeover")
-    assert finding.verdict is Verdict.FAIL and VIP in finding.reason
+    result = log.check("fence before takeover")
+    assert result.verdict is Verdict.FAIL and VIP in result.reason
 
 
 def test_a_node_that_was_switched_off_and_has_a_new_key_has_no_old_mount():

@@ -1,4 +1,4 @@
-"""DRBD's replicas, green and red: primaries, split brains, and what each protocol may lose."""
+"""Tests of the DRBD invariants: primaries, split brain, and the loss that each protocol allows."""
 
 from __future__ import annotations
 
@@ -55,9 +55,9 @@ def disk(made: Log, t: float, what: str, replication: str = "Off") -> Log:
     ("it does not know of the other one", 1, lambda made: disk(disk(made, 5, "Consistent"), 9, "UpToDate"), "PASS"),
     ("the first of a new cluster", 12, lambda made: disk(disk(made, 5, "Inconsistent"), 9, "UpToDate"), "PASS"),
 ])
-def test_a_stale_replica_that_is_taken_for_good_has_a_history_of_its_own(what, ready, build, verdict):
-    finding = build(log().ready(ready)).end(20).check("no split brain")
-    assert finding.verdict.name == verdict, finding.reason
+def test_forcing_a_stale_replica_to_up_to_date_is_a_split_brain(what, ready, build, verdict):
+    result = build(log().ready(ready)).end(20).check("no split brain")
+    assert result.verdict.name == verdict, result.reason
 
 
 # -- primaries -----------------------------------------------------------------------------------------------------
@@ -66,20 +66,20 @@ def test_a_stale_replica_that_is_taken_for_good_has_a_history_of_its_own(what, r
 def test_one_primary_after_the_other():
     made = role(role(role(role(log(), 0.1, ONE, "Primary"), 0.1, OTHER, "Secondary"), 5, ONE, "Secondary"), 6, OTHER,
                 "Primary")
-    finding = made.end(9).check("single writer")
-    assert finding.verdict is Verdict.PASS and "r0: node1, node2" in finding.reason
+    result = made.end(9).check("single writer")
+    assert result.verdict is Verdict.PASS and "r0: node1, node2" in result.reason
 
 
-def test_a_primary_that_lost_its_power_is_none():
+def test_a_powered_off_node_is_not_primary():
     made = role(log(), 0.1, ONE, "Primary").off(5, ONE)
     assert role(made, 5.5, OTHER, "Primary").end(9).check("single writer").verdict is Verdict.PASS
 
 
 def test_two_primaries_at_once():
     made = role(role(log(), 0.1, ONE, "Primary"), 6, OTHER, "Primary").end(9)
-    finding = made.check("single writer")
-    assert finding.verdict is Verdict.FAIL
-    assert "r0 was primary on node1 and node2 at once, at 6.000 s" in finding.reason
+    result = made.check("single writer")
+    assert result.verdict is Verdict.FAIL
+    assert "r0 was primary on node1 and node2 at once, at 6.000 s" in result.reason
 
 
 def test_a_paused_primary_stays_one():
@@ -87,12 +87,12 @@ def test_a_paused_primary_stays_one():
     assert role(made, 6, OTHER, "Primary").end(9).check("single writer").verdict is Verdict.FAIL
 
 
-def test_stamps_that_leave_it_open():
+def test_an_overlap_within_the_error_bounds_is_unknown():
     made = role(role(role(log(), 0.1, ONE, "Primary"), 5, OTHER, "Primary", late=2), 5.05, ONE, "Secondary", late=2)
     assert made.end(9).check("single writer").verdict is Verdict.UNKNOWN
 
 
-def test_dual_primary_is_what_it_is_for():
+def test_dual_primary_allows_two_primaries():
     made = role(role(log(dual_primary=True), 0.1, ONE, "Primary"), 6, OTHER, "Primary").end(9)
     assert made.check("single writer").verdict is Verdict.PASS
 
@@ -103,9 +103,9 @@ def test_dual_primary_is_what_it_is_for():
 @pytest.mark.parametrize("helper", ["initial-split-brain", "split-brain"])
 def test_a_split_brain(helper):
     made = log().add(5, "guest", OTHER, "drbd.helper", 0.02, resource="r0", helper=helper).end(9)
-    finding = made.check("no split brain")
-    assert finding.verdict is Verdict.FAIL and "r0 had two histories when they met at 5.000 s" in finding.reason
-    assert "node2" in finding.reason
+    result = made.check("no split brain")
+    assert result.verdict is Verdict.FAIL and "r0 had diverged when they connected at 5.000 s" in result.reason
+    assert "node2" in result.reason
 
 
 def test_other_helpers_are_no_split_brain():
@@ -136,31 +136,31 @@ def finding_of(made: Log):
 
 def test_protocol_a_may_lose_the_last_ones():
     made = failed_over("A")
-    finding = finding_of(made)
-    assert finding.verdict is Verdict.PASS
-    assert "3 of 10 acknowledged records are lost (8 to 10), which the topology allows: protocol A" in finding.reason
+    result = finding_of(made)
+    assert result.verdict is Verdict.PASS
+    assert "3 of 10 acknowledged records were lost (8 to 10), which the topology allows: protocol A" in result.reason
     assert [event.data["id"] for event in lost_records(build_history(made.events, made.topology), "ledger")] == [
         8, 9, 10]
 
 
-def test_nothing_lost_is_said_so():
+def test_the_reason_says_that_nothing_was_lost():
     assert "10 acknowledged records are there" in finding_of(failed_over("A", kept=10)).reason
 
 
 def test_protocol_c_may_lose_none():
-    finding = finding_of(failed_over("C"))
-    assert finding.verdict is Verdict.FAIL and "protocol C may lose none" in finding.reason
+    result = finding_of(failed_over("C"))
+    assert result.verdict is Verdict.FAIL and "protocol C may lose none" in result.reason
 
 
 def test_protocol_a_may_lose_none_without_a_power_cut():
-    finding = finding_of(failed_over("A", power=False))
-    assert finding.verdict is Verdict.FAIL and "may lose none while node1 has power" in finding.reason
+    result = finding_of(failed_over("A", power=False))
+    assert result.verdict is Verdict.FAIL and "may lose none while node1 has power" in result.reason
 
 
 def test_protocol_a_may_lose_no_more_than_its_timeout():
     # the first lost one is from 5.2 s: more than 2 s + 1 s before the cut
-    finding = finding_of(failed_over("A", cut=8.3))
-    assert finding.verdict is Verdict.FAIL and "3.1 s before the power of node1 was cut" in finding.reason
+    result = finding_of(failed_over("A", cut=8.3))
+    assert result.verdict is Verdict.FAIL and "3.1 s before the power of node1 was cut" in result.reason
     assert finding_of(failed_over("A", cut=8.1)).verdict is Verdict.PASS
 
 
@@ -169,13 +169,13 @@ def test_a_replica_has_no_holes():
     for number in range(1, 6):
         appended(made, 4 + number / 10, number)
     made.off(5, ONE, "power_off")
-    finding = finding_of(read(made, 9, 1, 2, 3, 5).end(10))
-    assert finding.verdict is Verdict.FAIL and "a replica has no holes" in finding.reason
+    result = finding_of(read(made, 9, 1, 2, 3, 5).end(10))
+    assert result.verdict is Verdict.FAIL and "a replica has no holes" in result.reason
 
 
 def test_protocol_b_may_lose_with_both_nodes_only():
-    finding = finding_of(failed_over("B"))
-    assert finding.verdict is Verdict.FAIL and "protocol B may lose none while the peer has power" in finding.reason
+    result = finding_of(failed_over("B"))
+    assert result.verdict is Verdict.FAIL and "protocol B may lose none while the peer has power" in result.reason
     both = failed_over("B")
     both.off(5.6, OTHER, "power_off")
     assert finding_of(both).verdict is Verdict.PASS

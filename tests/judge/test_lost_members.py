@@ -1,4 +1,4 @@
-"""A member that was lost is fenced, also one that ran nothing: what turns it red, and what must not."""
+"""Tests of the invariant "lost member is fenced"."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ def without_standby(cost: Impact = LOST, fencing: str = "ipmi", **fault) -> Log:
 
 def test_a_standby_that_nobody_fences():
     """Its fencing device has another password than the cluster: no client notices, until the next node is lost."""
-    finding = without_standby().end(100).check(NAME)
-    assert finding.verdict is FAIL and finding.evidence
-    for word in (A, C, "which had quorum", "from 6.000 s on", "nobody fenced it within"):
-        assert word in finding.reason
+    result = without_standby().end(100).check(NAME)
+    assert result.verdict is FAIL and result.evidence
+    for word in (A, C, "which had quorum", "at 6.000 s", "nobody fenced it within"):
+        assert word in result.reason
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -52,8 +52,8 @@ def test_a_standby_that_nobody_fences():
     ("who missed it lost its quorum", lambda log: log.quorum(9, A, False, A).quorum(9, B, False, B), PASS),
 ])
 def test_what_counts_as_fenced(what, build, verdict):
-    finding = build(without_standby()).end(100).check(NAME)
-    assert finding.verdict is verdict, finding.reason
+    result = build(without_standby()).end(100).check(NAME)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("cost", "verdict"), [
@@ -61,21 +61,21 @@ def test_what_counts_as_fenced(what, build, verdict):
     (Impact(disarmed=frozenset({A})), FAIL), (Impact(unfenceable=frozenset({B})), FAIL),
     (Impact(unmanaged=frozenset({"web"})), PASS),
     (Impact(left=frozenset({C})), PASS), (Impact(slower_s=50), PASS), (Impact(slower_s=5), FAIL)])
-def test_what_else_is_in_force_may_keep_it_from_being_fenced(cost, verdict):
+def test_other_active_faults_may_prevent_the_fencing(cost, verdict):
     log = without_standby().fault(5.5, "something-else", id=2, cost=cost).end(100)
     assert log.check(NAME).verdict is verdict
 
 
-def test_what_put_it_off_is_over():
+def test_the_time_restarts_when_fencing_becomes_possible():
     """The time runs from when the cluster is to see to its members again."""
     log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
-    assert "from 20.000 s on, when nothing was in the way any more" in log.end(100).check(NAME).reason
+    assert "from 20.000 s, when fencing became possible" in log.end(100).check(NAME).reason
     log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
     assert log.bmc(80, C).off(80.1, C).end(200).check(NAME).verdict is PASS
 
 
 @pytest.mark.parametrize(("mended", "refusals", "verdict"), [(20, 0, FAIL), (20, 10, PASS), (90, 0, PASS)])
-def test_a_device_that_is_mended_is_asked_again_unless_the_cluster_has_given_up(mended, refusals, verdict):
+def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(mended, refusals, verdict):
     """Pacemaker tries ten times, and then once in a quarter of an hour."""
     log = without_standby().fault(3, "fence-device-dead", id=2, healed=mended, cost=Impact(unfenceable=frozenset({C})))
     for t in range(refusals):
@@ -90,13 +90,13 @@ def test_while_fencing_is_switched_off_nobody_is_fenced():
     assert not pending_items(build_history([event for event in log.events if event.t_ns < ns(50)], about), ns(50))
 
 
-def test_who_had_stopped_its_resource_manager_in_order_is_not_fenced():
+def test_a_node_that_stopped_its_resource_manager_cleanly_is_not_fenced():
     """Pacemaker's peers have it down as expected, though corosync runs on, and don't mind when that ends."""
     log = without_standby().fault(3, "component-stop", C, id=2, cost=ComponentStop(C).impact(topology(3)))
     assert log.end(100).check(NAME).verdict is PASS
 
 
-def test_who_gets_quorum_only_later_has_to_do_it_then():
+def test_a_survivor_that_gains_quorum_later_must_fence_then():
     """Two of three lose their power, and one comes back; a quorum device votes a moment after the loss."""
     gone = frozenset({B, C})
     log = Log(topology(3)).baseline().ready(1).fault(5, "power-off", B, C, cost=Impact(lost=gone))
@@ -108,7 +108,7 @@ def test_who_gets_quorum_only_later_has_to_do_it_then():
     assert log.quorum(6, A, False, A).quorum(7, A, True, A).end(100).check(NAME).verdict is FAIL
 
 
-def test_who_is_off_has_to_fence_nobody():
+def test_a_powered_off_node_need_not_fence():
     log = without_standby().fault(8, "power-off", A, B, id=2, cost=Impact(lost=frozenset({A, B})))
     for node in (A, B):
         log.off(8, node, "power_off").power(9, node, "on").agent(20, node)  # and its cluster software stays silent
@@ -134,7 +134,7 @@ def test_several_are_fenced_one_after_the_other():
     assert of_five(unfenceable=frozenset({"rs-04"})).end(300).check(NAME).verdict is PASS
 
 
-def test_with_sbd_the_pill_is_what_is_seen_of_a_fencing():
+def test_with_sbd_the_poison_pill_is_the_evidence():
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["storage"]["iscsi"]["luns"].append({"name": "pills", "filesystem": None})
     raw["fencing"] = {"method": "sbd", "sbd": {"luns": ["pills"]}}
@@ -158,11 +158,11 @@ def test_a_cable_that_comes_and_goes_for_hours_is_judged_in_no_time():
     assert time.process_time() - began < 2  # it was 26 s
 
 
-def test_who_says_good_bye_is_not_fenced():
+def test_a_node_that_leaves_cleanly_is_not_fenced():
     assert without_standby(Impact(left=frozenset({C}))).end(100).check(NAME).verdict is PASS
 
 
-def test_a_log_that_begins_with_machines_that_run_tells_of_no_start():
+def test_a_baseline_power_on_is_no_reboot():
     """Seen: a standby lost its power 0.2 s after the log began, and "on" at its beginning counted as a new start."""
     log = Log(topology(3)).baseline().ready(0.1).fault(0.2, "power-off", C, cost=LOST).off(0.2, C, "power_off")
     log.quorum(2, A, True, A, B).quorum(2, B, True, A, B).bmc(4, C, "cycle", ok=False).end(100)
@@ -170,7 +170,7 @@ def test_a_log_that_begins_with_machines_that_run_tells_of_no_start():
 
 
 @pytest.mark.parametrize(("again", "verdict"), [(False, PASS), (True, FAIL)])
-def test_who_was_fenced_and_leaves_by_itself_is_not_fenced_again(again, verdict):
+def test_a_fenced_node_that_leaves_by_itself_is_not_fenced_again(again, verdict):
     """Seen with SBD: one that boots faster than its pill is forgotten hears of its own fencing, and stops."""
     log = without_standby(ending={"gone_with": [C]}).bmc(7, C).off(7.1, C).power(7.2, C, "on").agent(8, C)
     for node in (A, B, C):
@@ -181,12 +181,12 @@ def test_who_was_fenced_and_leaves_by_itself_is_not_fenced_again(again, verdict)
     assert log.end(150).check(NAME).verdict is verdict
 
 
-def test_without_fencing_nobody_is():
-    finding = without_standby(fencing="none").end(100).check(NAME)
-    assert finding.verdict is PASS and finding.reason.startswith("not judged")
+def test_a_topology_without_fencing_is_not_judged():
+    result = without_standby(fencing="none").end(100).check(NAME)
+    assert result.verdict is PASS and result.reason.startswith("not judged")
 
 
-def test_a_scenario_waits_for_it():
+def test_a_scenario_waits_for_the_fencing():
     """... and closes its log when the time for it is over, or it was fenced."""
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
@@ -194,13 +194,13 @@ def test_a_scenario_waits_for_it():
                 if matter.description.startswith("the fencing")]
 
     log = without_standby().ticks(6, 100, A)
-    assert awaited(log, 30) == [f"the fencing of {C}, which {A} misses", f"the fencing of {C}, which {B} misses"]
+    assert awaited(log, 30) == [f"the fencing of {C}, which {A} has lost", f"the fencing of {C}, which {B} has lost"]
     assert awaited(log, 90) == []
     assert awaited(log.bmc(35, C).off(35.1, C), 36) == []
 
 
 @pytest.mark.parametrize(("lost", "shot", "verdict"), [(A, False, FAIL), (A, True, PASS), (B, False, PASS)])
-def test_heartbeat_fences_whom_it_loses_with_its_services(lost, shot, verdict):
+def test_heartbeat_fences_only_a_lost_node_with_services(lost, shot, verdict):
     """"Dead node ... gave up resources", it says of another one, and leaves it alone."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {"kind": "heartbeat"}
@@ -210,5 +210,5 @@ def test_heartbeat_fences_whom_it_loses_with_its_services(lost, shot, verdict):
     log.quorum(9, left, True, left)
     if shot:
         log.bmc(10, lost).off(10.1, lost)
-    finding = log.end(100).check(NAME)
-    assert finding.verdict is verdict, finding.reason
+    result = log.end(100).check(NAME)
+    assert result.verdict is verdict, result.reason

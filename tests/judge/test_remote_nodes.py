@@ -1,4 +1,4 @@
-"""Whether a remote node may be fenced where only some members can't reach it."""
+"""Tests of remote nodes that only some members can reach."""
 
 import pytest
 
@@ -40,14 +40,14 @@ def victims(log: Log) -> frozenset[str]:
     ("it had moved already", lambda: standby_before(), True),
     ("it has to move, as its member is put into standby", lambda: standby(log(FIRST), 20), False),
 ], ids=lambda value: value if isinstance(value, str) else "")
-def test_who_may_be_fenced(what, build, may_be_fenced):
+def test_legitimate_victims(what, build, may_be_fenced):
     assert (REMOTE in victims(build())) == may_be_fenced
 
 
 @pytest.mark.parametrize(("build", "is_open"), [
     (lambda: log(FIRST), False), (lambda: standby(log(FIRST), 20), True),
     (lambda: standby(log(FIRST), 20).off(50, REMOTE), False)], ids=["it stays", "it has to move", "it was fenced"])
-def test_a_connection_that_has_to_move_in_vain_is_waited_for(build, is_open):
+def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
     """Seen: PASS, and a minute later the remote node would have been shot."""
     history = build_history(build().events, load_topology("web-remote"))
     due = [matter.due_ns for matter in pending_items(history, ns(55)) if "has to move" in matter.description]
@@ -63,10 +63,10 @@ def test_a_connection_that_has_to_move_in_vain_is_waited_for(build, is_open):
     ("it was fenced", lambda: told(moving(), 25, None).off(50, REMOTE), False),
     ("it hangs", lambda: told(moving(), 25, None).power(30, REMOTE, "paused"), False),
 ], ids=lambda value: value if isinstance(value, str) else "")
-def test_a_connection_that_nobody_has_is_waited_for(what, build, is_open):
+def test_a_missing_connection_is_pending(what, build, is_open):
     """Seen: a firewall on a member, which no fault knows of; the remote node was shot after 110 s."""
     history = build_history(build().events, load_topology("web-remote"))
-    due = [matter.due_ns for matter in pending_items(history, ns(55)) if "nobody has" in matter.description]
+    due = [matter.due_ns for matter in pending_items(history, ns(55)) if "no eligible member" in matter.description]
     assert due == ([ns(140.02)] if is_open else [])
 
 
@@ -116,8 +116,8 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
      Verdict.PASS),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verdict):
-    finding = build().end(60).check("no service without quorum")
-    assert finding.verdict is verdict, finding.reason
+    result = build().end(60).check("no service without quorum")
+    assert result.verdict is verdict, result.reason
 
 
 def lost(cost: Impact | None = None, **fault) -> Log:
@@ -157,8 +157,8 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
     """Nobody misses it in a membership: it is in none."""
-    finding = build().end(400).check("lost member is fenced")
-    assert finding.verdict is verdict, finding.reason
+    result = build().end(400).check("lost member is fenced")
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("given_up", "verdict"), [
@@ -167,6 +167,6 @@ def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
     (lambda night: night.bmc(12, REMOTE), Verdict.FAIL),
 ], ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"])
 def test_a_service_has_to_leave_a_remote_node_that_is_off_once_that_is_given_up(given_up, verdict):
-    night = Night(load_topology("web-remote"), web=REMOTE).occurrence(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
-    finding = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).recovered_s(40).check("standby takes over")
-    assert finding.verdict is verdict, finding.reason
+    night = Night(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
+    result = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).recovered_s(40).check("standby takes over")
+    assert result.verdict is verdict, result.reason

@@ -1,4 +1,4 @@
-"""What the host took: it leaves open what it may have decided, and excuses nothing else."""
+"""Tests of host load: it makes a result UNKNOWN only if it may have decided it."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def waited(log: Log, begin: float, end: float, *each: float, over: float = 1.0) 
     return log
 
 
-def test_of_each_second_what_the_longest_waited_and_no_more_than_it_has():
+def test_each_period_counts_with_its_longest_wait_capped_at_its_length():
     log = waited(waited(waited(Log(), 0, 10, 0.2, 0.5, 0.1), 10, 20, 3.0, 0.0), 20, 30, 0.0, 0.0)
     log.add(15, "client", None, "observer.stall", seconds=9.0)
 
@@ -44,41 +44,41 @@ LATE = 22
 
 @pytest.mark.parametrize(("name", "share", "verdict", "words"), [
     ("an idle host", None, FAIL, "budget 10 s"),
-    ("a host with little to do", 0.1, FAIL, "the host took 1.8 s of them"),
-    ("not so much as decides", 0.3, FAIL, "the host took 5.2 s of them"),
-    ("as much as decides", 0.5, UNKNOWN, "s of them machines that had something to do waited for a CPU"),
-    ("all of it", 1.0, UNKNOWN, "waited for a CPU of the host"),
+    ("a host with little to do", 0.1, FAIL, "the host caused 1.8 s of delay"),
+    ("not so much as decides", 0.3, FAIL, "the host caused 5.2 s of delay"),
+    ("as much as decides", 0.5, UNKNOWN, "but machines waited 8.6 s for a host CPU"),
+    ("all of it", 1.0, UNKNOWN, "s for a host CPU"),
 ])
-def test_a_budget_that_the_host_ate_is_no_promise_of_the_clusters(name, share, verdict, words):
+def test_an_overrun_that_host_delay_explains_is_unknown(name, share, verdict, words):
     log = outage(cut(base()), LATE)
     if share is not None:
         waited(log, 0, 40, 0.0, share)
-    finding = log.check("liveness at the end")
-    assert finding.verdict is verdict and words in finding.reason
+    result = log.check("liveness at the end")
+    assert result.verdict is verdict and words in result.reason
 
 
 @pytest.mark.parametrize(("share", "verdict"), [(None, FAIL), (0.1, FAIL), (0.7, UNKNOWN)])
-def test_a_budget_that_the_host_ate_in_several_outages_together(share, verdict):
+def test_host_delay_counts_across_several_outages(share, verdict):
     log = cut(base()).good(5.5, 6, A, every=.1)
     for begin in (6, 18):
         log.bad(begin, begin + 8, every=.1).good(begin + 8, begin + 12, A, every=.1)
-    finding = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).check("liveness at the end")
-    assert finding.verdict is verdict, finding.reason
-    assert "did not answer 2 times" in finding.reason and ("the host took" in finding.reason) == (share is not None)
+    result = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).check("liveness at the end")
+    assert result.verdict is verdict, result.reason
+    assert "was down 2 times" in result.reason and ("the host caused" in result.reason) == (share is not None)
 
 
-def test_what_the_host_took_at_other_times_is_no_excuse():
+def test_host_delay_at_other_times_is_no_exemption():
     log = waited(waited(outage(cut(base()), LATE), 0, 5, 1.0, 1.0), 22, 40, 1.0, 1.0)
     assert log.check("liveness at the end").verdict is FAIL
 
 
 def test_a_service_that_does_not_come_back_has_failed_on_a_busy_host_too():
     log = waited(outage(cut(base()), 300), 0, 320, 0.8, 0.9, 0.7)
-    finding = log.check("liveness at the end")
-    assert finding.verdict is FAIL and "the host took" in finding.reason
+    result = log.check("liveness at the end")
+    assert result.verdict is FAIL and "the host caused" in result.reason
 
 
-def test_it_makes_no_pass_and_touches_no_safety():
+def test_host_delay_never_gives_a_pass_or_affects_safety():
     """Whatever the host took: no verdict gets better than UNKNOWN by it, and a broken promise stays one."""
     def with_host(log: Log) -> Verdict:
         busy = waited(Log(log.topology), 0, 320, 1.0, 1.0, 1.0)
@@ -105,13 +105,13 @@ def fenced_for_nothing(log: Log) -> Log:
     ("the one that was fenced", lambda log: waited(log, 8, 11, 0.0, 0.9), UNKNOWN),
     ("the one that had it fenced", lambda log: waited(log, 8, 11, 0.9, 0.0), UNKNOWN),
 ])
-def test_who_the_host_did_not_run_for_a_token_is_rightly_taken_for_lost(name, host, verdict):
-    finding = host(fenced_for_nothing(base())).check("healthy cluster fences nobody")
-    assert finding.verdict is verdict, finding.reason
-    assert ("the host had just kept" in finding.reason) == (verdict is UNKNOWN)
+def test_a_member_starved_for_a_token_timeout_may_be_considered_lost(name, host, verdict):
+    result = host(fenced_for_nothing(base())).check("healthy cluster fences nobody")
+    assert result.verdict is verdict, result.reason
+    assert ("the host had just kept" in result.reason) == (verdict is UNKNOWN)
 
 
-def test_who_waited_in_small_pieces_and_ticked_all_the_time_was_not_silent():
+def test_a_member_that_kept_ticking_was_not_starved():
     log = waited(fenced_for_nothing(base()), 8, 11, 0.0, 0.9)
     assert log.check("healthy cluster fences nobody").verdict is UNKNOWN
     log.ticks(0, 12, A, B)
@@ -120,7 +120,7 @@ def test_who_waited_in_small_pieces_and_ticked_all_the_time_was_not_silent():
     assert silent.check("healthy cluster fences nobody").verdict is UNKNOWN
 
 
-def test_who_was_silent_at_another_time_than_it_waited_was_not_kept_from_running_by_the_host():
+def test_a_silence_without_a_simultaneous_wait_is_not_starvation():
     """A director waits for the host while it boots, and is frozen by a fault 2 s later."""
     def silent(begin_s: float, end_s: float) -> Log:
         log = waited(waited(fenced_for_nothing(base()), 3, 6, 0.0, 0.9), 6, 12, 0.0, 0.1)
@@ -129,15 +129,15 @@ def test_who_was_silent_at_another_time_than_it_waited_was_not_kept_from_running
     assert silent(7.5, 11).check("healthy cluster fences nobody").verdict is FAIL
 
 
-def test_who_is_off_or_boots_is_not_taken_for_lost_for_its_silence():
+def test_a_node_that_is_off_or_booting_is_not_starved():
     def goes_back(log: Log) -> Log:
         log.ticks(0, 3, A).ticks(6, 40, A).ticks(0, 40, B).off(3, A, "power_off").power(3.5, A, "on").agent(5.9, A)
         log.good(3.2, 40, B, every=.1).mount(10, B, False).vip(10, B, False).listen(10, B, False)
         return waited(log.mount(10.5, A).vip(10.5, A).listen(10.6, A), 2, 12, 0.9, 0.0)
     log = base().good(0, 3, A, every=.1).fault(3, "power-off", A, healed=6, node=A)
     log.mount(3.1, B).vip(3.1, B).listen(3.2, B)
-    finding = goes_back(log).end(40).check("moved only for cause")
-    assert finding.verdict is FAIL, finding.reason
+    result = goes_back(log).end(40).check("moved only for cause")
+    assert result.verdict is FAIL, result.reason
 
 
 @pytest.mark.parametrize("check", ["fenced only for cause", "moved only for cause"])
@@ -145,7 +145,7 @@ def test_who_is_off_or_boots_is_not_taken_for_lost_for_its_silence():
     (lambda log: log, FAIL), (lambda log: waited(log, 0, 40, 0.4, 0.4), FAIL),
     (lambda log: waited(log, 20, 40, 0.9, 0.9), FAIL), (lambda log: waited(log, 0, 40, 0.0, 0.9), UNKNOWN)],
     ids=["idle", "with work for it", "afterwards", "starving"])
-def test_after_a_fault_too(check, host, verdict):
+def test_starvation_also_counts_after_a_fault(check, host, verdict):
     """A fault that is no reason, and is over; then the other node is fenced, or the service goes to it."""
     log = base().good(0, 40, A, every=.1).fault(3, "service-kill", A, healed=3.5)
     if check.startswith("fenced"):
@@ -153,17 +153,17 @@ def test_after_a_fault_too(check, host, verdict):
     else:
         log.mount(18, A, False).vip(18, A, False).listen(18, A, False)
         log.mount(18.5, B).vip(18.5, B).listen(18.6, B)
-    finding = host(log.end(40)).check(check)
-    assert finding.verdict is verdict, finding.reason
+    result = host(log.end(40)).check(check)
+    assert result.verdict is verdict, result.reason
 
 
-def test_starved_is_the_longest_at_a_time():
+def test_starvation_is_the_longest_continuous_wait():
     log = waited(waited(waited(Log(), 0, 3, 0.6, 0.2), 3, 5, 0.4, 0.9), 5, 6, 0.5, 3.0)
     assert longest_starvation_s(log.events, ns(0), ns(10)) == pytest.approx({A: 1.8, B: 2.8})
     assert longest_starvation_s(log.events, ns(5.5), ns(10)) == pytest.approx({A: 0.5, B: 1.0})
 
 
-def test_a_log_from_before_is_judged_as_before():
+def test_a_log_without_host_samples_is_judged_normally():
     log = outage(cut(base()), LATE)
     assert log.check("liveness at the end").verdict is FAIL
     log.events = [dataclasses.replace(event, data=dict(event.data)) for event in log.events]

@@ -1,4 +1,4 @@
-"""Interrupted only for cause, and once for each: every rule red and green."""
+"""Tests of the invariant "moved only for cause"."""
 
 from __future__ import annotations
 
@@ -223,8 +223,8 @@ def judged(log: Log, end: float = 120):
         65, A, True, A, B).quorum(65, B, True, A, B), 70, B, A), FAIL),
 ])
 def test_moved_only_for_cause(what, build, verdict):
-    finding = judged(build())
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build())
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("domain", "verdict"), [
@@ -233,9 +233,9 @@ def test_moved_only_for_cause(what, build, verdict):
     ({"nodes": [B, A], "failback": True}, FAIL),
     ({"nodes": [A, B], "ordered": False}, FAIL),
 ])
-def test_it_goes_back_once_where_its_domain_says_so(domain, verdict):
-    finding = judged(moved(away(about(domain=domain)), 22, B, A))
-    assert finding.verdict is verdict, finding.reason
+def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
+    result = judged(moved(away(about(domain=domain)), 22, B, A))
+    assert result.verdict is verdict, result.reason
     if verdict is PASS:
         again = moved(moved(moved(away(about(domain=domain)), 22, B, A).fault(40, "move", B, id=3, cost=WEB), 41, A, B),
                       60, B, A)
@@ -245,35 +245,35 @@ def test_it_goes_back_once_where_its_domain_says_so(domain, verdict):
 @pytest.mark.parametrize(("failback", "lost", "cost", "verdict"), [
     (True, 23, LOST_A, PASS), (True, 23, Impact(unheard=frozenset({("heartbeat", A, B)})), PASS),
     (True, 23, HARMLESS, FAIL), (False, 23, LOST_A, FAIL), (True, 40, LOST_A, FAIL)])
-def test_it_may_turn_round_where_the_node_that_it_was_going_back_to_is_lost(failback, lost, cost, verdict):
+def test_a_failback_may_be_diverted_if_its_target_is_lost(failback, lost, cost, verdict):
     log = away(about(domain={"nodes": [A, B], "failback": failback})).fault(lost, "x", A, id=2, cost=cost)
-    finding = judged(moved(log, 22, B, B))
-    assert finding.verdict is verdict, finding.reason
+    result = judged(moved(log, 22, B, B))
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("failback", "verdict"), [(True, PASS), (False, FAIL)])
-def test_a_log_may_end_while_it_goes_back(failback, verdict):
+def test_a_log_may_end_during_a_failback(failback, verdict):
     """A scenario looks at its log while that is written, and stops where a promise is broken."""
     log = away(about(domain={"nodes": [A, B], "failback": failback})).listen(22, B, False)
-    finding = judged(log, 22.5)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(log, 22.5)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("failback", "verdict"), [(True, PASS), (False, FAIL)])
-def test_who_was_back_before_the_service_was_up_elsewhere_may_have_it_back(failback, verdict):
+def test_a_node_that_returned_during_the_failover_may_get_the_service_back(failback, verdict):
     """Seen: a node of ours boots in 3 s, and the other one takes 10 to start everything."""
     log = about(domain={"nodes": [A, B], "failback": failback}).fault(5, "power-cut", A, healed=8, cost=LOST_A)
     log.off(5, A, "power_off").power(8, A, "on").agent(10, A).quorum(11, A, True, A, B).quorum(11, B, True, A, B)
-    finding = judged(moved(log.mount(9, B).vip(10, B).listen(14, B), 40, B, A))
-    assert finding.verdict is verdict, finding.reason
+    result = judged(moved(log.mount(9, B).vip(10, B).listen(14, B), 40, B, A))
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("failback", "healed", "verdict"), [(True, 30, PASS), (False, 30, FAIL), (True, None, FAIL)])
-def test_a_move_that_is_over_lets_it_go_back_where_its_domain_says_so(failback, healed, verdict):
+def test_a_lifted_move_allows_a_failback(failback, healed, verdict):
     log = about(domain={"nodes": [A, B], "failback": failback})
     moved(moved(log.fault(10, "move", B, healed=healed, cost=WEB), 11, A, B), 31, B, A)
-    finding = judged(log)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(log)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("lost", "verdict"), [(("www1",), FAIL), (("www1", "www2"), PASS)])
@@ -282,8 +282,8 @@ def test_a_real_server_that_is_lost_is_no_reason_to_move_while_another_one_is_le
     log.fault(10, "power-off-several", *lost, cost=Impact(lost=frozenset(lost)))
     for node, present in (("lb1", True), ("lb1", False), ("lb2", True)):
         log.add(5 if present and node == "lb1" else 20, "guest", node, "address", ip="192.168.71.200", present=present)
-    finding = judged(log)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(log)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize("again", [False, True])
@@ -300,25 +300,25 @@ def test_a_director_gives_the_address_up_when_its_own_cable_goes_too(pulled, ver
         log.add(t, "guest", node, "address", ip="192.168.70.200", present=present)
     if again:
         log.add(23, "guest", "lb2", "address", ip="192.168.70.200", present=True)
-    finding = judged(log)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(log)
+    assert result.verdict is verdict, result.reason
 
 
-def test_what_had_no_cause_is_named():
+def test_the_reason_names_an_interruption_without_a_cause():
     back = judged(moved(away(), 22, B, A))
-    for word in (f"web was interrupted on {B} at 22.000 s and was on {A} from 27.000 s on", "had returned at 20.000 s",
+    for word in (f"web was interrupted on {B} at 22.000 s and was on {A} from 27.000 s,", "had returned at 20.000 s",
                  "no failback"):
         assert word in back.reason
     assert "before any fault" in judged(mended(base(), 20, A)).reason
     assert "though hang on rs-01 had interrupted it already" in judged(flapping(3)).reason
-    assert "config-change is none" in judged(moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B)).reason
+    assert "config-change does not affect this service" in judged(moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B)).reason
     assert "not to be whole again" in judged(base().listen(20, A, False)).reason
 
 
 def test_an_outage_that_the_scenario_expects_is_not_judged():
     log = base().add(0.5, "scenario", None, "expect", outage="web", why="it is meant to")
-    finding = judged(mended(log, 20, A))
-    assert finding.verdict is PASS and "the outage of web is expected" in finding.reason
+    result = judged(mended(log, 20, A))
+    assert result.verdict is PASS and "the outage of web is expected" in result.reason
     # it is expected of the fault
     assert judged(mended(log.fault(40, "config-change", cost=HARMLESS), 20, A)).verdict is FAIL
 
@@ -335,8 +335,8 @@ def test_a_service_goes_back_when_its_failure_is_forgotten(service, cost, target
         10, "a-fault", target, cost=cost, ending={"once": True})
     for number in range(times):
         moved(moved(log, 11 + 80 * number, A, B), 60 + 80 * number, B, A)
-    finding = judged(log)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(log)
+    assert result.verdict is verdict, result.reason
 
 
 def directors(failback: bool = False) -> Log:
@@ -358,9 +358,9 @@ def test_a_vrrp_master_that_wakes_up_and_takes_the_address_back(failback, verdic
     log = directors(failback).fault(10, "hang", "lb1", healed=20, cost=Impact(lost=frozenset({"lb1"})))
     vrrp(log.power(10, "lb1", "paused"), 11, "lb2")
     log.power(20, "lb1", "resumed").add(20, "fault", None, "fault.healed", id=1)
-    finding = judged(vrrp(log, 20.1, "lb2", False))
-    assert finding.verdict is verdict, finding.reason
-    assert "lb1" in finding.reason or verdict is PASS
+    result = judged(vrrp(log, 20.1, "lb2", False))
+    assert result.verdict is verdict, result.reason
+    assert "lb1" in result.reason or verdict is PASS
     # by VRRP the better one wins as soon as the other hears it, whatever nopreempt says
     assert log.check("fence before takeover").verdict is log.check("single VIP owner").verdict is PASS
 
@@ -368,23 +368,23 @@ def test_a_vrrp_master_that_wakes_up_and_takes_the_address_back(failback, verdic
 def test_a_vrrp_master_that_wakes_up_and_gives_in():
     log = directors().fault(10, "hang", "lb1", healed=20, cost=Impact(lost=frozenset({"lb1"})))
     vrrp(log.power(10, "lb1", "paused"), 11, "lb2")
-    finding = judged(vrrp(log.power(20, "lb1", "resumed"), 20.1, "lb1", False))
-    assert finding.verdict is PASS, finding.reason
+    result = judged(vrrp(log.power(20, "lb1", "resumed"), 20.1, "lb1", False))
+    assert result.verdict is PASS, result.reason
 
 
-def test_a_pause_that_nobody_answered_is_no_restart():
-    finding = judged(base().fault(10, "hang", A, healed=10.5, cost=LOST_A).power(10, A, "paused").power(
+def test_a_pause_without_a_reaction_is_no_restart():
+    result = judged(base().fault(10, "hang", A, healed=10.5, cost=LOST_A).power(10, A, "paused").power(
         10.5, A, "resumed"))
-    assert finding.verdict is PASS, finding.reason
+    assert result.verdict is PASS, result.reason
 
 
-def test_who_is_restarted_as_soon_as_its_node_went_on_is_restarted_for_nothing():
+def test_a_restart_right_after_a_short_pause_has_no_cause():
     """The node stood still for so short that nobody was to miss it."""
     log = base().fault(10, "stun", A, cost=HARMLESS).power(10, A, "paused").power(11, A, "resumed")
     assert judged(mended(log, 11.4, A)).verdict is FAIL
 
 
-def test_who_shares_a_services_fate_is_interrupted_with_it():
+def test_a_coupled_service_may_be_interrupted_too():
     raw = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
     key = {"web": "192.168.77.200", "app": "192.168.77.201"}
 
@@ -406,15 +406,15 @@ def test_who_shares_a_services_fate_is_interrupted_with_it():
     for bond, verdict in (({}, FAIL), ({"colocated_with": ["web"]}, PASS), ({"after": ["web"]}, PASS)):
         one = log(**bond)
         address(address(one, 12, "app", "node1", False), 14, "app", "node3")
-        finding = judged(one)
-        assert finding.verdict is verdict, (bond, finding.reason)
+        result = judged(one)
+        assert result.verdict is verdict, (bond, result.reason)
     # who depends on a service may have it moved, and never restarted where it is
     for app, web, verdict in ((["web"], [], PASS), ([], ["app"], FAIL)):
         raw["services"]["web"] |= {"after": web}
         one = log(after=app)
         address(address(one, 12, "app", "node1", False), 14, "app", "node1")
-        finding = judged(one)
-        assert finding.verdict is verdict, (app, web, finding.reason)
+        result = judged(one)
+        assert result.verdict is verdict, (app, web, result.reason)
 
 
 def there_in(log: Log) -> Callable[..., None]:
@@ -432,7 +432,7 @@ def there_in(log: Log) -> Callable[..., None]:
 @pytest.mark.parametrize(("bond", "follows", "at", "verdict"), [
     ({"after": ["web"]}, False, 30, PASS), ({"after": ["web"], "colocated_with": ["web"]}, True, 30, PASS),
     ({}, True, 30, FAIL), ({"after": ["web"]}, False, 90, FAIL)])
-def test_who_depends_on_a_service_that_goes_back_is_interrupted_with_it(bond, follows, at, verdict):
+def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at, verdict):
     """Only that one has ``failback: true``: the other one had moved, or was restarted, for nothing."""
     raw = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["domain"]["failback"] = True
@@ -449,8 +449,8 @@ def test_who_depends_on_a_service_that_goes_back_is_interrupted_with_it(bond, fo
     there(31, "web", "node2", False)
     there(33, "web", "node1")
     there(at + 5, "app", "node1" if follows else "node2")
-    finding = judged(log)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(log)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("what", "targets", "cost", "web", "verdict"), [
@@ -475,8 +475,8 @@ def test_a_service_makes_room_for_one_that_it_must_be_apart_from(what, targets, 
         there(11, "web", "node1", False)
         there(13, "web", "node2")
     there(14, "app", "node3")
-    finding = judged(log)
-    assert finding.verdict is verdict, finding.reason
+    result = judged(log)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -493,23 +493,23 @@ def test_a_service_that_is_active_on_all_nodes_is_interrupted_on_none_without_a_
         log.mount(0.1, node, fstype="gfs2").listen(0.2, node)
     log.fault(10, "power-cut", A, healed=15, cost=LOST_A).off(10, A, "power_off").power(15, A, "on").agent(17, A)
     log.mount(20, A, fstype="gfs2").listen(20.5, A)
-    finding = judged(build(log))
-    assert finding.verdict is verdict, finding.reason
+    result = judged(build(log))
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("back", "verdict"), [(45, PASS), (20, FAIL)])
-def test_a_file_system_that_stood_still_for_long_may_be_started_again(back, verdict):
+def test_a_file_system_that_was_frozen_for_long_may_be_restarted(back, verdict):
     """Seen without fencing: its check ran into its time while the other node was away."""
     log = Log(farm(fencing="none")).ready(1)
     for node in (A, B):
         log.mount(0.1, node, fstype="gfs2").listen(0.2, node).quorum(0.3, node, True, A, B)
     log.fault(10, "power-cut", A, healed=back, cost=LOST_A).off(10, A, "power_off").quorum(12, B, True, B)
     log.power(back, A, "on").agent(back + 1, A).quorum(back + 2, B, True, A, B)
-    finding = judged(mended(log, back + 4, B))
-    assert finding.verdict is verdict, finding.reason
+    result = judged(mended(log, back + 4, B))
+    assert result.verdict is verdict, result.reason
 
 
-def test_interruptions_tell_from_where_to_where_and_how():
+def test_interruptions_record_both_owners_and_the_kind_of_loss():
     log = moved(mended(away(), 30, B), 50, B, A).end(120)
     found = list(interruptions(build_history(log.events, log.topology), "web"))
     assert [(one.old_owner, one.new_owner, one.how) for one in found] == [
@@ -518,14 +518,14 @@ def test_interruptions_tell_from_where_to_where_and_how():
 
 
 @pytest.mark.parametrize(("placement", "verdict"), [("default", FAIL), ("utilization", PASS)])
-def test_who_makes_room_for_those_of_a_lost_node_is_moved_for_a_cause(placement, verdict):
+def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdict):
     """Seen: of three hosts one was lost, and a small virtual machine left another one to the large ones."""
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {**raw.get("stack", {}), "properties": {"placement-strategy": placement}}
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(10, "power-off", B, cost=LOST_B)
     log.off(10, B, "power_off").quorum(11, A, True, A, C).quorum(11, C, True, A, C)
-    finding = moved(log, 14, A, C).end(60).check(MOVED)
-    assert finding.verdict is verdict, finding.reason
+    result = moved(log, 14, A, C).end(60).check(MOVED)
+    assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("asked", "done", "mode", "verdict"), [
