@@ -312,7 +312,7 @@ def test_folders_and_archives_are_read(tmp_path):
     assert [file.kind for file in files] == ["corosync.conf", "cib"]
 
 
-@pytest.mark.parametrize(("files", "words"), [
+@pytest.mark.parametrize(("files", "message"), [
     ({"x.txt": "hello\n"}, "not recognised"),
     ({"haproxy.cfg": "backend x\n  server a 10.1.1.1:80 check\n"}, "the input has only haproxy.cfg: the definition of the cluster's services"),
     ({"x.txt": ""}, "empty"),
@@ -333,8 +333,8 @@ def test_folders_and_archives_are_read(tmp_path):
     ({"crm.txt": CLEAN["pacemaker"]["crm.txt"], "keepalived.conf": KEEPALIVED}, "two different clusters"),
     ({"crm.txt": CLEAN["pacemaker"]["crm.txt"], "b.txt": CLEAN["pacemaker"]["crm.txt"] + "\n"}, "occurs twice"),
 ])
-def test_incomplete_input_is_refused_with_one_message(files, words):
-    with pytest.raises(FencelineError, match=words):
+def test_incomplete_input_is_refused_with_one_message(files, message):
+    with pytest.raises(FencelineError, match=message):
         make_project(classify_sources([Source(name, text) for name, text in files.items()]))
 
 
@@ -394,7 +394,7 @@ def test_service_inherits_the_bans_of_its_clone():
 
 def changed_project(cluster, changes):
     """Return the project of a clean cluster with ``changes``: {file name: [(old text, new text)]}."""
-    from tests.accept.test_findings import with_changes
+    from tests.accept.test_lint_rules import with_changes
     return make_project(classify_sources([Source(*item) for item in with_changes(cluster, changes).items()]))
 
 
@@ -489,15 +489,15 @@ def test_cluster_with_fewer_than_two_inferred_members_is_refused():
     ("fence_ipmilan", "ip=10.1.9.2 password_script=/root/p", {"lanplus": "1", "username": "@bmc-user@"}),
     ("external/ipmi", "ipaddr=10.1.9.2 userid=u interface=lan hostname=two",
      {"interface": "lanplus", "passwd": "@bmc-password@", "hostname": "two"})])
-def test_ipmi_device_gets_the_login_of_the_virtual_bmc(agent, said, ours):
+def test_ipmi_device_gets_the_login_of_the_virtual_bmc(agent, parameters, expected):
     """Without lanplus or without a user, the device never starts."""
     crm = CRM.replace("two stonith:fence_ipmilan", f"two stonith:{agent}").replace(
-        "ip=10.1.9.2 username=u password=p", said)
+        "ip=10.1.9.2 username=u password=p", parameters)
     project = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
     device = next(element for element in parse_xml(Source("x", project.files["adopted/cib.xml"][0])).walk()
                   if element.get("id") == "fence-two")
     values = {element.get("name"): element.get("value") for element in device.walk() if element.tag == "nvpair"}
-    assert ours.items() <= values.items() and not {"cipher", "ipport"} & values.keys()
+    assert expected.items() <= values.items() and not {"cipher", "ipport"} & values.keys()
 
 
 @pytest.mark.parametrize(("order", "kinds"), [("order o ms:promote ip:start\n", ["resource", "vip"]),

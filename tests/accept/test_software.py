@@ -5,9 +5,9 @@ import pytest
 from fenceline.config.lint.diagnostic import RULES
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import BOOTH, CLEAN, COROSYNC, CRM, GFS, diagnose, apply_marked_changes, parse_config
-from tests.accept.test_findings import DEFECTS
-from tests.accept.test_planted import SEEDED_DEFECTS
-from tests.accept.test_twins import FIELD_DEFECTS
+from tests.accept.test_lint_rules import DEFECTS
+from tests.accept.test_lint_seeded_defects import SEEDED_DEFECTS
+from tests.accept.test_lint_field_defects import FIELD_DEFECTS
 
 AGENT = """\
 #!/bin/sh

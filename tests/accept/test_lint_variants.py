@@ -9,7 +9,7 @@ from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from tests.accept.clusters import CMAN, COROSYNC, CRM, DRBD, DRBD_CRM, KEEPALIVED, parse_config
-from tests.accept.test_findings import THIRD_NODE, with_changes, diagnose
+from tests.accept.test_lint_rules import THIRD_NODE, with_changes, diagnose
 from tests.importers.files import DATA
 
 #: (rule id, correct cluster, {file: [(old text, new text)]})
