@@ -123,6 +123,14 @@ def test_an_incomplete_cluster_is_checked_with_a_warning(lint, files, rule_id):
     assert "not a complete cluster" in errors and "not a complete cluster" in json.loads(output)["warnings"][0]
 
 
+@pytest.mark.parametrize("files", [
+    {"r0.res": DRBD.replace("/usr/lib/drbd/crm-fence-peer.sh", "/usr/lib/heartbeat/drbd-peer-outdater")},
+    {"ha.cf": "node one two\nbcast eth0 eth1\nkeepalive 1\ndeadtime 10\ncrm respawn\n"}], ids=["no ha.cf", "no CIB"])
+def test_a_missing_file_is_not_reported_as_a_missing_setting(lint, files):
+    status, _, errors = lint(files)
+    assert status == 0 and "not a complete cluster" in errors
+
+
 @pytest.mark.parametrize("output_format", FORMATS)
 def test_secrets_are_masked(lint, output_format):
     secret = "Zq7rT2vXw9Lk"

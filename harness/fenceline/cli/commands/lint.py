@@ -13,9 +13,10 @@ from fenceline.config.formats.limits import resource_limits
 from fenceline.config.lint.diagnostic import RULES, Diagnostic, run_rules
 from fenceline.config.lint.output import FORMATTERS
 from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages
-from fenceline.config.source.source_config import IncompleteConfigError, read_source_config
+from fenceline.config.source.source_config import IncompleteConfigError, SourceConfig, read_source_config
 from fenceline.config.convert.inputs.secret_search import without_secrets
 from fenceline.config.source.archives import read_sources
+from fenceline.config.formats.ha_cf import runs_pacemaker
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask, masked_errors, one_line
 
@@ -68,9 +69,17 @@ def _check(files: list[InputFile], ignored: set[str]) -> tuple[list[Diagnostic],
     except IncompleteConfigError as error:
         reason = " ".join(line.strip() for line in error.message.splitlines())
         warnings.append(f"the files are not a complete cluster, so only some rules apply: {reason}")
-        return run_rules(error.config, DEFAULT_BUDGET_S, ignored), warnings
+        return run_rules(error.config, DEFAULT_BUDGET_S, ignored | _undecidable_rules(error.config)), warnings
     warnings += [f"{name}: not read: {reason}" for name, reason in config.skipped_files]
     return run_rules(config, failover_budget(config).total, ignored), list(dict.fromkeys(warnings + config.unread))
+
+
+def _undecidable_rules(config: SourceConfig) -> set[str]:
+    """Return the rules that would mistake a file missing from the incomplete ``config`` for a missing setting."""
+    if not config.ha_cf:
+        return {"dopd-missing"}
+    # If Pacemaker runs on top of Heartbeat, the fence devices are in the CIB.
+    return {"heartbeat-not-fenced"} if runs_pacemaker(config.ha_cf[0].source) else set()
 
 
 def _full_location(location: str, paths: Sequence[str]) -> str:

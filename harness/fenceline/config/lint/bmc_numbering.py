@@ -12,6 +12,9 @@ from itertools import combinations
 from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 
+#: The diagnostic for the result of ``swapped_nodes``, with a placeholder for the two names.
+SWAPPED_BMCS_MESSAGE = "the BMCs of {} seem to be swapped: each BMC's address ends like the other node's address"
+
 
 def trailing_number(text: str) -> int | None:
     """Return the number at the end of an address or name, or None. A final letter counts too: ``nas-b`` is 2."""

@@ -12,7 +12,7 @@ from fenceline.config.source.source_config import BlockFile
 from fenceline.config.source.typos import intended_name
 
 #: The keywords of each product, in any version.
-KEYWORDS = {name: frozenset(tokens.split()) for name, tokens in {
+KEYWORDS = {product: frozenset(keywords.split()) for product, keywords in {
     "keepalived": """
     accept advert_int alpha auth_pass auth_type authentication bind_port bindto connect_ip connect_port connect_timeout
     debug default_interface delay delay_before_retry delay_loop digest dont_track_primary dynamic_interfaces

@@ -76,8 +76,8 @@ def _sarif_rule(rule: Rule) -> dict[str, object]:
 
 
 def _sarif_message(text: str) -> dict[str, str]:
-    """Escape square brackets, so that text from an input file cannot form an embedded link (SARIF 3.11.6)."""
-    return {"text": text.replace("](", "\\](")}
+    """Escape ``text``, so that it cannot form a placeholder (SARIF 3.11.5) or an embedded link (3.11.6)."""
+    return {"text": text.replace("{", "{{").replace("}", "}}").replace("](", "\\](")}
 
 
 def _sarif_location(location: str) -> dict[str, object]:

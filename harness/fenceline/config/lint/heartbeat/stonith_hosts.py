@@ -6,8 +6,7 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, rule
-from fenceline.config.lint.bmc_numbering import swapped_nodes
-from fenceline.config.lint.pacemaker.fencing.targets import SWAPPED_BMCS_MESSAGE
+from fenceline.config.lint.bmc_numbering import SWAPPED_BMCS_MESSAGE, swapped_nodes
 from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.source_config import SourceConfig
 

@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.cib.builder import logical_lines
 
-_NO_SCENARIO = "no scenario: no scenario acts as another user"
+_NO_SCENARIO = "no scenario: all scenarios manage the cluster as root"
 _ROLE = re.compile(r"(?:^role|\bacl\s+role\s+create)\s+(?:id=)?([\w.-]+)")
 #: Role assignments. The old crm statement ``user`` prefixes each role with ``role:``.
 _TARGET = re.compile(r"(?:^acl_target|^acl_group|\bacl\s+(?:user|group)\s+create)\s+([\w.-]+)((?:\s+[\w.-]+)*)")

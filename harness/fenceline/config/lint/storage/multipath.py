@@ -32,12 +32,12 @@ def _disk_sections(file: BlockFile) -> Iterator[Directive]:
     return (disk for block in file.root.all("multipaths") for disk in block.all("multipath") if disk.body is not None)
 
 
-@rule("paths-queue-for-ever", "multipath.conf(5): no_path_retry", _BY_STORAGE_LOSS)
+@rule("paths-queue-for-ever", "multipath.conf(5): no_path_retry", _BY_STORAGE_LOSS, severity="note")
 def paths_queue_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Multipath queues writes for ever when all paths are lost, which blocks the failover."""
     for source, number, line in numbered_lines(file for file in config.service_files if _SECTION_START.search(file.source.text)):
         if re.match(r"\s*(no_path_retry\s+\"?queue|features\s+\"1 queue_if_no_path)", line):
-            yield diagnostic_at(source.at(number), is_note=True,
+            yield diagnostic_at(source.at(number),
                      message=f"{' '.join(line.split())}: when all paths are lost, writes block for ever, so no monitor fails in time and the file system cannot be unmounted")
 
 

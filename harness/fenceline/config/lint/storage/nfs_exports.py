@@ -98,10 +98,10 @@ def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagn
             yield diagnostic_at(location, message=f"{name} is exported to {spec}, but the floating address is in {intended}: clients in that network are refused")
 
 
-@rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, needs_cib=True)
+@rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, needs_cib=True, severity="note")
 def check_nfs_state_directory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An NFS server fails over with its disk, but keeps its client state on the local node."""
     for resource in config.cib.resources:
         if resource.type == "nfsserver" and resource.clone is None and not resource.value("nfs_shared_infodir") and any(
                 other.type == "Filesystem" and other.top_level_id == resource.top_level_id for other in config.cib.resources):
-            yield diagnostic_at(resource.location, is_note=True, message=f"{resource.id} has no nfs_shared_infodir: its client state (locks, sessions) stays on the lost node")
+            yield diagnostic_at(resource.location, message=f"{resource.id} has no nfs_shared_infodir: its client state (locks, sessions) stays on the lost node")

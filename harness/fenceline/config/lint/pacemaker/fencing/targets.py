@@ -6,13 +6,12 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.lint.bmc_numbering import swapped_nodes
+from fenceline.config.lint.bmc_numbering import SWAPPED_BMCS_MESSAGE, swapped_nodes
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing, is_pdu
 from fenceline.config.source.cib_view import Primitive, short_name
 from fenceline.config.source.fence_devices import fence_targets, is_sbd
 from fenceline.config.source.source_config import SourceConfig
 
-SWAPPED_BMCS_MESSAGE = "the BMCs of {} seem to be swapped: each BMC's address ends like the other node's address"
 
 
 def _members_named_in(text: str, members: list[str]) -> set[str]:

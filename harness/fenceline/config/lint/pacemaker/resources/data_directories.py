@@ -8,7 +8,7 @@ from difflib import get_close_matches
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.lvm_paths import parse_lvm_path
-from fenceline.config.lint.addresses import DATABASES, address_resources, colocated_units as beside, listen_addresses as listens_on
+from fenceline.config.lint.addresses import DATABASES, address_resources, colocated_units, listen_addresses
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, dependencies, is_constrained_to, mount_point
 from fenceline.config.lint.paths import is_under
@@ -40,8 +40,8 @@ _DOCUMENT_ROOT = re.compile(r"^\s*(?:DocumentRoot|root|server\.document-root\s*=
 def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
     """Return the mount points of the file systems that always run with ``resource``, or [] if they are not all known.
     """
-    colocated_units = beside(cib, resource)
-    colocated = [other for other in cib.resources if other.top_level_id in colocated_units and other is not resource]
+    colocated_ids = colocated_units(cib, resource)
+    colocated = [other for other in cib.resources if other.top_level_id in colocated_ids and other is not resource]
     if any(other.type in ("symlink", "ocf_heartbeat_symlink", "ZFS") for other in colocated):
         return []
     mount_points = [directory for other in colocated if other.type == "Filesystem" and len(directory := other.value("directory")) > 1]
@@ -130,9 +130,9 @@ def pages_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     """A web server has its own shared disk, but serves nothing from it."""
     for resource in config.cib.resources:
         mounts = _colocated_mount_points(config.cib, resource) if _WEB_AGENT.fullmatch(resource.type.removesuffix(".service")) else []
-        colocated_units = beside(config.cib, resource)
+        colocated_ids = colocated_units(config.cib, resource)
         if not mounts or any(other.type not in (*STORAGE_AGENTS, *HELPER_AGENTS) for other in config.cib.resources
-                             if other.top_level_id in colocated_units and other is not resource):
+                             if other.top_level_id in colocated_ids and other is not resource):
             continue  # another resource may be using the disk
         roots = [(file.source.at(file.source.line_of(match.start(1))), match[1])
                 for file in config.service_files for match in _DOCUMENT_ROOT.finditer(file.source.text)]
@@ -154,11 +154,11 @@ def listens_at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         text = file.source.text
         used = [resource for resource in mounts if re.search(
             rf"(?<![\w.-]){re.escape(resource.value('directory').rstrip('/'))}(?![\w.-])", text)]
-        colocated_units = {unit for resource in used for unit in beside(cib, resource)}
-        for source, number, line in numbered_lines([file] if colocated_units else []):
-            listen_addresses = listens_on(line.partition("#")[0])
-            listened_vips = [address for address in vips if address in listen_addresses]
-            if listened_vips and not any(resource.top_level_id in colocated_units for address in listened_vips for resource in vips[address]):
+        colocated_ids = {unit for resource in used for unit in colocated_units(cib, resource)}
+        for source, number, line in numbered_lines([file] if colocated_ids else []):
+            configured = listen_addresses(line.partition("#")[0])
+            listened_vips = [address for address in vips if address in configured]
+            if listened_vips and not any(resource.top_level_id in colocated_ids for address in listened_vips for resource in vips[address]):
                 yield diagnostic_at(source.at(number), message=f"the application listens on {listened_vips[0]}, which moves with a different service than its disk: it is unreachable when the two run on different nodes")
 
 
@@ -245,14 +245,14 @@ def volume_group_other(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     groups = {resource.value("vgname") or resource.value("volgrpname"): resource for resource in cib.resources
               if resource.type in ("LVM", "LVM-activate")}
     for name, activator in groups.items():
-        colocated_units = beside(cib, activator)
+        colocated_ids = colocated_units(cib, activator)
         others = [resource for resource in cib.resources if resource is not activator and resource.type not in ("LVM", "LVM-activate")]
         values = [value for resource in others for value, _ in resource.parameters.values()]
         if not name or any(re.search(rf"(?<![\w-]){re.escape(name)}(?!\w)", text.replace("--", "-")) for text in values):
             continue
         for resource in others:
             group = _volume(resource)[0]
-            if (resource.type in ("Filesystem", "iSCSILogicalUnit") and resource.top_level_id in colocated_units and group
+            if (resource.type in ("Filesystem", "iSCSILogicalUnit") and resource.top_level_id in colocated_ids and group
                     and group not in groups):
                 group_parameter = "vgname" if "vgname" in activator.parameters else "volgrpname"
                 device_parameter = "device" if "device" in resource.parameters else "path"

@@ -216,14 +216,14 @@ def _cloned_resource_id(clone: object) -> str:
                 clone.get("id"))
 
 
-@rule("locks-not-fenced", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", SHOWN_BY_KILL)
+@rule("locks-not-fenced", "dlm_controld(8); Red Hat, Configuring GFS2: on-fail=fence", SHOWN_BY_KILL, severity="note")
 def locks_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A lock manager's monitor does not use on-fail=fence, although only fencing recovers from its failure."""
     for resource in _resources(config):
         if resource.type in LOCK_MANAGER_AGENTS and resource.type != "lvmlockd":
             for op in resource.ops("monitor"):
                 if op.on_fail in ("restart", "stop"):
-                    yield diagnostic_at(op.location, message=f"{resource.id}: monitor with on-fail={op.on_fail}: only fencing the node releases the locks of a failed DLM", is_note=True)
+                    yield diagnostic_at(op.location, message=f"{resource.id}: monitor with on-fail={op.on_fail}: only fencing the node releases the locks of a failed DLM", )
 
 
 @cib_rule("operation-twice", "Pacemaker Explained, resource operations: one of a name and interval", SHOWN_BY_TAKEOVER)
