@@ -72,10 +72,10 @@ assert (service.protocol, service.port) == ("pgsql", 5432) and "pg_is_in_recover
 def test_what_it_can_not_do_is_refused(run):
     run("-c", CHECK + """
 for changes, words in (
-        ({"fencing": {"method": "ipmi"}}, "fencing.method: Patroni's fencing is its watchdog"),
+        ({"fencing": {"method": "ipmi"}}, "fencing.method: Patroni fences with its watchdog"),
         ({"nodes": {"pg-01": {}, "pg-02": {}}}, "nodes: etcd needs three members"),
-        ({"services": {}}, "services: one Patroni has one leader"),
-        ({"services": {"pg": {"group": raw["services"]["pg"]["group"][:1]}}}, "services.pg.group: say a vip and"),
+        ({"services": {}}, "services: a Patroni cluster has one leader"),
+        ({"services": {"pg": {"group": raw["services"]["pg"]["group"][:1]}}}, "services.pg.group: must be a vip and"),
         ({"services": {"pg": raw["services"]["pg"] | {"domain": {"nodes": ["pg-01"]}}}}, "services.pg.domain: "),
         ({"stack": raw["stack"] | {"ttl": "10s"}}, "mistakes: [lease-too-short]"),
         ({"stack": raw["stack"] | {"watchdog": "off"}}, "mistakes: [no-watchdog]"),
@@ -137,7 +137,7 @@ for seconds, wanted in ((3, "FAIL"), (25, "PASS")):
     log = Log(topology).add(1, "guest", "pg-01", "address", ip="192.168.90.150", present=True)
     log.add(10, "machine", "pg-01", "power.off", why="power_off")
     log.add(10 + seconds, "guest", "pg-02", "address", ip="192.168.90.150", present=True)
-    finding, = (one for one in judge(log.events, topology).findings if one.check == "the lease is waited out")
+    finding, = (one for one in judge(log.events, topology).results if one.check == "the lease is waited out")
     assert finding.verdict == wanted, finding
 """)
 

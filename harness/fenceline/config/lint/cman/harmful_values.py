@@ -12,7 +12,7 @@ from fenceline.config.source.source_config import SourceConfig
 
 #: {(element of cluster.conf, attribute): (pattern of its harmful values, consequence)}
 _CMAN_ATTRIBUTES = {
-    **{(tag, word): (QUERY_ACTIONS, NOT_FENCED) for tag in ("device", "fencedevice") for word in ("action", "option")},
+    **{(tag, attribute): (QUERY_ACTIONS, NOT_FENCED) for tag in ("device", "fencedevice") for attribute in ("action", "option")},
     ("totem", "token"): (r"\d{7,}|[2-9]\d{5}", "the unit is milliseconds, so it takes minutes to detect a lost node"),
     ("ip", "monitor_link"): (booleans.RGMANAGER_AGENT.false_pattern, "a lost link goes unnoticed, so the address stays on an unreachable node"),
 }

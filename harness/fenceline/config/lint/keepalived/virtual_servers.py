@@ -120,7 +120,7 @@ def virtual_servers_differ(config: SourceConfig, _budget: float) -> Iterator[Dia
                    if first_pools.get(key, ("", None))[1] != other_pools.get(key, ("", None))[1]]
         if changed:
             yield diagnostic_at(*(pools[key][0] for key in changed for pools in (other_pools, first_pools) if key in pools),
-                     message=f"virtual_server {', '.join(' '.join(words) for words, _ in changed)}: the directors have different real servers: after a failover clients go to other servers, or to none")
+                     message=f"virtual_server {', '.join(' '.join(address) for address, _ in changed)}: the directors have different real servers: after a failover clients go to other servers, or to none")
     seen: dict[tuple[tuple[str, ...], str], tuple[BlockFile, Directive]] = {}
     for file, server in _virtual_servers(config):
         first, first_server = seen.setdefault(_identity(server), (file, server))

@@ -118,9 +118,9 @@ def ctdb_lock_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         if not locks:
             yield diagnostic_at(ctdb_conf.sections.get("cluster", ctdb_conf.file.source.at(1)),
                      message="CTDB has no recovery lock: in a network partition each side recovers on its own, and both write")
-        for path, place in locks[:1]:
+        for path, location in locks[:1]:
             if path.startswith("/") and shared and not any(is_under(path, directory) for directory in shared):
-                yield diagnostic_at(place, message=f"the recovery lock {path} is not on a file system that all nodes share ({', '.join(shared)}): each node takes its own lock and acts as the recovery master")
+                yield diagnostic_at(location, message=f"the recovery lock {path} is not on a file system that all nodes share ({', '.join(shared)}): each node takes its own lock and acts as the recovery master")
 
 
 @rule("ctdb-nodes", f"{_MANUAL}: nodes, the private address of each node, the same on all", SHOWN_BY_POWER_LOSS)

@@ -49,8 +49,8 @@ def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     sbd_devices = [disk for _, values in lines for disk in re.split(_DEVICE_SEPARATORS, " ".join(values)) if disk]
     uses_sbd = config.cib is not None and (any(is_sbd(fence_device) for fence_device in config.cib.devices)
                                          or config.cib.has_watchdog)
-    malformed = [(line, part) for line, values in lines for part in " ".join(values).split(";") if re.search(
-        r"[,\s]/dev/", part.strip())]
+    malformed = [(line, entry) for line, values in lines for entry in " ".join(values).split(";") if re.search(
+        r"[,\s]/dev/", entry.strip())]
     if malformed:
         yield diagnostic_at(sysconfig.at(malformed[0][0]), message=f"{malformed[0][1].strip()} is read as one device name, because only semicolons separate devices: sbd does not start")
     elif repeated := sorted({disk for disk in sbd_devices if sbd_devices.count(disk) > 1}):
