@@ -86,11 +86,11 @@ def test_pasted_files_are_split_and_keep_their_line_numbers(tmp_path):
     assert [diagnostic.location for diagnostic in diagnostics] == [f"run.md.corosync.conf:{line}"]
 
 
-@pytest.mark.parametrize(("text", "words"), [
+@pytest.mark.parametrize(("text", "message"), [
     ("<resources><group/></resources>", "<resources> is a part of a CIB: give the whole"),
     ('<pacemaker-result api-version="2.25"/>', "is the output of crm_mon")])
-def test_xml_that_is_not_a_complete_cib_is_identified(text, words):
-    with pytest.raises(FencelineError, match=words):
+def test_xml_that_is_not_a_complete_cib_is_identified(text, message):
+    with pytest.raises(FencelineError, match=message):
         classify_sources([Source("x.xml", text)])
 
 
@@ -156,7 +156,7 @@ def test_script_extends_the_crm_configuration():
     project = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM), Source(
         "more.sh", "#!/bin/sh\ncrm configure location never g -inf: two\ncrm node standby $(uname -n)\n")]))
     assert [diagnostic.locations for diagnostic in project.diagnostics] == [("more.sh:2",)]
-    assert any(location == "more.sh:3" and "nobody knows" in message for location, message in project.dispositions.all("left out"))
+    assert any(location == "more.sh:3" and "the node that it runs on is not known" in message for location, message in project.dispositions.all("left out"))
 
 
 def test_refusal_includes_the_diagnostics():

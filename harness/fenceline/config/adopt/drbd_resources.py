@@ -24,7 +24,7 @@ class DrbdResources:
 
     def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
         self._config = config
-        self._draft = Draft("x", "x")
+        self._draft = Draft("drbd", "drbd.conf")  # only its DRBD storage and notes are used
         for name in config.members:
             self._draft.node(name, "x")
         if config.drbd:
