@@ -328,13 +328,13 @@ def test_what_pcs_says_where_there_is_nothing_is_no_name():
 
 
 def test_half_a_text_is_refused():
-    with pytest.raises(FencelineError, match="crm.txt:4: .*not whole"):
+    with pytest.raises(FencelineError, match="crm.txt:4: .*the file is truncated"):
         parse_config({"crm.txt": "".join(CRM.splitlines(keepends=True)[:4])})
 
 
 @pytest.mark.parametrize("end", ["resource-stick", "resource-stickiness=", "", "x:", 'a="b'])
 def test_a_text_that_ends_within_a_word_is_refused(end):
-    with pytest.raises(FencelineError, match="not whole"):
+    with pytest.raises(FencelineError, match="the file is truncated"):
         parse_config({"crm.txt": CRM.replace("rsc-options: resource-stickiness=100\n", end)})
 
 

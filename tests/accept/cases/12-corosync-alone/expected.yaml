@@ -8,4 +8,4 @@ refused:
 - crm configure show
 - pcs
 - fenceline adopt cib.xml corosync.conf
-- 'corosync.conf:11: one link only'
+- 'corosync.conf:11: only one link'
