@@ -20,7 +20,7 @@ A, B, C, SAN = "rs-01", "rs-02", "rs-03", "san-01"
 
 
 def topology(nodes: int = 2, budget: float = 10.0, fencing: str = "ipmi", **quorum: Any) -> Topology:
-    """web-iscsi with ``nodes`` members (two: two_node)."""
+    """Return the web-iscsi topology with ``nodes`` members. Two members use two_node."""
     names = [A, B, C, "rs-04"][:nodes]
     quorum.setdefault("policy", "two_node" if nodes == 2 else "majority")
     machines: dict[str, Any] = {name: {} for name in names} | {SAN: {"role": "storage"}}
@@ -44,7 +44,7 @@ def topology(nodes: int = 2, budget: float = 10.0, fencing: str = "ipmi", **quor
 
 
 def farm(nodes: int = 2, budget: float = 10.0, fencing: str = "ipmi") -> Topology:
-    """The same machines with a ledger on GFS2 that is active on all of them; the service is called web here too."""
+    """Return the same machines with a ledger on GFS2 that is active on all nodes. The service is still called web."""
     raw = topology(nodes, budget, fencing).model_dump(mode="json", exclude_unset=True)
     raw["storage"]["iscsi"]["luns"] = [{"name": "www", "size": "128M", "filesystem": "gfs2"}]
     raw["stack"]["quorum"]["without_quorum"] = "freeze"
@@ -55,12 +55,12 @@ def farm(nodes: int = 2, budget: float = 10.0, fencing: str = "ipmi") -> Topolog
 
 
 def ns(seconds: float) -> int:
-    """``seconds`` of the log as a stamp."""
+    """Convert ``seconds`` since the start of the log to a timestamp."""
     return BASE_NS + round(seconds * 1e9)
 
 
 class Log:
-    """Collects events; every method returns the log itself. Times and lateness in seconds."""
+    """Builds an event log. Every method returns the log, and takes times and lateness in seconds."""
 
     def __init__(self, about: Topology | None = None) -> None:
         self.topology = about or topology()
@@ -104,14 +104,14 @@ class Log:
         return self.add(t, "guest", node, "quorum", late, quorate=quorate, members=list(members))
 
     def parted(self, t: float, *sides: tuple[str, ...]) -> Log:
-        """From here on each member sees those of its own side only."""
+        """Let each member see only the members of its own side from ``t`` on."""
         for side in sides:
             for node in side:
                 self.quorum(t, node, True, *side)
         return self
 
     def agent(self, t: float, node: str) -> Log:
-        """The agent starts: it says "not there" of everything first."""
+        """Start the agent, which first reports everything as absent."""
         self.add(t, "guest", node, "agent.start", 0.02).mount(t, node, False).vip(t, node, False)
         return self.listen(t, node, False)
 
@@ -126,11 +126,11 @@ class Log:
         return self.add(t, "wire", node, "arp", 0.001, ip=VIP, mac=address, how=how)
 
     def sent(self, t: float, node: str) -> Log:
-        """What the node announces on its own cable."""
+        """Add a gratuitous ARP on the node's own link."""
         return self.add(t, "wire", node, "arp.sent", 0.001, ip=VIP, mac=mac(self.topology, node, "service"))
 
     def agent_settings(self, t: float) -> Log:
-        """From here on the cables are watched for announcements."""
+        """Start observing the links for announcements."""
         return self.add(t, "wire", None, "wire.watch", addresses=[VIP])
 
     def bmc(self, t: float, node: str, action: str = "reset", took: float = 0.1, ok: bool = True) -> Log:
@@ -155,13 +155,13 @@ class Log:
         return self
 
     def good(self, begin: float, end: float, node: str, took: float = 0.004, every: float = 0.02) -> Log:
-        """Requests that are answered ``took`` s later, sent from ``begin`` until before ``end``."""
+        """Add requests from ``begin`` to ``end`` that are answered after ``took`` seconds."""
         for step in range(round((end - begin) / every)):
             self.request(begin + step * every, took, True, node)
         return self
 
     def bad(self, begin: float, end: float, took: float = 1.0, every: float = 0.02) -> Log:
-        """Requests that fail ``took`` s later."""
+        """Add requests that fail after ``took`` seconds."""
         for step in range(round((end - begin) / every)):
             self.request(begin + step * every, took, False)
         return self
@@ -172,8 +172,9 @@ class Log:
                         **{"from": node})
 
     def routed_replies(self, begin: float, end: float, node: str | None, took: float | None = None) -> Log:
-        """What the client behind a router asks from ``begin`` until before ``end``, four times a second; ``node``
-        answers, or nobody does."""
+        """Add four requests a second from the client behind a router. ``node`` answers them, or they fail if it is
+        None.
+        """
         took = took or (0.01 if node else 1.0)
         for step in range(round((end - begin) * 4)):
             sent = begin + step / 4
@@ -192,7 +193,7 @@ class Log:
         return self.add(0.3, "scenario", None, "expect", **{"break": name})
 
     def baseline(self, owner: str = A) -> Log:
-        """A cluster that stands at 0 s, with the service on ``owner``."""
+        """Add a cluster that is up at 0 s, with the service on ``owner``."""
         self.add(0, "scenario", None, "scenario.begin", name="a test", feature="x", tags=[], seed=1)
         for node in self.topology.nodes:
             self.power(0, node, "on", baseline=True)
@@ -203,7 +204,7 @@ class Log:
         return self.arp(0.1, owner)
 
     def check(self, name: str) -> CheckResult:
-        """What the invariant ``name`` comes to."""
+        """Return the result of the invariant ``name``."""
         return check(name, build_history(self.events, self.topology))
 
 

@@ -13,7 +13,7 @@ WAITED = "waited 90.0 s in vain for the cluster software of rs-01 to stop"
 
 
 def told_to_stop(undone: bool = True, **more: object) -> Log:
-    """At 20 s the software of ``rs-01`` is told to stop; it is waited for until 110 s."""
+    """The cluster stack on rs-01 is told to stop at 20 s, and the harness waits until 110 s."""
     log = Log().baseline().ready(1).good(0.1, 125, A, every=0.2).ticks(0, 125, A, B)
     log.add(20, "fault", None, "fault.begin", id=1, fault="software-stop", targets=[A], params={},
             cost=Impact(left=frozenset({A})).as_dict(), **more).add(20.1, "fault", None, "fault.injected", id=1)

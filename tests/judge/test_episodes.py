@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.model.load import load_topology
 from tests.judge.logs import A, B, C, topology
-from tests.judge.nights import Night
+from tests.judge.episode_builder import Episode
 
 D = "rs-04"
 N1, N2, N3, REMOTE, L1, L2 = "node1", "node2", "node3", "remote1", "lb1", "lb2"
@@ -16,54 +16,54 @@ TWO_OWNERS = {"single VIP owner", "fence before takeover"}
 TWO_OF_ALL = TWO_OWNERS | {"single mount", "one instance"}
 
 
-def some(nodes: int = 3, **quorum: str) -> Night:
-    return Night(topology(nodes, budget=30, **quorum))
+def some(nodes: int = 3, **quorum: str) -> Episode:
+    return Episode(topology(nodes, budget=30, **quorum))
 
 
-def two_services() -> Night:
+def two_services() -> Episode:
     """``web`` on the first of three nodes, ``app`` on the second."""
-    return Night(load_topology("services-3"), app=N2)
+    return Episode(load_topology("services-3"), app=N2)
 
 
-def hung(log: Night | None = None) -> Night:
+def hung(log: Episode | None = None) -> Episode:
     """The active node hangs, is fenced, and the next one takes over."""
     return (log or some()).strike(10, "hang", node=A).is_overdue(10, A).sees(11.2, B, C).shot(13, A).starts(15, B)
 
 
-def app_lost() -> Night:
+def app_lost() -> Episode:
     log = two_services().strike(10, "power-off", node=N2).cut(10, N2).sees(11.2, N1, N3).bmc(13, N2)
     return log.starts(15, N3, "app").boots(30, N2)
 
 
-def halves() -> Night:
+def halves() -> Episode:
     """Two sites of two nodes each lose each other for half a minute: neither has quorum."""
     log = some(4).strike(10, "partition", healed=40, groups=((A, B), (C, D)), networks="heartbeat")
     return log.sees(11.2, A, B, quorate=False).sees(11.2, C, D, quorate=False).sees(42, A, B, C, D)
 
 
-def directors(name: str = "lvs-keepalived") -> Night:
-    log = Night(load_topology(name))
+def directors(name: str = "lvs-keepalived") -> Episode:
+    log = Episode(load_topology(name))
     log.events = [event for event in log.events if event.kind != "quorum"]
     return log.sees(0.01, L1).sees(0.01, L2)
 
 
-def master_stunned(woken: float, let_go: float) -> Night:
+def master_stunned(woken: float, let_go: float) -> Episode:
     log = directors().strike(10, "stun", node=L1, seconds=5).is_overdue(10, L1).starts(10.7, L2).power(woken, L1, "resumed")
     log.runs[L1].append((woken, True))
     log.parts(let_go, "web", L1, False)
     return log
 
 
-def crossed(until: int) -> Night:
-    """A node comes and goes in the others' view, long after its cable was mended."""
+def crossed(until: int) -> Episode:
+    """A node keeps leaving and joining in the others' view, long after its link was repaired."""
     log = some().strike(10, "network-cut", node=C, networks="heartbeat", healed=12).sees(11.2, A, B)
     for t in range(14, until, 6):
         log.sees(t, A, B, C).sees(t + 3, A, B)
     return log.sees(until + 1, A, B, C)
 
 
-def heartbeat(back: bool) -> Night:
-    log = Night(load_topology("web-nfs-heartbeat")).strike(10, "power-off", node=N1).cut(10, N1).sees(13.2, N2)
+def heartbeat(back: bool) -> Episode:
+    log = Episode(load_topology("web-nfs-heartbeat")).strike(10, "power-off", node=N1).cut(10, N1).sees(13.2, N2)
     log.starts(14, N2).boots(30, N1)
     return log.moves(46, N2, N1) if back else log
 
@@ -118,11 +118,11 @@ def heartbeat(back: bool) -> Night:
     ("a VRRP master is stunned, and does not give in", lambda: master_stunned(15, 18), 40, TWO_OWNERS),
     ("heartbeat gives it back", lambda: heartbeat(True), 60, set()),
     ("heartbeat does not give it back", lambda: heartbeat(False), 60, {"failback"}),
-    ("a remote node with the service hangs", lambda: Night(load_topology("web-remote"), web=REMOTE).strike(
+    ("a remote node with the service hangs", lambda: Episode(load_topology("web-remote"), web=REMOTE).strike(
         10, "hang", node=REMOTE).is_overdue(10, REMOTE).shot(20, REMOTE).starts(22, N1), 60, set()),
-    ("a remote node without a service hangs, and stays so", lambda: Night(load_topology("web-remote")).strike(
+    ("a remote node without a service hangs, and stays so", lambda: Episode(load_topology("web-remote")).strike(
         10, "hang", node=REMOTE).is_overdue(10, REMOTE), 300, {"lost member is fenced"}),
 ], ids=lambda value: value if isinstance(value, str) else "")
-def test_an_episode(what: str, build: Callable[[], Night], whole: float, broken: set[str]):
+def test_an_episode(what: str, build: Callable[[], Episode], whole: float, broken: set[str]):
     log = build().recovered_s(whole, whole + 60 if broken == {"failback"} else None)
     assert log.broken() == broken

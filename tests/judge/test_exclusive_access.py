@@ -96,7 +96,7 @@ def test_single_vip_owner(what, build, verdict):
 
 
 def machine_claims(log: Log, *claims: tuple[float, str]) -> Log:
-    """A virtual machine has one card, wherever it runs: only the cable tells."""
+    """A virtual machine keeps its MAC address on every node, so only the link identifies the node."""
     for t, node in claims:
         log.add(t, "wire", node, "arp", 0.001, ip=logs.VIP, mac="52:54:01:a8:57:c9", how="reply")
     return log

@@ -18,7 +18,7 @@ LOST = Impact(lost=frozenset({A}))
 
 
 def relieved(**service: Any) -> Log:
-    """rs-01 loses its power at 10 s, and rs-02 has ``web`` from 14 s on; the cluster is whole again at 30 s."""
+    """rs-01 loses power at 10 s, rs-02 runs ``web`` from 14 s on, and the cluster has recovered at 30 s."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"] |= {"domain": {"nodes": [A, B], "failback": True}} | service
     log = Log(parse_topology(raw, "a test")).baseline().ready(1)
@@ -32,7 +32,7 @@ def whole(log: Log, t: float, *problems: str) -> Log:
 
 
 def told_whole(log: Log, t: float, **problems: Any) -> Log:
-    """The cluster tells its state; without ``problems`` all is well."""
+    """The cluster reports its status, which is healthy unless there are ``problems``."""
     members = [{"name": node, "online": True} | dict.fromkeys(("standby", "pending", "unclean", "maintenance"), False)
                for node in (A, B)]
     resource = {"name": "web-vip", "role": "Started", "nodes": [B], "active": True, "failed": False, "managed": True}
@@ -41,8 +41,9 @@ def told_whole(log: Log, t: float, **problems: Any) -> Log:
 
 
 def between_two(told: float = 30, again: float = 90, **problems: Any) -> Log:
-    """As ``relieved``; it is whole at ``told`` s, and another fault begins at ``again`` s, after which ``web`` goes
-    back."""
+    """Like ``relieved``, but healthy at ``told`` s. Another fault begins at ``again`` s, after which ``web`` fails
+    back.
+    """
     log = relieved()
     log.events = [event for event in log.events if event.kind != "whole"]
     told_whole(log, told, **problems).fault(again, "hang", B, id=2, cost=Impact(lost=frozenset({B})), healed=again + 5)
@@ -58,7 +59,7 @@ def test_a_missing_failback():
     """The stickiness that was left from a test keeps it where it is."""
     result = relieved().end(90).check("failback")
     assert result.verdict is FAIL
-    for word in ("web was still on rs-02", "60.0 s after the cluster had recovered", f"goes back to {A}"):
+    for word in ("web was still on rs-02", "60.0 s after the cluster had recovered", f"should fail back to {A}"):
         assert word in result.reason
 
 
@@ -79,7 +80,7 @@ def test_cases_that_require_no_failback(what, log):
 
 
 def test_a_missing_failback_between_two_faults():
-    """What the second one brings about hides it: at the end all is where it belongs."""
+    """The second fault hides the violation: at the end, the service is on its preferred node."""
     result = between_two().end(170).check("failback")
     assert result.verdict is FAIL
     assert "web was still on rs-02 60.0 s after the cluster had recovered" in result.reason

@@ -56,12 +56,12 @@ def killed() -> Log:
 
 
 def hanging() -> Log:
-    """A daemon of A hangs until it is told to go on, or the machine starts anew."""
+    """A cluster daemon on A hangs until it is resumed or the machine reboots."""
     return base().fault(10, "daemon-stop", A, cost=VICTIM, ending={"gone_with": [A]})
 
 
 def again(cost: Impact) -> Log:
-    """Heartbeats are lost for five minutes at ``cost``, and A is fenced every half minute."""
+    """Heartbeats are lost for five minutes with the impact ``cost``, and A is fenced every half minute."""
     log = base().fault(10, "packet-drop", cost=cost)
     for t in range(30, 270, 30):
         shot(log, t, A)
@@ -69,7 +69,7 @@ def again(cost: Impact) -> Log:
 
 
 def woken(healed: float, missed: bool) -> Log:
-    """A stands still from 10 s on, and goes on before anybody has fenced it; B may have missed it until then."""
+    """A is paused from 10 s on and resumes before it is fenced. B may have dropped it in the meantime."""
     log = base().fault(10, "hang", A, healed=healed, cost=LOST).power(10, A, "paused").power(healed, A, "resumed")
     return log.quorum(11.2, B, True, B).quorum(healed + 0.4, B, True, A, B) if missed else log
 
@@ -267,7 +267,7 @@ def test_the_fault_that_leaves_too_few_sbd_devices_has_the_impact():
 
 @pytest.mark.parametrize(("written", "verdict"), [(12.9, PASS), (13.5, FAIL)])
 def test_crossed_poison_pills_are_a_fence_race(written, verdict):
-    """A pill is the order; who swallows it is off within a second or two."""
+    """The poison pill is the request, and its target is off within a second or two."""
     two = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("pill",)))})
     log = Log(two).baseline().ready(1).fault(10, "network-cut", A, cost=deaf(A)).parted(12, (A,), (B,))
     log.write(12.5, B, lun="pill").off(13, A, "sysrq").write(written, A, lun="pill").off(14, B, "sysrq")
@@ -278,7 +278,7 @@ def test_crossed_poison_pills_are_a_fence_race(written, verdict):
     (Sbd(watchdog_timeout=8), True, PASS), (Sbd(watchdog_timeout=8), False, FAIL),
     (Sbd(luns=("p",), watchdog_timeout=8), True, FAIL)])
 def test_a_node_without_quorum_resets_itself_with_diskless_sbd(sbd, device, verdict):
-    """The quorum device was away, and the other node was shut down for an update."""
+    """The quorum device was down, and the other node was shut down for an update."""
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=device))
     log.fault(20, "shutdown", B, id=2, cost=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
@@ -296,7 +296,7 @@ def test_a_reset_at_every_boot_without_quorum_is_a_loop(regained, verdict):
 
 
 def test_machines_that_ran_before_the_log_began_were_not_off():
-    """Two of three votes are there, while the quorum device is away."""
+    """Two of three votes are present while the quorum device is down."""
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(
         update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))})
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
@@ -323,7 +323,7 @@ def test_a_node_that_was_told_to_reboot_does_so_once(again, verdict):
     ("the other one missed it again", lambda log: log.quorum(24, B, True, B), PASS),
 ])
 def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(what, build, verdict):
-    """Known of Pacemaker: a node that joins is shot, as corosync has it already, and pacemaker's own group not yet."""
+    """The Pacemaker join race: a node is fenced because it is in Corosync's membership but not yet in Pacemaker's."""
     log = base().fault(5, "power-off", A, healed=9, cost=LOST).off(5, A, "power_off").quorum(6, B, True, B)
     log.power(9, A, "on").agent(15, A).parted(20, (A, B))
     at = 21 if what.startswith("a moment") else 27

@@ -16,7 +16,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 
 def waited(log: Log, begin: float, end: float, *each: float, over: float = 1.0) -> Log:
-    """One look a second from ``begin`` to ``end``: what each of the machines waited in that second."""
+    """Add one sample a second from ``begin`` to ``end``, with the time that each machine waited."""
     at = begin + over
     while at <= end + 1e-6:
         log.add(at, "host", None, "host.waited", over=over, seconds=dict(zip((A, B, "san-01"), each, strict=False)))
@@ -79,7 +79,7 @@ def test_a_service_that_does_not_come_back_has_failed_on_a_busy_host_too():
 
 
 def test_host_delay_never_gives_a_pass_or_affects_safety():
-    """Whatever the host took: no verdict gets better than UNKNOWN by it, and a broken promise stays one."""
+    """Host delay never improves a verdict beyond UNKNOWN, and never hides a safety violation."""
     def with_host(log: Log) -> Verdict:
         busy = waited(Log(log.topology), 0, 320, 1.0, 1.0, 1.0)
         return judge([*log.events, *busy.events], log.topology).verdict

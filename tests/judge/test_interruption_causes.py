@@ -75,21 +75,24 @@ def flapping(times: int, log: Log | None = None) -> Log:
 
 
 def unpinged(healed: float) -> Log:
-    """No node may have the service while a ping node is away: its loss counts after 6 s."""
+    """No node may run the service while a ping node is down, which is detected after 6 s."""
     return base().fault(10, "ping-lost", healed=healed, cost=Impact(stopped=frozenset({"web"})), ending={"borne_s": 6})
 
 
 def drawn_back() -> Log:
-    """An administrator moves ``web`` away as soon as the cluster is whole, and never takes that back; it comes home
-    when the other node is lost, and leaves for it once more."""
+    """An administrator moves ``web`` as soon as the cluster is healthy, and never lifts the move.
+
+    The service returns when the other node is lost, and moves there again afterwards.
+    """
     log = Log(topology()).baseline().ready(0.1).fault(0.2, "move", B, cost=WEB)
     log.listen(0.3, A, False).vip(0.4, A, False).mount(0.5, A, False)
     return moved(log.mount(10, A).vip(10.1, A).listen(10.2, A), 30, A, B)
 
 
 def alone(cost: Impact, *seen: str, **quorum: Any) -> Log:
-    """Of three, rs-03 is off; from 20 s on a fault costs ``cost``, and rs-01 has no quorum, sees ``seen`` and stops
-    ``web`` until 42 s."""
+    """rs-03 of three is off. From 20 s on a fault has the impact ``cost``: rs-01 sees ``seen`` and stops ``web`` until
+    42 s.
+    """
     log = base(3, **quorum).fault(5, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(5, C, "power_off")
     log.quorum(7, A, True, A, B).fault(20, "some-fault", id=2, healed=38, cost=cost).quorum(22, A, False, *seen)
     return log.listen(23, A, False).quorum(40, A, True, A, B).listen(42, A)
@@ -253,7 +256,7 @@ def test_a_failback_may_be_diverted_if_its_target_is_lost(failback, lost, cost, 
 
 @pytest.mark.parametrize(("failback", "verdict"), [(True, PASS), (False, FAIL)])
 def test_a_log_may_end_during_a_failback(failback, verdict):
-    """A scenario looks at its log while that is written, and stops where a promise is broken."""
+    """A scenario checks its growing log, and stops at the first violation."""
     log = away(about(domain={"nodes": [A, B], "failback": failback})).listen(22, B, False)
     result = judged(log, 22.5)
     assert result.verdict is verdict, result.reason
@@ -354,7 +357,7 @@ def vrrp(log: Log, t: float, node: str, present: bool = True) -> Log:
 
 @pytest.mark.parametrize(("failback", "verdict"), [(False, FAIL), (True, PASS)])
 def test_a_vrrp_master_that_wakes_up_and_takes_the_address_back(failback, verdict):
-    """It never released it, and so it is told by who lets go of it."""
+    """The master never released the address, so the other node's release shows the move."""
     log = directors(failback).fault(10, "hang", "lb1", healed=20, cost=Impact(lost=frozenset({"lb1"})))
     vrrp(log.power(10, "lb1", "paused"), 11, "lb2")
     log.power(20, "lb1", "resumed").add(20, "fault", None, "fault.healed", id=1)
@@ -379,7 +382,7 @@ def test_a_pause_without_a_reaction_is_no_restart():
 
 
 def test_a_restart_right_after_a_short_pause_has_no_cause():
-    """The node stood still for so short that nobody was to miss it."""
+    """The node was paused too briefly for the others to notice."""
     log = base().fault(10, "stun", A, cost=HARMLESS).power(10, A, "paused").power(11, A, "resumed")
     assert judged(mended(log, 11.4, A)).verdict is FAIL
 
@@ -418,7 +421,7 @@ def test_a_coupled_service_may_be_interrupted_too():
 
 
 def there_in(log: Log) -> Callable[..., None]:
-    """The members of ``log`` run; what tells that a service is on a node, or no more."""
+    """Start the members of ``log``, and return a function that puts a service on a node or removes it."""
     for node in log.topology.cluster_nodes:
         log.power(0, node, "on", baseline=True).quorum(0.1, node, True, *log.topology.cluster_nodes)
 
@@ -487,7 +490,7 @@ def test_a_service_makes_room_for_one_that_it_must_be_apart_from(what, targets, 
     ("its own node is shot", lambda log: log.fault(30, "hang", B, id=2, cost=LOST_B).off(32, B), PASS),
 ])
 def test_a_service_that_is_active_on_all_nodes_is_interrupted_on_none_without_a_cause(what, build, verdict):
-    """Seen: GFS2 stopped on two nodes as the third one came back, and while one of them answered nothing was said."""
+    """From a real run: GFS2 stopped on two nodes when the third returned, unnoticed while one of them answered."""
     log = Log(farm()).ready(1)
     for node in (A, B):
         log.mount(0.1, node, fstype="gfs2").listen(0.2, node)
@@ -499,7 +502,7 @@ def test_a_service_that_is_active_on_all_nodes_is_interrupted_on_none_without_a_
 
 @pytest.mark.parametrize(("back", "verdict"), [(45, PASS), (20, FAIL)])
 def test_a_file_system_that_was_frozen_for_long_may_be_restarted(back, verdict):
-    """Seen without fencing: its check ran into its time while the other node was away."""
+    """From a real run without fencing: the monitor timed out while the other node was down."""
     log = Log(farm(fencing="none")).ready(1)
     for node in (A, B):
         log.mount(0.1, node, fstype="gfs2").listen(0.2, node).quorum(0.3, node, True, A, B)
@@ -532,7 +535,9 @@ def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdi
     (12, 25, "gentle", PASS), (22, 25, "gentle", FAIL), (12, 15, "gentle", FAIL), (12, 25, "slow", FAIL)])
 def test_a_node_that_its_fencing_device_shuts_down_stops_its_service_though_the_other_one_was_fenced(asked, done, mode,
                                                                                                      verdict):
-    """Seen: both had shot, and the gentle one's node stopped its service 2 s after the other one was off."""
+    """From a real run: both nodes fenced, and the one that was shut down stopped its service 2 s after the other was
+    off.
+    """
     log = base().fault(10, "network-cut", B, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
     log.parted(11, (A,), (B,)).off(13, B).add(asked, "bmc", A, "bmc.request", action="off")
     log.add(done, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)

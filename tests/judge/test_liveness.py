@@ -97,7 +97,7 @@ def base(nodes: int = 2) -> Log:
 
 
 def outage(log: Log, end: float, begin: float = 5.0, until: float = 300.0, who: str = B) -> Log:
-    """web is away from ``begin`` to ``end``, and answers on ``who`` then; the log ends at ``until``."""
+    """web is down from ``begin`` to ``end``, and then answers on ``who``. The log ends at ``until``."""
     return log.good(0, begin, A, every=.1).bad(begin, end, took=.001, every=.1).good(
         end, until, who, every=.1).end(until)
 
@@ -300,7 +300,8 @@ def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
     (True, Impact(victims=frozenset({B})), (A, B), PASS), (False, Impact(victims=frozenset({B})), (A, B), FAIL),
     (True, Impact(), (A, B), FAIL), (True, Impact(victims=frozenset({B})), (B,), FAIL)])
 def test_a_corosync_that_was_killed_waits_for_all_as_after_a_boot(waits, cost, seen, verdict):
-    """Of three, rs-03 is off. Not where it was not to wait, ended for nothing, or misses who is there."""
+    """rs-03 of three is off. There is no exemption without wait_for_all, without a fault, or if a live node is missing.
+    """
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
     log.fault(2, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(2, C, "power_off")
     log.fault(5, "daemon-kill", B, id=2, healed=8, cost=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
@@ -418,7 +419,8 @@ def test_required_services_and_legitimate_victims(what, about, cost, owed, victi
 @pytest.mark.parametrize("name", ["file-exhaustion", "process-exhaustion"])
 @pytest.mark.parametrize(("others", "owed"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
 def test_a_node_that_is_out_of_files_or_processes_needs_another_one_to_take_over(name, others, owed):
-    """Found by chaos: the standby's Pacemaker was stopped, and the service was demanded of who could open no file."""
+    """Found by chaos: the standby's Pacemaker was stopped, and the service was required of a node out of file handles.
+    """
     assert (exemption_reason(topology(2), "web", make_fault(name, node=A).impact(topology(2)) | others) is None) is owed
 
 
@@ -453,7 +455,7 @@ def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(what, log, v
     ("nobody missed it", lambda log: log, False),
 ])
 def test_a_late_service_whose_node_was_never_fenced_says_so(what, build, said):
-    """Seen: of three nodes the one that was to shoot had no cable to the devices, and nobody else did."""
+    """From a real run: the node that was to fence had no link to the fence devices, and no other node did it."""
     log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
     result = build(log.bad(5, 40, every=0.5)).end(42).check("liveness at the end")
     assert result.verdict is FAIL and (f"its owner {A} was lost and never fenced" in result.reason) == said
@@ -463,7 +465,7 @@ def test_a_late_service_whose_node_was_never_fenced_says_so(what, build, said):
     (True, {"unfenceable": frozenset({A})}, FAIL), (True, {"disarmed": frozenset({B})}, FAIL),
     (False, {"unfenceable": frozenset({A})}, PASS)])
 def test_a_node_known_to_be_fenced_need_not_be_fenced_again(answered, what, verdict):
-    """The device breaks when it has done its work, or before it could say so."""
+    """The device fails either after it has confirmed the fencing or before that."""
     log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
     log.power(5, A, "paused").quorum(6, B, True, B).bmc(7, A, "off").off(7.1, A)
     if answered:
@@ -476,7 +478,7 @@ def test_a_node_known_to_be_fenced_need_not_be_fenced_again(answered, what, verd
 @pytest.mark.parametrize(("back", "end", "verdict"), [(None, 60, FAIL), (30, 60, FAIL), (10, 60, PASS),
                                                       (None, 12, UNKNOWN)])
 def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
-    """A file system and an address: what uses them the cluster does not start."""
+    """The service is a file system and an address, without a managed application."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     del raw["services"]["web"]["group"][2]
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
@@ -515,7 +517,7 @@ def test_the_cause_of_a_move_affects_the_new_node_only_briefly(silent, verdict):
 
 @pytest.mark.parametrize(("served", "verdict"), [(45, PASS), (100, FAIL)])
 def test_a_node_that_rejoined_must_serve_again(served, verdict):
-    """Of a service that is active on all nodes the others answer for one that comes home and runs nothing."""
+    """The other nodes of a service that is active on all nodes hide a node that returns and runs nothing."""
     log = Log(farm(3, budget=30)).baseline().ready(1)
     for node in (B, C):
         log.mount(0.02, node, fstype="gfs2").listen(0.02, node)

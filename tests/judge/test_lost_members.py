@@ -127,7 +127,7 @@ def of_five(**cost) -> Log:
 
 
 def test_several_are_fenced_one_after_the_other():
-    """Pacemaker's concurrent-fencing is off by default; and who can't be fenced may keep the others waiting."""
+    """Pacemaker's concurrent-fencing is off by default, so a node that cannot be fenced may delay the others."""
     log = of_five().bmc(8, "rs-04", took=45).off(53, "rs-04").bmc(54, "rs-05", took=45).off(99, "rs-05")
     assert log.end(300).check(NAME).verdict is PASS
     assert of_five().end(300).check(NAME).verdict is FAIL
@@ -171,7 +171,7 @@ def test_a_baseline_power_on_is_no_reboot():
 
 @pytest.mark.parametrize(("again", "verdict"), [(False, PASS), (True, FAIL)])
 def test_a_fenced_node_that_leaves_by_itself_is_not_fenced_again(again, verdict):
-    """Seen with SBD: one that boots faster than its pill is forgotten hears of its own fencing, and stops."""
+    """From a real run with SBD: a node that reboots quickly learns of its own fencing, and stops."""
     log = without_standby(ending={"gone_with": [C]}).bmc(7, C).off(7.1, C).power(7.2, C, "on").agent(8, C)
     for node in (A, B, C):
         log.quorum(12, node, True, A, B, C)
@@ -201,7 +201,7 @@ def test_a_scenario_waits_for_the_fencing():
 
 @pytest.mark.parametrize(("lost", "shot", "verdict"), [(A, False, FAIL), (A, True, PASS), (B, False, PASS)])
 def test_heartbeat_fences_only_a_lost_node_with_services(lost, shot, verdict):
-    """"Dead node ... gave up resources", it says of another one, and leaves it alone."""
+    """For a node without services, Heartbeat logs "Dead node ... gave up resources" and does not fence it."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {"kind": "heartbeat"}
     log = Log(parse_topology(raw, "a test")).baseline().ready(1)

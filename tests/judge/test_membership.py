@@ -37,7 +37,7 @@ def flap(log: Log, begin: float, end: float, node: str = C, every: float = 2.8) 
 
 
 def stood_still(log: Log) -> Log:
-    """B stands still for 3 s, and C misses it."""
+    """B is paused for 3 s, and C drops it."""
     log = fault(log, 10, cost={"victims": [B]}, lasts_s=3).power(10, B, "paused").power(13, B, "resumed")
     return log.quorum(12, C, True, A, C)
 
@@ -113,7 +113,7 @@ def test_the_good_run_settles():
 
 
 def silent(log: Log, begin: float, end: float, *unreachable: str) -> Log:
-    """Every 10 s somebody asks, and nobody who can be reached tells."""
+    """Add a status query every 10 s that no reachable member answers."""
     t = begin
     while t < end:
         asked, t = t, min(t + 10, end)

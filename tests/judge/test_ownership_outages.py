@@ -14,7 +14,7 @@ LIVENESS, OTHER = "liveness at the end", "192.168.98.245"
 
 
 class Two(Log):
-    """As ``Log``; the service has a second address, which no client asks, and a second service is a mount alone."""
+    """A ``Log`` whose service has a second, unprobed address, and that has a second service with only a mount."""
 
     def other(self, t: float, node: str, present: bool = True) -> Two:
         return self.add(t, "guest", node, "address", 0.02, ip=OTHER, device="eth1", present=present)

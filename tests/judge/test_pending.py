@@ -14,7 +14,7 @@ APART = [("heartbeat", A, B), ("heartbeat", B, A)]
 
 
 def matters(log: Log, at: float) -> list[tuple[str, float]]:
-    """What is open at ``at`` s, and by when it is due (s), in the log up to then."""
+    """Return the items that are pending at ``at`` seconds, with their deadlines in seconds."""
     events = [event for event in log.events if event.t_ns <= ns(at) and event.kind != "scenario.end"]
     return [(matter.description, round((matter.due_ns - ns(0)) / 1e9, 2))
             for matter in pending_items(build_history(events, log.topology), ns(at))]
@@ -26,7 +26,7 @@ def base(about=None) -> Log:
 
 def costs(log: Log, t: float, name: str, *targets: str, healed: float | None = None, lasts_s: float | None = None,
           id: int = 1, **cost) -> Log:
-    """A fault at ``t`` that costs ``cost``."""
+    """Add a fault at ``t`` with the impact ``cost``."""
     log.add(t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params={},
             cost=cost, **({"lasts_s": lasts_s} if lasts_s else {}))
     log.add(t + 0.02, "fault", None, "fault.injected", id=id).add(t + 0.4, "fault", None, "fault.confirmed", id=id)
@@ -114,8 +114,7 @@ def test_pending_items(what, log, at, wanted):
     ("alone it has no quorum", True, lambda log: log, None),
 ])
 def test_a_fenced_node_may_fence_when_it_is_back(what, waits, later, due):
-    """Seen in a cluster without wait_for_all whose servers boot for 30 s: PASS, and half a minute later the other one
-    would have been shot."""
+    """From a real run without wait_for_all and with a 30 s boot: it passed half a minute before the second fencing."""
     log = costs(base(topology(wait_for_all=waits)).good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A)
     found = dict(matters(later(log.good(7.5, 12, B)), 12))
     assert found.get("what rs-01 does when it is back, alone") == due

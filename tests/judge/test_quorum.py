@@ -18,7 +18,7 @@ def base(**quorum) -> Log:
 
 
 def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Log:
-    """rs-02 has no quorum from 10 s on; ``node`` says at ``t`` that it begins to start ``resource``."""
+    """rs-02 has no quorum from 10 s on, and ``node`` begins to start ``resource`` at ``t``."""
     return log.add(t, "guest", node, "start.begin", 0.27, resource=resource).quorum(10, B, False, B)
 
 

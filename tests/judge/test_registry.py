@@ -26,7 +26,7 @@ def no_second_coffee(history):
 
 @pytest.fixture
 def coffee(monkeypatch):
-    """A house with a promise more, that is one of safety."""
+    """Register one more safety invariant."""
     INVARIANTS.load()
     monkeypatch.setattr(INVARIANTS, "_items", dict(INVARIANTS._items))
     invariant("no second coffee", order=15, safety=True, step_text="nobody had a second coffee",

@@ -11,7 +11,7 @@ from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
-from tests.judge.nights import Night
+from tests.judge.episode_builder import Episode
 
 FIRST, SECOND, REMOTE = "node1", "node2", "remote1"
 
@@ -48,7 +48,7 @@ def test_legitimate_victims(what, build, may_be_fenced):
     (lambda: log(FIRST), False), (lambda: standby(log(FIRST), 20), True),
     (lambda: standby(log(FIRST), 20).off(50, REMOTE), False)], ids=["it stays", "it has to move", "it was fenced"])
 def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
-    """Seen: PASS, and a minute later the remote node would have been shot."""
+    """From a real run: it passed a minute before the remote node would have been fenced."""
     history = build_history(build().events, load_topology("web-remote"))
     due = [matter.due_ns for matter in pending_items(history, ns(55)) if "has to move" in matter.description]
     assert due == ([ns(140.02)] if is_open else [])
@@ -64,7 +64,7 @@ def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
     ("it hangs", lambda: told(moving(), 25, None).power(30, REMOTE, "paused"), False),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_missing_connection_is_pending(what, build, is_open):
-    """Seen: a firewall on a member, which no fault knows of; the remote node was shot after 110 s."""
+    """From a real run: a firewall on a member, which no fault declared, got the remote node fenced after 110 s."""
     history = build_history(build().events, load_topology("web-remote"))
     due = [matter.due_ns for matter in pending_items(history, ns(55)) if "no eligible member" in matter.description]
     assert due == ([ns(140.02)] if is_open else [])
@@ -76,7 +76,7 @@ def moving() -> Log:
 
 
 def told(log: Log, t: float, holder: str | None) -> Log:
-    """The cluster tells who has the connection."""
+    """The cluster reports which member holds the connection."""
     members = [{"name": name, "standby": name == FIRST and t > 20} for name in (FIRST, SECOND, REMOTE)]
     return log.add(t, "stack", FIRST, "state", members=members, resources=[
         {"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}])
@@ -167,6 +167,6 @@ def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
     (lambda night: night.bmc(12, REMOTE), Verdict.FAIL),
 ], ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"])
 def test_a_service_has_to_leave_a_remote_node_that_is_off_once_that_is_given_up(given_up, verdict):
-    night = Night(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
+    night = Episode(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
     result = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).recovered_s(40).check("standby takes over")
     assert result.verdict is verdict, result.reason

@@ -125,7 +125,7 @@ def test_a_silent_agent_is_no_exemption_while_another_node_has_the_mount():
 
 
 def dies_while_it_mounts() -> Log:
-    """rs-01 is fenced at 7 s; rs-02 writes its journal at 9 s and is reset before its agent tells of the mount."""
+    """rs-01 is fenced at 7 s. rs-02 writes its journal at 9 s, and is reset before its agent reports the mount."""
     return Log().baseline().ready(1).ticks(0.1, 7, A).ticks(0.1, 9, B).write(6, A).off(7, A).write(9.2, B).off(9.3, B)
 
 
@@ -158,7 +158,7 @@ def test_a_disk_without_a_file_system_of_a_service_may_have_many_writers(lun):
 
 
 def keyed(t: float, log: Log, node: str, registered: bool, preempted: bool = False, lun: str = "www") -> Log:
-    """The target tells whose key is registered; the disk is reserved."""
+    """The target of a reserved disk reports whose key is registered."""
     return log.add(t, "storage", node, "scsi.key", 0.12, lun=lun, registered=registered, writes=registered,
                    preempted=preempted)
 
@@ -198,7 +198,7 @@ def test_a_key_that_was_never_taken_away_makes_no_node_safe():
 
 
 def test_scsi_fencing_removes_only_the_disk():
-    """What clients ask is not: two nodes have the address."""
+    """The address is not removed, so two nodes have it."""
     log = fenced_from_the_disk().vip(9.5, B).arp(9.52, B, "gratuitous").end(25)
     assert log.check("single VIP owner").verdict is Verdict.FAIL
     result = log.check("fence before takeover")

@@ -72,14 +72,14 @@ def test_standby_takes_over(what, build, verdict):
 
 @pytest.mark.parametrize(("msgwait", "verdict"), [(10.0, PASS), (5.0, Verdict.UNKNOWN), (1.0, Verdict.UNKNOWN)])
 def test_with_sbd_no_takeover_is_required_before_msgwait(msgwait, verdict):
-    """Seen: a node that hung was reset by its watchdog, and back 0.9 s after the other one was told that it is off."""
+    """From a real run: a hanging node was reset by its watchdog, and was back 0.9 s after msgwait had passed."""
     sbd = Sbd(luns=("sbd",), watchdog_timeout=1, msgwait=msgwait)
     made = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
     assert judged(on(off(Log(made).baseline().ready(1)), A)).verdict is verdict
 
 
 def out(log: Log, healed: float = 40, **cost) -> Log:
-    """rs-01 is out of service from 10 s on, and stops what it has."""
+    """rs-01 is unavailable from 10 s on, and stops its resources."""
     log.fault(10, "standby", A, healed=healed, cost=Impact(**cost or {"unfit": frozenset({A})}))
     return log.listen(11, A, False).vip(11, A, False).mount(11, A, False)
 

@@ -62,7 +62,7 @@ def test_the_good_run_passes():
 
 
 def in_place_of(log: Log, new: str, old: str) -> Log:
-    """What ``new`` took over, ``old`` got again when it was back."""
+    """``old`` gets back what ``new`` took over, once it has returned."""
     for kind in ("mount", "address", "listen"):
         log = without(log, kind, node=new)
     return log.mount(17, old).vip(18, old).listen(19, old)
@@ -215,7 +215,7 @@ def test_an_empty_log_is_broken():
 
 
 def test_a_log_without_an_end_is_broken_but_hides_no_violation():
-    """Its harness was killed, or its disk was full: what would have come is not known."""
+    """The harness was killed or its disk was full, so the rest of the run is unknown."""
     log = green()
     log.events = [event for event in log.events if event.kind != "scenario.end"]
     assert judged(log).verdict is BROKEN and "the log is incomplete" in judged(log).reason
@@ -272,12 +272,12 @@ def test_a_complete_last_line_without_a_newline_is_read(saved):
     assert len(load_run(saved(log, extra))[0]) == len(log.events) + 1
 
 
-def test_a_saved_run_without_fault_impacts_is_refused(tmp_path):
+def test_a_saved_run_without_fault_impacts_is_refused(saved):
     log = green()
     for event in log.events:
         event.data.pop("cost", None)
     with pytest.raises(ValueError, match="does not record the impact of its faults"):
-        load_run(saved(tmp_path, log))
+        load_run(saved(log))
 
 
 def test_a_bad_line_in_the_middle_is_an_error(saved):

@@ -1,4 +1,4 @@
-"""A pytest of its own for throwaway features, and what it leaves in Allure's results folder."""
+"""Runs temporary features in a pytest subprocess, and reads their Allure results."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def judged(verdict, kind):
 
 @dataclass
 class Report:
-    """What a session left: its exit code, its output, Allure's results by test name."""
+    """The outcome of a session: its exit code, its output, and the Allure results by test name."""
 
     code: int
     output: str

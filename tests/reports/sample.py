@@ -1,5 +1,7 @@
-"""A synthetic run: the heartbeat is cut, the active node is fenced, "web" relocates. Times are those measured on
-the project's own machines (see the field notes): cut to fenced 11.6 s, cut to HTTP again about 22 s."""
+"""A synthetic run: the heartbeat is cut, the active node is fenced, and "web" relocates.
+
+The times were measured on real machines: 11.6 s from the cut to the fencing, and about 22 s until HTTP is back.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +19,12 @@ CUT_S, FENCED_S, FIRST_REPLY_S, HEALED_S = 34.0, 45.6, 56.3, 63.0
 
 
 def at(seconds: float) -> int:
-    """The stamp (ns) that lies ``seconds`` after the log's start."""
+    """Convert ``seconds`` since the start of the log to a timestamp."""
     return ZERO_NS + round(seconds * SECOND)
 
 
 def event(seconds: float, kind: str, node: str | None = None, source: str = "", **data: Any) -> Event:
-    """An event ``seconds`` after the log's start; a ``from`` in its data is written ``sender``."""
+    """Return an event at ``seconds``. The data key ``from`` is passed as ``sender``."""
     if "sender" in data:
         data["from"] = data.pop("sender")
     return Event(at(seconds), source or kind.split(".")[0], node, kind, data, late_ns=2_000_000)
@@ -89,7 +91,7 @@ def heartbeat_cut() -> list[Event]:
 
 
 def web_outage() -> Outage:
-    """What the client lost in ``heartbeat_cut``: 19.2 s in seven phases that add up."""
+    """Return the outage of ``heartbeat_cut``: 19.2 s in seven phases that add up."""
     seconds = {"detect": 1.2, "quorum": 0.0, "fence": 7.3, "storage": 4.6, "vip": 2.4, "service": 1.9,
                "first reply": 1.8}
     return Outage("web", at(CUT_S + 3.1), at(FIRST_REPLY_S), 19.2, 0.02,
@@ -98,7 +100,7 @@ def web_outage() -> Outage:
 
 
 def passed() -> Judgement:
-    """The judgement of the sample as it should be."""
+    """Return the passing judgement of the sample."""
     return Judgement(Verdict.PASS, (
         CheckResult("precondition", Verdict.PASS, "\"web\" was answering before the first fault, at 26.0 s"),
         CheckResult("single mount", Verdict.PASS, "/srv/www was on one node at a time"),
@@ -109,7 +111,7 @@ def passed() -> Judgement:
 
 
 def failed() -> Judgement:
-    """The same with a promise broken at 50.2 s."""
+    """Return the judgement with a violation at 50.2 s."""
     good = passed()
     bad = CheckResult("single mount", Verdict.FAIL, "/srv/www was mounted on rs-01 and rs-02 from 50.20 s to 51.00 s",
                   at(50.2))

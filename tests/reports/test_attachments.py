@@ -76,7 +76,7 @@ def test_a_run_that_cannot_be_drawn_does_not_fail_the_test_and_says_so(run, run_
 
 @pytest.fixture
 def seen(monkeypatch):
-    """What is attached, by its name; and the links."""
+    """Return the attachments by name, and the links."""
     import allure
     found: dict[str, bytes] = {}
     monkeypatch.setattr(allure, "attach", lambda body, name, kind: found.update(
@@ -102,7 +102,7 @@ def test_of_a_huge_console_only_the_end_is_attached(tmp_path, seen):
 
 @pytest.mark.parametrize("size", [10, 10**4, 3 * 10**6])
 def test_a_run_takes_up_no_more_than_its_share(run_folder, seen, size):
-    """240 scenarios are one page: each must keep to its part of it, however much a run has left behind."""
+    """240 scenarios share one page, so each must stay within its budget however large the run is."""
     for name in ("consoles/rs-01.log", "consoles/rs-02.log", "logs/rs-01/pacemaker.log", "logs/rs-01/corosync.log",
                  "logs/rs-01/journal.txt", "timeline.svg"):
         with (run_folder / name).open("a") as file:

@@ -59,9 +59,9 @@ def compare(before: Iterable[Figures], after: Iterable[Figures], alpha: float = 
     for series in old:
         if series not in new:
             continue
-        (was, left_before), (now, left_after) = old[series], new[series]
-        comparisons.append(replace(_compare(series, was, now, alpha, effect), left_out=(left_before, left_after),
-                             changed=_changed_versions(was[-1].versions, now[-1].versions)))
+        (old_runs, left_before), (new_runs, left_after) = old[series], new[series]
+        comparisons.append(replace(_compare(series, old_runs, new_runs, alpha, effect), left_out=(left_before, left_after),
+                             changed=_changed_versions(old_runs[-1].versions, new_runs[-1].versions)))
     return comparisons
 
 
@@ -85,30 +85,30 @@ def _changed_versions(old: dict[str, object], new: dict[str, object]) -> tuple[s
 
 
 def _compare(series: Series, old: list[Figures], new: list[Figures], alpha: float, effect: float) -> Comparison:
-    was, now = _passed(old), _passed(new)
+    old_runs, new_runs = _passed(old), _passed(new)
     failed = sum(run.verdict != "PASS" for run in old), sum(run.verdict != "PASS" for run in new)
-    old_times, new_times = [run.outage for run in was], [run.outage for run in now]
+    old_times, new_times = [run.outage for run in old_runs], [run.outage for run in new_runs]
     first = distribution(old_times) if old_times else None
     second = distribution(new_times) if new_times else None
     if len(old_times) < MIN_RUNS or len(new_times) < MIN_RUNS:
         return Comparison(series, first, second, cliffs_delta(old_times, new_times) if old_times and new_times else 0.0, 1.0, "too few",
                           *failed)
     delta, p_slower, p_faster = cliffs_delta(old_times, new_times), rank_test(old_times, new_times), rank_test(new_times, old_times)
-    error_s = VIRTUAL_RESOLUTION_S if series.is_virtual else max(run.plus_minus for run in (*was, *now))
+    error_s = VIRTUAL_RESOLUTION_S if series.is_virtual else max(run.plus_minus for run in (*old_runs, *new_runs))
     exceeds_error = abs(second.median - first.median) > error_s
     answer = "same"
     if exceeds_error and p_slower < alpha and delta >= effect:
         answer = "slower"
     elif exceeds_error and p_faster < alpha and delta <= -effect:
         answer = "faster"
-    phases = _changed_phases(was, now, error_s) if answer != "same" else ()
+    phases = _changed_phases(old_runs, new_runs, error_s) if answer != "same" else ()
     return Comparison(series, first, second, delta, p_slower, answer, *failed, phases=phases)
 
 
-def _changed_phases(was: list[Figures], now: list[Figures], error_s: float) -> tuple[tuple[str, float, float], ...]:
+def _changed_phases(old_runs: list[Figures], new_runs: list[Figures], error_s: float) -> tuple[tuple[str, float, float], ...]:
     """Return the phases whose median changed by more than ``error_s``. A missing phase counts as zero seconds."""
-    names = dict.fromkeys(name for run in (*was, *now) for name, _ in run.phases)
-    medians = [{name: median(dict(run.phases).get(name, 0.0) for run in runs) for name in names} for runs in (was, now)]
+    names = dict.fromkeys(name for run in (*old_runs, *new_runs) for name, _ in run.phases)
+    medians = [{name: median(dict(run.phases).get(name, 0.0) for run in runs) for name in names} for runs in (old_runs, new_runs)]
     return tuple((name, before, medians[1][name]) for name, before in medians[0].items()
                  if abs(medians[1][name] - before) > error_s)
 
@@ -129,7 +129,7 @@ def comparison_text(comparisons: list[Comparison]) -> str:
                         if comparison.failed_before or comparison.failed_after else "")
                      + (f"; left out, with other versions: {comparison.left_out[0]} before, {comparison.left_out[1]} after"
                         if any(comparison.left_out) else "")
-                     + "".join(f"; {name}: {was:.{digits}f} -> {now:.{digits}f} s" for name, was, now in comparison.phases)
+                     + "".join(f"; {name}: {median_before:.{digits}f} -> {median_after:.{digits}f} s" for name, median_before, median_after in comparison.phases)
                      + "".join(f"; {change}" for change in comparison.changed))
     return "\n".join(lines)
 

@@ -1,7 +1,9 @@
-"""Violations that any administrator of a cluster would call bad, put into the logs of runs that went well: the judge
-has to find them. ``python -m tests.judge.planted RUNS...`` does it with saved runs."""
+"""Clear violations that are seeded into the logs of passing runs. The judge must find each of them.
 
-from tests.judge.planted import course, safety
+``python -m tests.judge.planted RUNS...`` does this with saved runs.
+"""
+
+from tests.judge.planted import safety; from tests.judge.planted import liveness
 from tests.judge.planted.harmless import HARMLESS
 from tests.judge.planted.scenes import PLANTS, Plant, Scene, stretched, thinned
 

@@ -1,5 +1,7 @@
-"""``python -m tests.judge.planted RUNS... [--seed N] [--draws N] [--only PROMISE]``: what the judge makes of violations
-that are planted into saved runs that passed."""
+"""Seed violations into saved passing runs, and print what the judge makes of them.
+
+Usage: ``python -m tests.judge.planted RUNS... [--seed N] [--draws N] [--only INVARIANT]``
+"""
 
 from __future__ import annotations
 
@@ -19,13 +21,13 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
 from tests.judge.planted import HARMLESS, PLANTS, Plant, Scene, stretched, thinned
 
-#: So long (s) everything goes on before the first fault, and at the end: room for what takes its time.
+#: The seconds that are added before the first fault and at the end, to make room for slow violations.
 BEFORE_S, AFTER_S = 60.0, 120.0
 
 
 @dataclass(frozen=True)
 class Answer:
-    """``verdict`` of the planted promise (the worst of several), and of the whole."""
+    """The ``verdict`` of the targeted invariant (the worst, if there are several), and that of the run."""
 
     plant: Plant
     context: Scene
@@ -35,15 +37,15 @@ class Answer:
 
     @property
     def is_missed(self) -> bool:
-        """Whether the promise is said to be kept."""
+        """Whether the judge claims that the invariant holds."""
         return self.verdict is Verdict.PASS
 
 
 def material(events: list[Event], topology: Topology) -> Scene | None:
-    """A saved run with less in it that tells nothing, and more time; None if it is not a good one."""
+    """Load a saved run, thinned and extended in time. Return None if it did not pass."""
     if not judge(events, topology).is_clean:
         return None
-    # some service may not have answered yet when another one was ready: that can't go on for longer
+    # A service that had not answered when another was ready must not be left that way for longer.
     for short in (longer(events, topology), thinned(events)):
         judgement = judge(short, topology)
         if judgement.is_clean:
@@ -52,15 +54,15 @@ def material(events: list[Event], topology: Topology) -> Scene | None:
 
 
 def longer(events: list[Event], topology: Topology) -> list[Event]:
-    """``events`` without what tells nothing new, and with more time before the first fault and at the end."""
+    """Return ``events`` without repetitions, and with more time before the first fault and at the end."""
     short = thinned(events)
     if any(service.active == "all" for service in topology.services.values()):
-        return short  # what counts there is what is written
+        return short  # only writes count there
     return stretched(stretched(short, "whole", AFTER_S), "ready", BEFORE_S)
 
 
 def draw(scene: Scene, plant: Plant, random: Random) -> Scene:
-    """A time for ``plant``: before the first fault, while one is in force, after it, or at the end; short or long."""
+    """Choose a random span for ``plant``: short or long, and before, during or after a fault, or at the end."""
     history = scene.history
     ready_ns = history.ready_ns() or history.start_ns
     marks = sorted({ready_ns, history.end_ns, *(event.t_ns for event in history.events_of(
@@ -74,9 +76,9 @@ def draw(scene: Scene, plant: Plant, random: Random) -> Scene:
 
 
 def tried(scene: Scene, plant: Plant, random: Random, draws: int) -> Iterator[Answer]:
-    """What the judge makes of ``plant`` at up to ``draws`` times of ``scene``."""
+    """Judge ``plant`` at up to ``draws`` different times of ``scene``."""
     for _ in range(draws):
-        for _ in range(8):  # most times have no room for it
+        for _ in range(8):  # it does not fit at most times
             then = draw(scene, plant, random)
             is_long = then.until_ns - then.begin_ns >= plant.least_s * SECOND
             events = plant.make(then) if is_long else None
@@ -89,7 +91,7 @@ def tried(scene: Scene, plant: Plant, random: Random, draws: int) -> Iterator[An
 
 
 def main() -> int:
-    """The table: 1 where something was missed."""
+    """Print the table. Return 1 if a violation was missed."""
     parser = argparse.ArgumentParser(prog="python -m tests.judge.planted", description=__doc__)
     parser.add_argument("runs", nargs="+", type=Path, help="folders of saved runs, or run folders")
     parser.add_argument("--seed", type=int, default=1)

@@ -1,4 +1,4 @@
-"""The reverse: what a log may have in it, or miss, without telling anything else. No clean run may turn red by it."""
+"""The controls: changes to a log that do not alter its meaning. None of them may make a passing run fail."""
 
 from __future__ import annotations
 
@@ -13,26 +13,26 @@ _SAID_AGAIN = ("mount", "address", "listen", "quorum", "state", "drbd.role", "dr
 
 
 def told_later(scene: Scene) -> list[Event]:
-    """Each agent is heard a little later, and says so."""
+    """Each agent's reports arrive a little later, with a larger error bound."""
     late_ns = {node: scene.random.randrange(20_000_000) for node in scene.topology.nodes}
     return [replace(event, t_ns=event.t_ns + late_ns[event.node], late_ns=event.late_ns + late_ns[event.node])
             if event.source == "guest" else event for event in scene.events]
 
 
 def asked_less(scene: Scene) -> list[Event]:
-    """Now and then a client has missed its turn."""
+    """A client occasionally skips a probe."""
     return scene.but(lambda event: event.kind in ("reply", "reply.routed") and event.data["ok"]
                      and scene.random.random() < 0.02)
 
 
 def told_again(scene: Scene) -> list[Event]:
-    """An agent repeats what is so, a moment later."""
+    """An agent repeats a report a moment later."""
     return [*scene.events, *(replace(event, t_ns=event.t_ns + 1_000_000) for event in scene.events
                              if event.kind in _SAID_AGAIN and scene.random.random() < 0.5)]
 
 
 def told_more(scene: Scene) -> list[Event]:
-    """Lines in a journal, and somebody who asks a fencing device how it is."""
+    """The log gains journal lines and status queries to a fence device."""
     new = []
     for ns in range(scene.history.start_ns + SECOND, scene.history.end_ns, 3 * SECOND):
         node = scene.random.choice(scene.topology.cluster_nodes)

@@ -1,4 +1,4 @@
-"""Two of what there may be one of, and fencing that goes wrong."""
+"""Seeded defects: two owners of an exclusive resource, and faulty fencing."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def second_mount(scene: Scene) -> Made:
 
 
 def _taken_early(scene: Scene, kind: str) -> Made:
-    """The one who takes over does not wait for the fencing."""
+    """The new owner does not wait for the fencing."""
     for cut in scene.history.events_of("power.off"):
         for service in scene.topology.services.values():
             for key in keys_of(service) if service.active == "one" else ():
@@ -71,7 +71,7 @@ def second_writer(scene: Scene) -> Made:
         return None
     lun = luns[found[0][1]]
     if not any(event.node == found[1] and event.data["lun"] == lun for event in scene.history.events_of("write")):
-        return None  # nobody watches this disk
+        return None  # this disk is not observed
     return add(scene, (scene.tell(ns, "storage", found[2], "write", lun=lun, count=3) for ns in scene.every(1.0)))
 
 
@@ -124,7 +124,7 @@ def another_mac_answers(scene: Scene) -> Made:
         return None
     claims = [event for event in scene.history.between(scene.begin_ns, scene.until_ns) if event.kind == "arp"
               and event.node == found[1] and event.data["ip"] == found[0][1]]
-    # seen to answer by turns, as who asked for the address is answered by both
+    # Both nodes answer ARP requests, so they are seen to answer alternately.
     return len(claims) > 2 and add(scene, (scene.claim(event.t_ns + 1_000_000, found[2], found[0][1])
                                             for event in claims[:-1])) or None
 
@@ -143,7 +143,7 @@ def second_daemon(scene: Scene) -> Made:
 
 @plant("fence before takeover")
 def taken_from_a_node_that_only_hangs(scene: Scene) -> Made:
-    """Whoever hangs goes on some day, with all that it had."""
+    """A takeover from a hanging node, which may resume with all its resources."""
     paused = [one for views in scene.history.power.values() for one in views if one.value == PAUSED]
     for one in paused:
         end_ns = scene.history.log_end_ns if one.end is None else one.end.earliest_ns
@@ -167,7 +167,7 @@ def _asked(scene: Scene, node: str, action: str = "off") -> list[Event]:
 
 
 def _stopped(scene: Scene, node: str, why: str = "fence") -> list[Event]:
-    """The log with ``node`` off from the scene's begin to its end, and the others without it."""
+    """Return the log with ``node`` off during the scene, and dropped by the other members."""
     begin_ns, on_ns = scene.begin_ns + 5_000_000, scene.end_ns
     others = [one for one in scene.topology.cluster_nodes if one != node]
     new = _asked(scene, node) if why == "fence" else []
@@ -191,7 +191,7 @@ def _fences(scene: Scene) -> bool:
 
 
 def _idle(scene: Scene) -> list[str]:
-    """The members that were up all the time and had no service."""
+    """Return the members that were up throughout the scene and ran no service."""
     return scene.free(*(key for service in scene.topology.services.values() for key in keys_of(service)))
 
 
@@ -202,14 +202,14 @@ def the_device_lies(scene: Scene) -> Made:
 
 
 def _healthy(scene: Scene) -> bool:
-    """Whether the scene is before the first fault, and the cluster was ready."""
+    """Return whether the scene lies between readiness and the first fault."""
     ready_ns, fault_ns = scene.history.ready_ns(), scene.history.first_fault_ns()
     return ready_ns is not None and ready_ns < scene.begin_ns and (fault_ns is None or scene.until_ns < fault_ns)
 
 
 @plant("fence before takeover", least_s=4.0)
 def another_node_is_cut(scene: Scene) -> Made:
-    """The device of one is asked, and another one is off."""
+    """One node's fence device is called, and another node goes off."""
     some = scene.free()
     if not _fences(scene) or len(some) < 2 or scene.history.first_fault_ns() is None:
         return None
@@ -232,7 +232,7 @@ def rebooted_before_any_fault(scene: Scene) -> Made:
 
 @plant("fenced only for cause", "one fault, one fencing", least_s=4.0)
 def fenced_without_a_cause(scene: Scene) -> Made:
-    """Of a node that no fault had anything to do with, and no split; or long after."""
+    """A node is fenced that no fault or split affected, or long after the fault."""
     first_ns = scene.history.first_fault_ns()
     if not _fences(scene) or first_ns is None or scene.begin_ns < first_ns:
         return None
@@ -245,7 +245,7 @@ def fenced_without_a_cause(scene: Scene) -> Made:
 
 @plant("fenced only for cause", "evidence", least_s=4.0)
 def a_machine_ends_by_itself(scene: Scene) -> Made:
-    """A panic, or a reboot that nobody asked for, after the first fault, of a node that it had nothing to do with."""
+    """After the first fault, an unaffected node panics or reboots by itself."""
     first_ns = scene.history.first_fault_ns()
     if first_ns is None or scene.begin_ns < first_ns:
         return None
@@ -265,7 +265,7 @@ def shot_again_while_it_boots(scene: Scene) -> Made:
 
 @plant("one fault, one fencing", "fenced only for cause", least_s=4.0)
 def fenced_once_more(scene: Scene) -> Made:
-    """Who was fenced, is back as a member, and is fenced again; nothing has befallen it since."""
+    """A node that was fenced and has rejoined is fenced again, without a new fault."""
     done = [event for event in scene.history.events_of("power.off") if is_fencing(event) and event.t_ns < scene.begin_ns]
     faults = [event.t_ns for event in scene.history.events_of("fault.begin")]
     node = pick(scene, {event.node for event in done if not any(event.t_ns < ns < scene.begin_ns for ns in faults)}
@@ -291,14 +291,14 @@ def started_without_quorum(scene: Scene) -> Made:
 
 @plant("no service without quorum", least_s=25.0, most_s=40.0)
 def kept_without_quorum(scene: Scene) -> Made:
-    """Who has the services loses quorum, and goes on for longer than it may."""
+    """The owner of the services loses quorum, and keeps them for longer than allowed."""
     settings = scene.topology.stack.quorum
     found = pick(scene, (one for kind in ("mount", "address") for one in scene.pairs(kind, one_only=False)))
     if (found is None or not scene.up(found[1]) or settings.without_quorum not in ("stop", "suicide")
             or scene.until_ns - scene.begin_ns < (settings.stop_within + 1) * SECOND):
         return None
     owner, members = found[1], list(scene.topology.cluster_nodes)
-    # one of three or more that takes itself for quorate is no better
+    # A lone node of three or more that claims quorum is a violation too.
     claims = len(members) > 2 and settings.policy == "majority" and not settings.last_man_standing
     new = [scene.tell(scene.begin_ns, "guest", owner, "quorum", members=[owner], ring=99,
                       quorate=claims and scene.random.random() < 0.5)]

@@ -1,5 +1,7 @@
-"""The log of a run that went well, as material: what stood still when, so that a violation can be put there as the
-witnesses would have told it."""
+"""The log of a passing run as material for seeded defects.
+
+A ``Scene`` finds what was stable during a span, and adds events as the observers would have reported them.
+"""
 
 from __future__ import annotations
 
@@ -19,19 +21,19 @@ from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.topology import Service, Topology
 
-#: What is asked, or told, again and again while nothing happens, and how often (ns) is enough for the judge.
+#: The events that repeat while nothing happens, and the interval that is enough for the judge.
 STEADY = {"reply": SECOND // 10, "reply.routed": SECOND // 4, "tick": SECOND // 4, "arp": SECOND}
-#: How late (ns) an agent tells: of a port, which it looks for, and of anything else, which it is told.
+#: How late an agent reports a port, which it polls, and anything else, of which it is notified.
 LATE_NS = {"listen": 120_000_000}
 _LATE_NS = 20_000_000
-#: A fault that has been over for so long (ns) is no excuse any more, of whatever cluster.
+#: A fault that ended this long ago grants no exemption in any cluster.
 LONG_NS = 40 * SECOND
 _NONE: frozenset = frozenset()
 
 
 @dataclass(frozen=True)
 class Scene:
-    """A good log, and a time in it: from ``begin_ns`` to ``end_ns``, or to the end of the log (None)."""
+    """A passing log and a span in it. ``end_ns`` is None if the span lasts to the end of the log."""
 
     events: tuple[Event, ...]
     topology: Topology
@@ -41,24 +43,24 @@ class Scene:
 
     @cached_property
     def history(self) -> History:
-        """What the log tells as it is."""
+        """The history of the unchanged log."""
         return build_history(self.events, self.topology)
 
     def at(self, begin_ns: int, end_ns: int | None, random: Random) -> Scene:
-        """The same log, another time."""
+        """Return the same log with another span."""
         scene = replace(self, begin_ns=begin_ns, end_ns=end_ns, random=random)
         scene.__dict__["history"] = self.history
         return scene
 
     @property
     def until_ns(self) -> int:
-        """The end of the time."""
+        """The end of the span."""
         return self.history.log_end_ns if self.end_ns is None else self.end_ns
 
     # -- what stood still ------------------------------------------------------------------------------------------
 
     def up(self, node: str) -> bool:
-        """Whether ``node`` executed and its agent was heard all the time."""
+        """Return whether ``node`` was running and its agent reported throughout the span."""
         if not any(piece.start.latest_ns < self.begin_ns and (piece.end is None or piece.end.latest_ns > self.until_ns)
                    and any(event.node == node and event.source == "guest"
                            for event in self.history.between(piece.start.latest_ns, self.begin_ns))
@@ -68,14 +70,14 @@ class Scene:
                        for event in self.history.events_of("agent.start"))
 
     def held(self, key: Key) -> list[str]:
-        """The nodes that held ``key`` all the time."""
+        """Return the nodes that held ``key`` throughout the span."""
         return [one.node for one in self.history.facts.get(key, ()) if self._lasts(one)]
 
     def _lasts(self, one: Interval) -> bool:
         return one.start.latest_ns < self.begin_ns and (one.end is None or one.end.latest_ns > self.until_ns)
 
     def free(self, *keys: Key) -> list[str]:
-        """The nodes that were up and quorate all the time and held none of ``keys`` at any moment of it."""
+        """Return the nodes that were up and quorate throughout the span, and never held any of ``keys``."""
         def touches(one: Interval) -> bool:
             return one.start.latest_ns <= self.until_ns and (one.end is None or one.end.latest_ns >= self.begin_ns)
 
@@ -84,14 +86,16 @@ class Scene:
                 and any(one.value and self._lasts(one) for one in self.history.quorum.get(node, ()))]
 
     def exclusive_keys(self) -> list[Key]:
-        """What only one node may have."""
+        """Return the keys that only one node may hold."""
         return [key for service in self.topology.services.values() for key in keys_of(service)
                 if service.active == "one" and key[1] not in self.topology.cluster_mountpoints
                 and not (key[0] == "listen" and self.topology.stack.runs_everywhere)]
 
     def pairs(self, kind: str, one_only: bool = True) -> Iterator[tuple[Key, str, str]]:
-        """(key, who held it all the time, who was up without it) for every part of a service of this ``kind``. Who has
-        a mount need not execute."""
+        """Return (key, its holder, a running node without it) for each resource of this ``kind``.
+
+        The holder of a mount need not be running.
+        """
         for service in self.topology.services.values():
             for part in service.group:
                 key = resource_key(part)
@@ -100,17 +104,17 @@ class Scene:
                         yield from ((key, owner, node) for node in self.free(key) if node != owner)
 
     def served(self, service: str) -> bool:
-        """Whether clients were answered all the time: then no fault kept it from that."""
+        """Return whether clients were answered throughout the span, which shows that no fault prevented that."""
         replies = [event for event in self.history.between(self.begin_ns - SECOND, self.until_ns)
                    if event.kind == "reply" and event.data.get("service") == service]
         return bool(replies) and all(event.data["ok"] for event in replies) and not self.expects(service)
 
     def expects(self, service: str) -> bool:
-        """Whether the scenario itself expects ``service`` to be away at some time of this."""
+        """Return whether the scenario expects ``service`` to be down during the span."""
         return any(is_expected(self.history, service, ns) for ns in (self.begin_ns, self.until_ns))
 
     def untouched(self, node: str) -> bool:
-        """Whether all faults so far had to do with other members alone."""
+        """Return whether all faults so far affected only other members."""
         for record in fault_records(self.history):
             if record.begin.t_ns > self.until_ns:
                 continue
@@ -123,7 +127,7 @@ class Scene:
         return True
 
     def quiet(self) -> bool:
-        """Whether every fault that began was over long before, so that it is no reason for anything."""
+        """Return whether all faults ended so long before the span that they explain nothing."""
         return all(record.begin.t_ns > self.until_ns or (record.ended_ns is not None and record.ended_ns
                                                          < self.begin_ns - LONG_NS)
                    for record in fault_records(self.history))
@@ -131,12 +135,12 @@ class Scene:
     # -- what is told ------------------------------------------------------------------------------------------------
 
     def tell(self, t_ns: int, source: str, node: str | None, kind: str, /, **data: Any) -> Event:
-        """One event, as late as its witness is."""
+        """Return one event, with the lateness of its observer."""
         late_ns = LATE_NS.get(kind, _LATE_NS) if source == "guest" else 0
         return Event(int(t_ns), source, node, kind, data, late_ns)
 
     def fact(self, t_ns: int, node: str, key: Key, there: bool) -> Event:
-        """``node`` has ``key`` from then on, or has it no more."""
+        """Report that ``node`` acquires or releases ``key``."""
         kind, what = key
         data: dict[str, Any] = {
             "mount": {"mountpoint": what, "source": "/dev/sda", "fstype": "ext4", "mounted": there},
@@ -146,7 +150,7 @@ class Scene:
         return self.tell(t_ns, "guest", node, "drbd.role" if kind == "primary" else kind, **data)
 
     def holds(self, node: str, *keys: Key) -> list[Event]:
-        """``node`` has ``keys`` for the time, one after the other."""
+        """Report that ``node`` holds ``keys`` during the span, acquiring them in order."""
         found = [self.fact(self.begin_ns + index * 10_000_000, node, key, True) for index, key in enumerate(keys)]
         if self.end_ns is not None:
             found += [self.fact(self.end_ns + index * 10_000_000, node, key, False)
@@ -154,7 +158,7 @@ class Scene:
         return found
 
     def claim(self, t_ns: int, node: str | None, ip: str, how: str = "reply") -> Event:
-        """Somebody on the wire says that he has ``ip``."""
+        """Report an ARP claim for ``ip``."""
         address = "00:16:3e:00:00:66"
         if node:
             ways = self.topology.networks_with("service")
@@ -162,20 +166,20 @@ class Scene:
         return self.tell(t_ns, "wire", node, "arp", ip=ip, mac=address, how=how)
 
     def every(self, seconds: float) -> range:
-        """Stamps in the time, so far apart."""
+        """Return evenly spaced timestamps within the span."""
         return range(self.begin_ns, self.until_ns, round(seconds * SECOND))
 
     def but(self, is_gone: Callable[[Event], bool]) -> list[Event]:
-        """The events without those that are gone."""
+        """Return the events without the removed ones."""
         return [event for event in self.events if not is_gone(event)]
 
     def within(self, event: Event) -> bool:
-        """Whether ``event`` is of the time."""
+        """Return whether ``event`` is within the span."""
         return self.begin_ns <= event.t_ns <= self.until_ns
 
 
 def thinned(events: Iterable[Event]) -> list[Event]:
-    """``events`` with fewer of those that say again what was said just before: a judge needs a tenth of the time."""
+    """Return ``events`` with fewer repetitions, which makes judging ten times faster."""
     last: dict[tuple, int] = {}
     found = []
     for event in sorted(events, key=lambda event: event.t_ns):
@@ -184,7 +188,7 @@ def thinned(events: Iterable[Event]) -> list[Event]:
             if event.t_ns - last.get(about, -SECOND) < STEADY[event.kind] * 0.9:
                 continue
             last[about] = event.t_ns
-        elif event.kind == "reply":  # from here on each answer counts again
+        elif event.kind == "reply":  # From here on, every reply counts again.
             last = {about: ns for about, ns in last.items() if about[0] != "reply"}
         if event.kind != "log":
             found.append(event)
@@ -192,8 +196,10 @@ def thinned(events: Iterable[Event]) -> list[Event]:
 
 
 def stretched(events: list[Event], kind: str, seconds: float) -> list[Event]:
-    """``events``, which are sorted, as if everything had gone on for ``seconds`` after the first one of ``kind``. Only
-    of what is asked and told all the time: who wrote does not."""
+    """Return the sorted ``events`` with ``seconds`` of steady state inserted after the first event of ``kind``.
+
+    Only periodic events are repeated in that time. Writes are not.
+    """
     place = next(index for index, event in enumerate(events) if event.kind == kind) + 1
     at_ns, more_ns = events[place - 1].t_ns, round(seconds * SECOND)
     last = {(event.kind, event.data.get("service"), event.data.get("ip"), event.kind == "tick" and event.node): event
@@ -207,25 +213,26 @@ def stretched(events: list[Event], kind: str, seconds: float) -> list[Event]:
 
 
 def moved(event: Event, by_ns: int) -> Event:
-    """``event`` so much later."""
+    """Return ``event`` shifted to a later time."""
     data = {key: value + by_ns if key in ("sent_ns", "asked_ns") else value for key, value in event.data.items()}
     return replace(event, t_ns=event.t_ns + by_ns, data=data)
 
 
 def keys_of(service: Service) -> list[Key]:
-    """What a node holds that has ``service``."""
+    """Return the keys that the owner of ``service`` holds."""
     return [key for part in service.group if (key := resource_key(part)) is not None]
 
 
 # -- plants -----------------------------------------------------------------------------------------------------------
 
-#: An altered log; nothing where the scene has no room for it.
+#: Returns an altered log, or nothing if the defect does not fit into the scene.
 Made = list[Event] | None
 
 
 @dataclass(frozen=True)
 class Plant:
-    """What breaks one of ``promises`` where it lasts for ``least_s`` or more; longer than ``most_s`` is nothing new."""
+    """A defect that violates one of ``promises`` if it lasts at least ``least_s``. Beyond ``most_s`` nothing changes.
+    """
 
     promises: tuple[str, ...]
     name: str
@@ -238,20 +245,22 @@ PLANTS: list[Plant] = []
 
 
 def plant(*promises: str, least_s: float = 0.5, most_s: float = 20.0) -> Callable[[Callable[[Scene], Made]], None]:
-    """Registers what breaks one of ``promises``: whatever fault is in force, or the function looks itself that none is
-    a reason."""
+    """Register a defect that violates one of ``promises``.
+
+    It must do so under any active fault, or else check itself that no fault justifies it.
+    """
     def mark(make: Callable[[Scene], Made]) -> None:
         PLANTS.append(Plant(promises, make.__name__.replace("_", " "), make, least_s, most_s))
     return mark
 
 
 def add(scene: Scene, events: Iterable[Event]) -> Made:
-    """The log with ``events``, if there are any."""
+    """Return the log with ``events`` added, if there are any."""
     new = list(events)
     return [*scene.events, *new] if new else None
 
 
 def pick(scene: Scene, found: Iterable[Any]) -> Any:
-    """One of ``found``, None if there is none."""
+    """Return one of ``found``, or None if it is empty."""
     some = sorted(found, key=str)
     return scene.random.choice(some) if some else None

@@ -1,4 +1,4 @@
-"""Records that are lost, services that stop, move or wait, and a cluster that does not come to rest."""
+"""Seeded defects: lost records, services that stop, move or wait, and a cluster that does not settle."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.judge.planted.scenes import Made, Scene, add, keys_of, pick, plant
 
 
 def _read_since(scene: Scene, edit: Callable[[list], list]) -> Made:
-    """The log with ``edit`` done to the records of every reading after the scene's begin."""
+    """Return the log with ``edit`` applied to the records of every read after the scene's start."""
     changed = False
 
     def one(event: Event) -> Event:
@@ -31,7 +31,7 @@ def _read_since(scene: Scene, edit: Callable[[list], list]) -> Made:
 
 
 def _acknowledged(scene: Scene) -> list[int]:
-    """The records that were acknowledged in the scene's time, and read later."""
+    """Return the records that were acknowledged during the scene and read later."""
     read_ns = max((event.data["sent_ns"] for event in scene.history.events_of("ledger.read")), default=0)
     return [event.data["id"] for event in scene.history.events_of("append") if event.data["ok"] and scene.within(event)
             and event.t_ns < read_ns]
@@ -84,7 +84,7 @@ def a_node_reads_something_else(scene: Scene) -> Made:
 
 @plant("cluster file system freezes", least_s=3.0)
 def it_writes_on_without_the_other(scene: Scene) -> Made:
-    """A member is lost, goes on executing, and the other one writes as before."""
+    """A member is lost but keeps running, and the survivor keeps writing."""
     for name, service in scene.topology.services.items():
         if not any(part.mountpoint in scene.topology.cluster_mountpoints for part in service.filesystems):
             continue
@@ -98,7 +98,7 @@ def it_writes_on_without_the_other(scene: Scene) -> Made:
 
 
 def _without(scene: Scene, node: str, lost: str) -> list[Event]:
-    """``node`` does not see ``lost`` for the scene's time."""
+    """Make ``node`` not see ``lost`` during the scene."""
     members = list(scene.topology.cluster_nodes)
     new = [scene.tell(scene.begin_ns, "guest", node, "quorum", quorate=True, ring=99,
                       members=[one for one in members if one != lost])]
@@ -111,7 +111,7 @@ def _without(scene: Scene, node: str, lost: str) -> list[Event]:
 
 
 def _whole(scene: Scene) -> tuple[str, list[Key], str, str] | None:
-    """(service, its keys, who had all of them all the time, who was up without any)."""
+    """Return (service, its keys, a node that held all of them throughout, a running node that held none)."""
     kinds = ("address",) if scene.topology.stack.runs_everywhere else ("mount", "address", "listen")
     found = []
     for name, service in scene.topology.services.items():
@@ -123,7 +123,7 @@ def _whole(scene: Scene) -> tuple[str, list[Key], str, str] | None:
 
 @plant("start order", least_s=0.1, most_s=1.0)
 def started_in_another_order(scene: Scene) -> Made:
-    """The first part of a group that was started comes after the last one."""
+    """The first resource of a group starts after the last one."""
     if scene.topology.stack.runs_everywhere:
         return None
     for service in scene.topology.services.values():
@@ -152,7 +152,7 @@ def the_address_is_elsewhere(scene: Scene) -> Made:
 
 
 def _released(scene: Scene, node: str, keys: list[Key]) -> list[Event]:
-    """``node`` gives ``keys`` up for the scene's time."""
+    """Make ``node`` release ``keys`` during the scene."""
     new = [scene.fact(scene.begin_ns - index * 10_000_000, node, key, False) for index, key in enumerate(keys)]
     if scene.end_ns is not None:
         new += [scene.fact(scene.end_ns + (index + 5) * 10_000_000, node, key, True) for index, key in enumerate(keys)]
@@ -161,7 +161,7 @@ def _released(scene: Scene, node: str, keys: list[Key]) -> list[Event]:
 
 @plant("placement", least_s=6.0)
 def services_on_the_wrong_nodes(scene: Scene) -> Made:
-    """Two that must be together are on two nodes, two that must not be are on one, or one stops before who needs it."""
+    """Colocated services are split, services that must be apart share a node, or a dependency stops too early."""
     found = []
     for service in scene.topology.services.values():
         mine = keys_of(service)
@@ -183,7 +183,7 @@ def services_on_the_wrong_nodes(scene: Scene) -> Made:
 
 
 def _for_nothing(scene: Scene) -> tuple[str, list[Key], str, str] | None:
-    """Likewise, where no fault is a reason to interrupt it there."""
+    """Like ``_whole``, but only where no fault justifies an interruption."""
     found = _whole(scene)
     alone = len(scene.topology.services) == 1 and not any(
         service.domain.failback for service in scene.topology.services.values())
@@ -206,10 +206,10 @@ def moved_without_a_cause(scene: Scene) -> Made:
 
 @plant("standby takes over", least_s=1.0)
 def it_waits_for_the_lost_node(scene: Scene) -> Made:
-    """Nobody takes over: the service is there again when the machine is that it was lost with."""
+    """No node takes over: the service returns only with the machine that it was lost with."""
     history = scene.history
     if scene.topology.fencing.method == "sbd":
-        return None  # who is back before its pill is taken for swallowed may keep what it had
+        return None  # A node that is back before msgwait has passed may keep its services.
     for cut in history.events_of("power.off"):
         for name, service in scene.topology.services.items():
             keys = keys_of(service)
@@ -221,7 +221,7 @@ def it_waits_for_the_lost_node(scene: Scene) -> Made:
                          and event.t_ns > cut.t_ns + SECOND and event.data["quorate"]), None)
             then = scene.at(cut.t_ns + 1, cut.t_ns + 1, scene.random)
             if any((name, one.node) in record.impact.unfit_for for one in new for record in fault_records(history)):
-                continue  # the other one could not
+                continue  # the other node could not have taken over
             if (service.active == "all" or not keys or len(old) < len(keys) or not new or back is None
                     or scene.topology.stack.runs_everywhere or then.expects(name)):
                 continue
@@ -250,14 +250,14 @@ def nobody_is_told_of_the_new_owner(scene: Scene) -> Made:
 
 
 def _silent(scene: Scene, kind: str) -> Made:
-    """Who was answered all the time is not, for longer than the budget."""
+    """A service that was answering stops for longer than its budget."""
     service = pick(scene, (name for name, one in scene.topology.services.items() if scene.served(name) and
                            scene.until_ns - scene.begin_ns > (one.failover_budget + 5) * SECOND))
     return service and any(event.kind == kind for event in scene.events) and _unanswered(scene, service, kind) or None
 
 
 def _unanswered(scene: Scene, service: str, kind: str) -> list[Event]:
-    """No question of this ``kind`` is answered in the scene's time, and nothing is written."""
+    """No request of this ``kind`` is answered during the scene, and nothing is written."""
     return [replace(event, node=None, data=event.data | {"ok": False, "from": None, "error": "no connection"})
             if event.kind in (kind, "append") and event.data["service"] == service and scene.within(event) else event
             for event in scene.events]
@@ -270,7 +270,7 @@ def no_answer_for_longer_than_the_budget(scene: Scene) -> Made:
 
 @plant("liveness at the end", least_s=15.0, most_s=60.0)
 def no_record_for_longer_than_the_budget(scene: Scene) -> Made:
-    """It answers, and acknowledges nothing that it is sent."""
+    """The service answers, but acknowledges no record."""
     def may_be(name: str) -> bool:
         sent = [event.t_ns for event in scene.history.events_of("append")
                 if scene.within(event) and event.data["service"] == name]
@@ -290,7 +290,7 @@ def no_answer_behind_the_router(scene: Scene) -> Made:
 
 
 def _settled(scene: Scene) -> bool:
-    """Whether nothing has moved a member for so long that all must have come to rest."""
+    """Return whether the last cause of a membership change is so long ago that the cluster must have settled."""
     moving = ("power.on", "power.off", "power.paused", "power.resumed", "link.down", "link.up", "agent.start",
               "fault.begin", "fault.injected", "fault.confirmed", "fault.healed", "quorum", "ready")
     quiet_ns = round(6 * (scene.topology.stack.forming_s or 0) * SECOND)

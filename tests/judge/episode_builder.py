@@ -1,4 +1,4 @@
-"""Whole nights of a cluster, told by what its nodes do: what clients get and agents tell follows from that."""
+"""Builds complete episodes from what the nodes do. Client replies and agent reports are derived from that."""
 
 from __future__ import annotations
 
@@ -13,13 +13,15 @@ from fenceline.model.topology import Topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import Log, ns
 
-#: A machine that is switched on is heard after so long (s), and a member again.
+#: The seconds from power-on until a machine's agent reports, and until it is a member again.
 BOOTED, JOINED = 8.0, 15.0
 
 
-class Night(Log):
-    """A cluster that is whole at 1 s, with each service on its first member, or on the one that ``owners`` say. All
-    times in seconds since the log's start."""
+class Episode(Log):
+    """A cluster that is healthy at 1 s, with each service on its first member or on the one in ``owners``.
+
+    All times are seconds since the start of the log.
+    """
 
     def __init__(self, about: Topology, **owners: str) -> None:
         super().__init__(about)
@@ -37,21 +39,21 @@ class Night(Log):
                 self.parts(0.01, name, node, node == owner)
         self.ready(1)
 
-    def strike(self, t: float, name: str, healed: float | None = None, **params: Any) -> Night:
-        """A fault, with what it really costs and how it ends."""
+    def strike(self, t: float, name: str, healed: float | None = None, **params: Any) -> Episode:
+        """Add a real fault, with its declared impact and ending."""
         self.faults += 1
         fault = make_fault(name, **params)
         return self.fault(t, name, *fault.targets, id=self.faults, healed=healed, cost=fault.impact(self.topology),
                           ending=ending_fields(fault, self.topology))
 
-    def sees(self, t: float, *members: str, quorate: bool = True) -> Night:
-        """``members`` see each other, and nobody else."""
+    def sees(self, t: float, *members: str, quorate: bool = True) -> Episode:
+        """Let ``members`` see each other and nobody else."""
         for node in members:
             self.quorum(t, node, quorate, *members)
         return self
 
     def parts(self, t: float, service: str, node: str, there: bool, step: float = 0.0) -> float:
-        """The parts of ``service`` come, or go, one ``step`` after the other; returns when the last one has."""
+        """Start or stop the resources of ``service``, one every ``step`` seconds. Return the time of the last."""
         group = self.topology.services[service].group
         for part in group if there else reversed(group):
             if part.kind == "filesystem":
@@ -67,24 +69,24 @@ class Night(Log):
             t += step
         return t
 
-    def starts(self, t: float, node: str, service: str = "web") -> Night:
+    def starts(self, t: float, node: str, service: str = "web") -> Episode:
         self.stints[service].append((self.parts(t, service, node, True, 0.2), node))
         return self
 
-    def stops(self, t: float, node: str, service: str = "web") -> Night:
+    def stops(self, t: float, node: str, service: str = "web") -> Episode:
         self.stints[service].append((t, None))
         self.parts(t, service, node, False, 0.2)
         return self
 
-    def moves(self, t: float, old: str, new: str, service: str = "web") -> Night:
+    def moves(self, t: float, old: str, new: str, service: str = "web") -> Episode:
         return self.stops(t, old, service).starts(t + 1, new, service)
 
-    def cut(self, t: float, node: str, why: str = "power_off") -> Night:
-        """Its machine stops."""
+    def cut(self, t: float, node: str, why: str = "power_off") -> Episode:
+        """Stop the node's machine."""
         self._stands(t, node)
         return self.off(t, node, why)
 
-    def is_overdue(self, t: float, node: str) -> Night:
+    def is_overdue(self, t: float, node: str) -> Episode:
         self._stands(t, node)
         return self.power(t, node, "paused")
 
@@ -95,8 +97,8 @@ class Night(Log):
             if stints[-1][1] == node:
                 stints.append((t, None))
 
-    def boots(self, t: float, node: str, *members: str) -> Night:
-        """It is switched on, and a member again, with ``members`` or all."""
+    def boots(self, t: float, node: str, *members: str) -> Episode:
+        """Power the node on, and let it rejoin ``members`` (by default, all)."""
         self.runs[node].append((t + BOOTED, True))
         self.power(t, node, "on").add(t + BOOTED, "guest", node, "agent.start", 0.02)
         for name in self.topology.services:
@@ -105,12 +107,12 @@ class Night(Log):
             self.sees(t + JOINED, *(members or self.topology.cluster_nodes))
         return self
 
-    def shot(self, t: float, node: str) -> Night:
-        """It is fenced, and comes back."""
+    def shot(self, t: float, node: str) -> Episode:
+        """Fence the node, and let it come back."""
         return self.bmc(t, node).cut(t + 0.05, node, "fence").boots(t + 0.2, node)
 
-    def recovered_s(self, whole: float, end: float | None = None) -> Night:
-        """The cluster is found ``whole``, and the log ends a little later."""
+    def recovered_s(self, whole: float, end: float | None = None) -> Episode:
+        """Record the recovery check, and end the log a little later."""
         end = end or whole + 10
         self.add(whole - 5, "scenario", None, "healing", faults=[])
         self.add(whole, "scenario", None, "whole", seconds=5.0, within=240, problems=[])
@@ -131,5 +133,5 @@ class Night(Log):
                          ok=node is not None, sent_ns=ns(sent), error=None if node else "no answer", **{"from": node})
 
     def broken(self) -> set[str]:
-        """The names of all checks that did not pass."""
+        """Return the names of all checks that did not pass."""
         return {one.check for one in judge(self.events, self.topology).results if one.verdict is not Verdict.PASS}
