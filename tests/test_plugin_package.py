@@ -1,4 +1,4 @@
-"""A package from outside (tests/plugin): a stack, a daemon, a fault and a promise, found through its entry points.
+"""The example plug-in in tests/plugin: its stack, application, fault and invariant are found through entry points.
 
 Its scenarios run on real machines: ``script/installed patroni``.
 """
@@ -21,11 +21,11 @@ ROOT = PLUGIN.parents[1]
 CHECK = """
 import json
 from fenceline.faults import FAULTS, make_fault
-from fenceline.faults.compatibility import misfit
-from fenceline.judge.registry import PROMISES
+from fenceline.faults.compatibility import incompatibility
+from fenceline.judge.registry import INVARIANTS
 from fenceline.model.declared_daemons import DAEMONS
 from fenceline.model.load import TopologyError, load_topology, parse_topology, topology_schema
-from fenceline.stacks.capabilities import offers
+from fenceline.stacks.capabilities import capabilities_of
 from pathlib import Path
 import yaml
 path = "topologies/pg-patroni.yaml"
@@ -36,7 +36,7 @@ topology = load_topology(path)
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory) -> Path:
-    """As an installed package has it: modules beside the metadata that names its entry points."""
+    """Return a site-packages folder with the plug-in and its entry point metadata."""
     site = tmp_path_factory.mktemp("site")
     shutil.copytree(PLUGIN / "fenceline_patroni", site / "fenceline_patroni")
     write_metadata(site, tomllib.loads((PLUGIN / "pyproject.toml").read_text())["project"])
@@ -45,9 +45,9 @@ def site(tmp_path_factory) -> Path:
 
 @pytest.fixture
 def run(site):
-    """Runs Python in the plug-in's folder, which is a project of its own."""
-    def run(*words: str) -> str:
-        done = subprocess.run([sys.executable, *words], cwd=PLUGIN, text=True, stdout=subprocess.PIPE, timeout=600,
+    """Return a function that runs Python in the project folder of the plug-in."""
+    def run(*arguments: str) -> str:
+        done = subprocess.run([sys.executable, *arguments], cwd=PLUGIN, text=True, stdout=subprocess.PIPE, timeout=600,
                               env=os.environ | {"PYTHONPATH": f"{site}:{ROOT}",
                                                 "PYTEST_ADDOPTS": "-p no:cacheprovider"},
                               stderr=subprocess.STDOUT, check=False)
@@ -56,22 +56,22 @@ def run(site):
     return run
 
 
-def test_all_of_it_is_found(run):
+def test_entry_points_are_found(run):
     run("-c", CHECK + """
-assert "patroni-paused" in FAULTS and "the lease is waited out" in PROMISES and "patroni-postgresql" in DAEMONS
+assert "patroni-paused" in FAULTS and "the lease is waited out" in INVARIANTS and "patroni-postgresql" in DAEMONS
 assert topology.packages == {"patroni", "etcd-server", "etcd-client", "postgresql-15"}
-assert {"move", "quorum", "daemon etcd", "component patroni", "failover pg"} <= offers(topology)
-assert "agent pg" not in offers(topology), "its daemons are not started by the cluster"
-assert misfit(make_fault("patroni-paused"), topology) is None
+assert {"move", "quorum", "daemon etcd", "component patroni", "failover pg"} <= capabilities_of(topology)
+assert "agent pg" not in capabilities_of(topology), "its daemons are not started by the cluster"
+assert incompatibility(make_fault("patroni-paused"), topology) is None
 assert "Patroni" in topology_schema()["$defs"]
 service = topology.services["pg"]
 assert (service.protocol, service.port) == ("pgsql", 5432) and "pg_is_in_recovery" in service.question
 """)
 
 
-def test_what_it_can_not_do_is_refused(run):
+def test_unsupported_topologies_are_rejected(run):
     run("-c", CHECK + """
-for changes, words in (
+for changes, expected in (
         ({"fencing": {"method": "ipmi"}}, "fencing.method: Patroni fences with its watchdog"),
         ({"nodes": {"pg-01": {}, "pg-02": {}}}, "nodes: etcd needs three members"),
         ({"services": {}}, "services: a Patroni cluster has one leader"),
@@ -83,31 +83,31 @@ for changes, words in (
     try:
         parse_topology(raw | changes, "x")
     except TopologyError as error:
-        assert words in str(error), error
+        assert expected in str(error), error
     else:
-        raise AssertionError(words)
+        raise AssertionError(expected)
 parse_topology(raw | {"stack": raw["stack"] | {"watchdog": "off"}, "mistakes": ["no-watchdog"]}, "x")
 """)
 
 
-def test_what_its_members_are_told(run):
+def test_seed_of_a_member(run):
     run("-c", CHECK + """
 from fenceline.guest.seed import Seed
 from fenceline.stacks.base import make_stack
 seed = Seed()
 make_stack(topology, {}, "", lambda node: True).seed_member("pg-02", seed)
-told = yaml.safe_load(seed.files["/etc/patroni/config.yml"][0])
-assert told["bootstrap"]["dcs"]["ttl"] == 20 and told["watchdog"]["mode"] == "required"
-assert told["etcd3"]["hosts"] == ["10.95.1.11:2379", "10.95.1.12:2379", "10.95.1.13:2379"]
-assert told["postgresql"]["parameters"]["fenceline.node"] == "pg-02"
+patroni_yml = yaml.safe_load(seed.files["/etc/patroni/config.yml"][0])
+assert patroni_yml["bootstrap"]["dcs"]["ttl"] == 20 and patroni_yml["watchdog"]["mode"] == "required"
+assert patroni_yml["etcd3"]["hosts"] == ["10.95.1.11:2379", "10.95.1.12:2379", "10.95.1.13:2379"]
+assert patroni_yml["postgresql"]["parameters"]["fenceline.node"] == "pg-02"
 assert "ETCD_NAME=pg-02\\n" in seed.files["/etc/default/etcd"][0]
 assert "192.168.90.150/24 dev eth1" in seed.files["/usr/lib/fenceline/patroni-vip"][0]
 """)
 
 
-def test_what_its_members_tell(run):
+def test_status_is_parsed(run):
     run("-c", CHECK + """
-from fenceline.core.errors import Unreadable
+from fenceline.core.errors import UnreadableOutput
 from fenceline_patroni import status
 from fenceline_patroni.membership import members
 cluster = json.dumps({"members": [
@@ -123,13 +123,13 @@ assert not dead.running and not dead.quorate and dead.leader is None
 for noise in ("what?", "{,\\n-- health\\n-- addresses\\n"):
     try:
         status.parse("pg-02", noise)
-    except Unreadable:
+    except UnreadableOutput:
         continue
     raise AssertionError(noise)
 """)
 
 
-def test_its_promise(run):
+def test_lease_invariant(run):
     run("-c", CHECK + """
 from fenceline.judge.verdict import judge
 from tests.judge.logs import Log
@@ -137,8 +137,8 @@ for seconds, wanted in ((3, "FAIL"), (25, "PASS")):
     log = Log(topology).add(1, "guest", "pg-01", "address", ip="192.168.90.150", present=True)
     log.add(10, "machine", "pg-01", "power.off", why="power_off")
     log.add(10 + seconds, "guest", "pg-02", "address", ip="192.168.90.150", present=True)
-    finding, = (one for one in judge(log.events, topology).results if one.check == "the lease is waited out")
-    assert finding.verdict == wanted, finding
+    result, = (each for each in judge(log.events, topology).results if each.check == "the lease is waited out")
+    assert result.verdict == wanted, result
 """)
 
 

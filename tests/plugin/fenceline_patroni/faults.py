@@ -34,7 +34,7 @@ class PatroniPaused(OnCluster):
         self._set_paused(cluster, True)
 
     def _set_paused(self, cluster: Any, paused: bool) -> None:
-        cluster.stack.command(config.order("/config", {"pause": paused or None}, "PATCH"))
+        cluster.stack.command(config.api_command("/config", {"pause": paused or None}, "PATCH"))
 
     def _await_paused(self, cluster: Any, paused: bool) -> dict[str, Any]:
         waited = cluster.poll(lambda: cluster.stack.state().maintenance is paused, 20,

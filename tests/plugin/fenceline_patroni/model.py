@@ -52,7 +52,7 @@ class Patroni(StackModel):
         return self.ttl + self.loop_wait
 
     def problems(self, topology: Topology) -> list[str]:
-        from fenceline_patroni.rules import problems
+        from fenceline_patroni.validation import problems
         return problems(topology)
 
     def make(self, topology: Topology, sessions: Mapping[str, Any], bmc_password: str,

@@ -64,7 +64,7 @@ class PatroniStack(SessionStack):
             raise ClusterError("Patroni has no leader that could hand over")
         request = {"leader": leader} | ({"candidate": target} if target else {})
         self._moved = target
-        self.command(config.order("/switchover", request), leader)
+        self.command(config.api_command("/switchover", request), leader)
 
     def clear_moves(self, service: str) -> None:
         """Forget the switchover. It leaves nothing behind in the cluster."""

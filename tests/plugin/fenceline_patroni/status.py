@@ -10,11 +10,11 @@ from fenceline.core.errors import UnreadableOutput
 from fenceline.model.topology import Topology
 from fenceline.stacks.status_sections import ADDRESSES_COMMAND, parse_addresses
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
-from fenceline_patroni.config import API, CLIENTS
+from fenceline_patroni.config import API_PORT, ETCD_CLIENT_PORT
 from fenceline_patroni.membership import RUNNING
 
-COMMAND = (f"curl -sm 3 http://127.0.0.1:{API}/cluster; echo; echo -- health; "
-           f"curl -sm 3 http://127.0.0.1:{CLIENTS}/health; echo; {ADDRESSES_COMMAND}")
+COMMAND = (f"curl -sm 3 http://127.0.0.1:{API_PORT}/cluster; echo; echo -- health; "
+           f"curl -sm 3 http://127.0.0.1:{ETCD_CLIENT_PORT}/health; echo; {ADDRESSES_COMMAND}")
 
 
 @dataclass(frozen=True, slots=True)
