@@ -72,7 +72,7 @@ class Bench:
     def power(self, node: str, action: str, **options) -> tuple[int, str]:
         return self.client(node, "chassis", "power", action, **options)
 
-    def peer_views(self, kind: str) -> list[tuple[str | None, dict]]:
+    def reported(self, kind: str) -> list[tuple[str | None, dict]]:
         return [(event.node, event.data) for event in self.log.events() if event.kind == kind]
 
 
@@ -98,4 +98,4 @@ def bench(shared_bench):
     shared_bench.log.switch(None)
     yield shared_bench
     is_broken = any(machine.broken for machine in shared_bench.machines.values())
-    assert bool(shared_bench.peer_views("broken")) is is_broken
+    assert bool(shared_bench.reported("broken")) is is_broken

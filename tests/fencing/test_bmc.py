@@ -65,8 +65,8 @@ def test_off_cuts_the_power_of_this_node_only_and_is_logged(bench):
     assert bench.power(ONE, "off")[0] == 0
     assert bench.machines[ONE].calls == ["power_off fence"]
     assert bench.machines[OTHER].calls == []
-    assert bench.peer_views("bmc.request") == [(ONE, {"action": "off", "from": bench.peer_views("bmc.request")[0][1]["from"]})]
-    assert bench.peer_views("bmc.done") == [(ONE, {"action": "off", "ok": True, "error": None})]
+    assert bench.reported("bmc.request") == [(ONE, {"action": "off", "from": bench.reported("bmc.request")[0][1]["from"]})]
+    assert bench.reported("bmc.done") == [(ONE, {"action": "off", "ok": True, "error": None})]
 
 
 def test_a_slow_start_delays_neither_the_answer_nor_the_other_bmc(bench):
@@ -104,14 +104,14 @@ def test_cycle_of_a_machine_that_is_off_is_refused(bench):
     bench.machines[ONE].state = Power.OFF
     assert bench.power(ONE, "cycle")[0] != 0
     assert bench.machines[ONE].calls == []
-    assert bench.peer_views("bmc.done")[-1][1]["ok"] is False
+    assert bench.reported("bmc.done")[-1][1]["ok"] is False
 
 
 def test_a_driver_failure_is_reported_to_the_client(bench):
     bench.machines[ONE].broken = True
     assert bench.power(ONE, "off")[0] != 0
-    assert bench.peer_views("bmc.done") == [(ONE, {"action": "off", "ok": False, "error": "the driver is gone"})]
-    (broken,) = bench.peer_views("broken")
+    assert bench.reported("bmc.done") == [(ONE, {"action": "off", "ok": False, "error": "the driver is gone"})]
+    (broken,) = bench.reported("broken")
     assert f"could not switch {ONE} (off): the driver is gone" in broken[1]["reason"]
 
 
@@ -120,7 +120,7 @@ def test_a_start_that_fails_after_the_reply_breaks_the_run(bench):
     assert bench.power(ONE, "on")[0] == 0
     bench.log.wait_for(lambda e: e.kind == "bmc.done" and not e.data["ok"], PATIENCE,
                        "the end of the start")
-    (broken,) = bench.peer_views("broken")
+    (broken,) = bench.reported("broken")
     assert f"could not switch {ONE} (on)" in broken[1]["reason"]
 
 
@@ -133,7 +133,7 @@ def test_silent_mode_ignores_requests_until_it_ends(bench):
     bench.rack.set_mode(ONE, BmcMode.SILENT)
     assert bench.power(ONE, "off", tries=1)[0] != 0
     assert bench.machines[ONE].calls == []
-    assert bench.peer_views("bmc.request") == []
+    assert bench.reported("bmc.request") == []
     assert bench.power(OTHER, "status")[0] == 0
     bench.rack.set_mode(ONE, BmcMode.NORMAL)
     assert bench.power(ONE, "status")[0] == 0
@@ -153,7 +153,7 @@ def test_lying_mode_reports_off_without_cutting_the_power(bench):
     assert bench.power(ONE, "off")[0] == 0
     assert "is off" in bench.power(ONE, "status")[1]
     assert bench.machines[ONE].calls == []
-    assert (ONE, {"action": "off", "ok": True, "error": None, "mode": "lies"}) in bench.peer_views("bmc.done")
+    assert (ONE, {"action": "off", "ok": True, "error": None, "mode": "lies"}) in bench.reported("bmc.done")
     bench.rack.set_mode(ONE, BmcMode.NORMAL)
     assert "is on" in bench.power(ONE, "status")[1]
 
@@ -162,7 +162,7 @@ def test_early_mode_reports_off_at_once_and_cuts_later(bench, later):
     bench.rack.set_mode(ONE, BmcMode.EARLY(1.5))
     assert bench.power(ONE, "off")[0] == 0
     assert "is off" in bench.power(ONE, "status")[1] and bench.machines[ONE].calls == []
-    assert bench.peer_views("bmc.done")[0] == (ONE, {"action": "off", "ok": True, "error": None, "mode": "early"})
+    assert bench.reported("bmc.done")[0] == (ONE, {"action": "off", "ok": True, "error": None, "mode": "early"})
     assert bench.power(ONE, "on")[0] == 0  # like fence_ipmilan: power on as soon as the status is off
     assert "is on" in bench.power(ONE, "status")[1]
     assert later.seconds == [1.5, 1.5]
@@ -171,7 +171,7 @@ def test_early_mode_reports_off_at_once_and_cuts_later(bench, later):
     later.expect_next_event()
     assert bench.machines[ONE].started.wait(PATIENCE)
     assert bench.machines[ONE].calls == ["power_off fence", "start"]
-    assert [data["action"] for _, data in bench.peer_views("bmc.done")].count("off") == 1
+    assert [data["action"] for _, data in bench.reported("bmc.done")].count("off") == 1
     bench.machines[ONE].state = Power.OFF
     # Once all acknowledged actions have run, it reports the real state again.
     eventually(lambda: "is off" in bench.power(ONE, "status")[1])
@@ -278,7 +278,7 @@ def test_malformed_packets_are_ignored(bench):
                       b"\x06\x00\xff\x07\x06\x12" + bytes(40), b"\x06\x00\xff\x06\x00\x00\x11\xbe\x80\x00\x00\x00"):
             sock.sendto(noise, address)
     assert bench.power(ONE, "status")[0] == 0
-    assert not bench.peer_views("broken")
+    assert not bench.reported("broken")
 
 
 class Relay:
@@ -326,7 +326,7 @@ def test_one_source_port_for_two_bmcs_does_not_mix_them_up(bench):
             assert done.returncode == 0, done.stderr
     assert bench.machines[ONE].calls == []
     assert bench.machines[OTHER].calls == ["power_off fence"]
-    assert [node for node, _ in bench.peer_views("bmc.request")] == [ONE, OTHER, ONE, OTHER]
+    assert [node for node, _ in bench.reported("bmc.request")] == [ONE, OTHER, ONE, OTHER]
 
 
 def test_fence_ipmilan_reboots(bench):

@@ -73,12 +73,12 @@ def bench(tmp_path):
 def test_a_node_with_two_supplies_is_off_when_both_outlets_are(bench):
     assert bench.send("pdu-a", 1, 2) == 2
     bench.wait("pdu-a", 1, 2)
-    assert bench.machines[NODE].calls == [] and not bench.peer_views("bmc.request") and bench.units.has_supply(NODE)
+    assert bench.machines[NODE].calls == [] and not bench.reported("bmc.request") and bench.units.has_supply(NODE)
     bench.cut()
     assert bench.machines[NODE].calls == ["power_off fence"] and not bench.units.has_supply(NODE)
-    (_, asked), = bench.peer_views("bmc.request")
-    assert (asked["action"], asked["device"]) == ("off", "pdu-b") and bench.peer_views("bmc.done")[0][1]["ok"]
-    assert [data["on"] for _, data in bench.peer_views("outlet")] == [False, False]
+    (_, asked), = bench.reported("bmc.request")
+    assert (asked["action"], asked["device"]) == ("off", "pdu-b") and bench.reported("bmc.done")[0][1]["ok"]
+    assert [data["on"] for _, data in bench.reported("outlet")] == [False, False]
     bench.send("pdu-a", 1, 1)
     assert bench.machines[NODE].started.wait(PATIENCE)
     assert bench.machines["rs-02"].calls == []

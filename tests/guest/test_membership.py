@@ -60,7 +60,7 @@ def follow(tmp_path):
             file.write("\n".join(lines) + end)
         one.look()
         return told[-1]
-    write.pid, write.log, write.watch, write.peer_views = pid, log, one, told
+    write.pid, write.log, write.watch, write.reported = pid, log, one, told
     return write
 
 
@@ -82,7 +82,7 @@ def test_a_killed_heartbeat_has_no_members_though_its_log_says_so(follow):
     follow(START, UP, PEER_ACTIVE)
     follow.pid.unlink()
     follow.watch.look()
-    assert follow.peer_views[-1] == {"quorate": False, "members": []}
+    assert follow.reported[-1] == {"quorate": False, "members": []}
 
 
 def test_a_new_log_is_read_from_its_start(follow):

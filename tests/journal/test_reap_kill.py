@@ -102,7 +102,7 @@ class Moments:
     def next(self) -> float:
         return self._chance.uniform(0, self._length)
 
-    def peer_views(self, in_life: bool) -> bool:
+    def reported(self, in_life: bool) -> bool:
         self._length *= 1.1 if in_life else 0.8
         return in_life
 
@@ -205,7 +205,7 @@ def test_killed_at_random_moments_with_a_fabric(tmp_path):
     moments, in_life = Moments(time.monotonic() - begun), 0
     for _ in range(RANDOM_FABRIC_KILLS):
         identity = secrets.token_hex(4)
-        in_life += moments.peer_views(killed(Journal, tmp_path, identity, True, after=moments.next()))
+        in_life += moments.reported(killed(Journal, tmp_path, identity, True, after=moments.next()))
         reaped_clean(tmp_path, identity)
     print(f"{in_life} of {RANDOM_FABRIC_KILLS} killed in their life, residue 0")
     assert in_life >= RANDOM_FABRIC_KILLS // 3
@@ -215,7 +215,7 @@ def test_killed_at_random_moments(tmp_path):
     moments, in_life = Moments(0.03), 0
     for _ in range(RANDOM_KILLS):
         identity = secrets.token_hex(4)
-        in_life += moments.peer_views(killed(Journal, tmp_path, identity, False, after=moments.next()))
+        in_life += moments.reported(killed(Journal, tmp_path, identity, False, after=moments.next()))
         reaped_clean(tmp_path, identity)
     print(f"{in_life} of {RANDOM_KILLS} killed in their life, residue 0")
     assert in_life >= RANDOM_KILLS // 3

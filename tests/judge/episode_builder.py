@@ -86,7 +86,7 @@ class Episode(Log):
         self._stands(t, node)
         return self.off(t, node, why)
 
-    def is_overdue(self, t: float, node: str) -> Episode:
+    def hangs(self, t: float, node: str) -> Episode:
         self._stands(t, node)
         return self.power(t, node, "paused")
 
@@ -111,7 +111,7 @@ class Episode(Log):
         """Fence the node, and let it come back."""
         return self.bmc(t, node).cut(t + 0.05, node, "fence").boots(t + 0.2, node)
 
-    def recovered_s(self, whole: float, end: float | None = None) -> Episode:
+    def over(self, whole: float, end: float | None = None) -> Episode:
         """Record the recovery check, and end the log a little later."""
         end = end or whole + 10
         self.add(whole - 5, "scenario", None, "healing", faults=[])

@@ -129,7 +129,7 @@ class Log:
         """Add a gratuitous ARP on the node's own link."""
         return self.add(t, "wire", node, "arp.sent", 0.001, ip=VIP, mac=mac(self.topology, node, "service"))
 
-    def agent_settings(self, t: float) -> Log:
+    def watched(self, t: float) -> Log:
         """Start observing the links for announcements."""
         return self.add(t, "wire", None, "wire.watch", addresses=[VIP])
 

@@ -16,7 +16,7 @@ SLOW = Impact(slower_s=3)
 
 def base() -> Log:
     """The address goes from rs-01 to rs-02 at 10 s, cleanly; both guests have the CPU."""
-    log = Log().agent_settings(0.05).baseline().ready(2)
+    log = Log().watched(0.05).baseline().ready(2)
     return log.ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
 
 
@@ -64,17 +64,17 @@ def test_a_missing_announcement_is_unknown_if_the_link_was_not_observed():
         return Log().baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
     assert log().end(40).check(CHECK).verdict is UNKNOWN
     assert log().arp(10.2, B, "gratuitous").end(40).check(CHECK).verdict is PASS
-    assert log().agent_settings(10.5).end(40).check(CHECK).verdict is UNKNOWN
+    assert log().watched(10.5).end(40).check(CHECK).verdict is UNKNOWN
 
 
 def test_a_log_that_ends_before_the_deadline_is_unknown():
-    log = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 10, A, B).vip(9.5, A, False).vip(10, B).end(10.5)
+    log = Log().watched(0.05).baseline().ready(2).ticks(0.1, 10, A, B).vip(9.5, A, False).vip(10, B).end(10.5)
     assert log.check(CHECK).verdict is UNKNOWN
 
 
 def test_a_starved_guest_gets_exactly_the_time_that_it_lost():
     def log():
-        return (Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 10, A, B).ticks(12, 40, A, B)
+        return (Log().watched(0.05).baseline().ready(2).ticks(0.1, 10, A, B).ticks(12, 40, A, B)
                 .vip(9.5, A, False).vip(10, B))
     assert log().sent(13, B).end(40).check(CHECK).verdict is PASS
     assert log().sent(15, B).end(40).check(CHECK).verdict is FAIL
@@ -82,11 +82,11 @@ def test_a_starved_guest_gets_exactly_the_time_that_it_lost():
 
 
 def test_only_takeovers_are_judged():
-    log = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 40, A, B)
+    log = Log().watched(0.05).baseline().ready(2).ticks(0.1, 40, A, B)
     assert log.end(40).check(CHECK).reason == "no address was taken over"
-    back = Log().agent_settings(0.05).baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, A)
+    back = Log().watched(0.05).baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, A)
     assert back.end(40).check(CHECK).verdict is PASS
-    forming = Log().agent_settings(0.05).baseline().ready(20).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
+    forming = Log().watched(0.05).baseline().ready(20).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
     assert forming.end(40).check(CHECK).verdict is PASS
 
 
@@ -97,7 +97,7 @@ def test_each_takeover_counts():
 
 
 def test_emulated_machines_have_longer():
-    log = Log().agent_settings(0.05).baseline().ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B).sent(14, B)
+    log = Log().watched(0.05).baseline().ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B).sent(14, B)
     log.add(2, "scenario", None, "ready", service="web", slowdown=3.0)
     assert log.end(40).check(CHECK).verdict is PASS
 

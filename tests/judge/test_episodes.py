@@ -27,7 +27,7 @@ def two_services() -> Episode:
 
 def hung(log: Episode | None = None) -> Episode:
     """The active node hangs, is fenced, and the next one takes over."""
-    return (log or some()).strike(10, "hang", node=A).is_overdue(10, A).sees(11.2, B, C).shot(13, A).starts(15, B)
+    return (log or some()).strike(10, "hang", node=A).hangs(10, A).sees(11.2, B, C).shot(13, A).starts(15, B)
 
 
 def app_lost() -> Episode:
@@ -48,7 +48,7 @@ def directors(name: str = "lvs-keepalived") -> Episode:
 
 
 def master_stunned(woken: float, let_go: float) -> Episode:
-    log = directors().strike(10, "stun", node=L1, seconds=5).is_overdue(10, L1).starts(10.7, L2).power(woken, L1, "resumed")
+    log = directors().strike(10, "stun", node=L1, seconds=5).hangs(10, L1).starts(10.7, L2).power(woken, L1, "resumed")
     log.runs[L1].append((woken, True))
     log.parts(let_go, "web", L1, False)
     return log
@@ -71,9 +71,9 @@ def heartbeat(back: bool) -> Episode:
 @pytest.mark.parametrize(("what", "build", "whole", "broken"), [
     ("nothing happens", some, 50, set()),
     ("the active node hangs", hung, 60, set()),
-    ("and then the one that took over", lambda: hung().strike(60, "hang", node=B).is_overdue(60, B).sees(
+    ("and then the one that took over", lambda: hung().strike(60, "hang", node=B).hangs(60, B).sees(
         61.2, A, C).shot(63, B).starts(65, A), 100, set()),
-    ("which goes to the worse of two", lambda: hung().strike(90, "hang", node=B).is_overdue(90, B).sees(
+    ("which goes to the worse of two", lambda: hung().strike(90, "hang", node=B).hangs(90, B).sees(
         91.2, A, C).shot(93, B).starts(95, C), 130, {"placement"}),
     ("who was fenced comes back, and is fenced again and again", lambda: hung().shot(36, A).shot(59, A), 90,
      {"one fault, one fencing"}),
@@ -81,7 +81,7 @@ def heartbeat(back: bool) -> Episode:
         10, A).sees(11.2, B, C).strike(12, "power-off", node=B).cut(12, B).sees(13.2, C, quorate=False).boots(
         30, A, A, C).bmc(46, B).starts(50, A).boots(60, B), 90, set()),
     ("a node hangs while the first one comes home", lambda: some().strike(10, "power-off", node=A, healed=30).cut(
-        10, A).sees(11.2, B, C).bmc(13, A).starts(15, B).boots(30, A, A, C).strike(33, "hang", node=B).is_overdue(
+        10, A).sees(11.2, B, C).bmc(13, A).starts(15, B).boots(30, A, A, C).strike(33, "hang", node=B).hangs(
         33, B).sees(34.2, C, quorate=False).shot(48, B).starts(50, A), 90, set()),
     ("quorum is lost for less than a second", lambda: some().strike(
         10, "network-cut", node=A, networks="heartbeat", healed=10.9).sees(11.2, A, quorate=False).sees(
@@ -95,10 +95,10 @@ def heartbeat(back: bool) -> Episode:
     ("two sites, and it is stopped and started again", lambda: halves().stops(13, A).starts(45, A), 60, set()),
     ("two sites, and it goes on without quorum", halves, 60, {"no service without quorum"}),
     ("a fencing device says so too early", lambda: some().strike(8, "fence-device-early", node=A, seconds=10).strike(
-        10, "hang", node=A).is_overdue(10, A).sees(11.2, B, C).bmc(13, A).starts(14, B).cut(23, A, "fence").boots(23.2, A),
+        10, "hang", node=A).hangs(10, A).sees(11.2, B, C).bmc(13, A).starts(14, B).cut(23, A, "fence").boots(23.2, A),
      60, {"single mount", "fence before takeover"}),
     ("a fencing device is slow", lambda: some().strike(8, "fence-device-slow", node=A, seconds=10).strike(
-        10, "hang", node=A).is_overdue(10, A).sees(11.2, B, C).bmc(13, A, took=25).cut(38, A, "fence").starts(
+        10, "hang", node=A).hangs(10, A).sees(11.2, B, C).bmc(13, A, took=25).cut(38, A, "fence").starts(
         40, B).boots(38.2, A), 70, set()),
     ("an administrator stops the active node's software", lambda: some().strike(
         10, "software-stop", nodes=(A,), healed=45).moves(10.5, A, B).quorum(13, A, False).sees(13.1, B, C).sees(
@@ -119,10 +119,10 @@ def heartbeat(back: bool) -> Episode:
     ("heartbeat gives it back", lambda: heartbeat(True), 60, set()),
     ("heartbeat does not give it back", lambda: heartbeat(False), 60, {"failback"}),
     ("a remote node with the service hangs", lambda: Episode(load_topology("web-remote"), web=REMOTE).strike(
-        10, "hang", node=REMOTE).is_overdue(10, REMOTE).shot(20, REMOTE).starts(22, N1), 60, set()),
+        10, "hang", node=REMOTE).hangs(10, REMOTE).shot(20, REMOTE).starts(22, N1), 60, set()),
     ("a remote node without a service hangs, and stays so", lambda: Episode(load_topology("web-remote")).strike(
-        10, "hang", node=REMOTE).is_overdue(10, REMOTE), 300, {"lost member is fenced"}),
+        10, "hang", node=REMOTE).hangs(10, REMOTE), 300, {"lost member is fenced"}),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_an_episode(what: str, build: Callable[[], Episode], whole: float, broken: set[str]):
-    log = build().recovered_s(whole, whole + 60 if broken == {"failback"} else None)
+    log = build().over(whole, whole + 60 if broken == {"failback"} else None)
     assert log.broken() == broken

@@ -22,7 +22,7 @@ ELSEWHERE = {"second primary", "replicas of two histories", "services on the wro
 
 def failover() -> Log:
     """A heartbeat cut, with everything that is watched."""
-    log = green().agent_settings(0.05).sent(9.52, B).routed_replies(0.1, 7, A).routed_replies(10.3, 24.9, B)
+    log = green().watched(0.05).sent(9.52, B).routed_replies(0.1, 7, A).routed_replies(10.3, 24.9, B)
     for step in range(120):
         sent = 0.2 + step / 5
         if not 6.9 < sent < 10.2:
@@ -36,7 +36,7 @@ def failover() -> Log:
 
 def both() -> Log:
     """Two nodes write to a ledger on a cluster file system."""
-    log = Log(farm()).baseline().agent_settings(0.05).mount(0.02, B, fstype="gfs2").listen(0.02, B).ready(1)
+    log = Log(farm()).baseline().watched(0.05).mount(0.02, B, fstype="gfs2").listen(0.02, B).ready(1)
     log.ticks(0.1, 30, A, B).good(0.1, 30, A, every=0.1)
     for step in range(280):
         log.append(1 + step / 10, step, (A, B)[step % 2], to=(A, B)[step % 2])
@@ -46,7 +46,7 @@ def both() -> Log:
 
 def hung() -> Log:
     """A node hangs and is fenced; later an administrator sends the service back."""
-    log = Log().baseline().agent_settings(0.05).ready(2).good(0.1, 5, A).routed_replies(0.1, 4.9, A).ticks(0.1, 5, A)
+    log = Log().baseline().watched(0.05).ready(2).good(0.1, 5, A).routed_replies(0.1, 4.9, A).ticks(0.1, 5, A)
     log.fault(5, "hang", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]}).power(5, A, "paused")
     log.quorum(6.2, B, True, B).bmc(7, A, "off").off(7.1, A).mount(7.5, B).vip(7.7, B).arp(7.72, B, "gratuitous")
     log.sent(7.72, B).listen(8, B).bad(5.02, 8, took=0.5, every=0.1).good(8.1, 20, B).routed_replies(8.2, 20, B)

@@ -168,5 +168,5 @@ def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
 ], ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"])
 def test_a_service_has_to_leave_a_remote_node_that_is_off_once_that_is_given_up(given_up, verdict):
     night = Episode(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
-    result = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).recovered_s(40).check("standby takes over")
+    result = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).over(40).check("standby takes over")
     assert result.verdict is verdict, result.reason

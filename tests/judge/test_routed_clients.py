@@ -17,7 +17,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 def moved(budget: float = 10.0) -> Log:
     """rs-01 loses its power at 10 s, rs-02 answers from 14 s on; the first client's outage is 4 s."""
-    log = Log(topology(budget=budget)).agent_settings(0.05).baseline().ready(2).off(10, A, "power_off")
+    log = Log(topology(budget=budget)).watched(0.05).baseline().ready(2).off(10, A, "power_off")
     return log.good(0.1, 10, A).bad(10, 14).good(14, 60, B).routed_replies(0.1, 10, A)
 
 
@@ -34,7 +34,7 @@ def moved(budget: float = 10.0) -> Log:
 def test_after_a_takeover(what, build, verdict):
     log = build(moved())
     if what == "no client probed":
-        log = Log(topology()).agent_settings(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
+        log = Log(topology()).watched(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
         verdict = UNKNOWN
     result = log.end(60).check(CHECK)
     assert result.verdict is verdict, result.reason
@@ -47,14 +47,14 @@ def test_a_log_without_a_routed_client_is_not_judged():
 
 def test_a_longer_direct_outage_extends_the_deadline_slightly():
     def log():
-        return (Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 40)
+        return (Log(topology(budget=5)).watched(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 40)
                 .good(40, 60, B).routed_replies(0.1, 10, A))
     assert log().routed_replies(10, 40.5, None).routed_replies(41, 60, B).end(60).check(CHECK).verdict is PASS
     assert log().routed_replies(10, 46, None).routed_replies(46, 60, B).end(60).check(CHECK).verdict is FAIL
 
 
 def test_the_direct_outage_decides_if_no_client_is_served():
-    log = Log(topology(budget=5)).agent_settings(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed_replies(0.1, 10, A)
+    log = Log(topology(budget=5)).watched(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed_replies(0.1, 10, A)
     result = log.routed_replies(10, 60, None).end(60).check(CHECK)
     assert result.verdict is PASS
     assert result.reason == "web was down to the end, for other clients too"  # "was back within 60.5 s", it said
@@ -62,7 +62,7 @@ def test_the_direct_outage_decides_if_no_client_is_served():
 
 
 def test_a_log_that_ends_before_the_budget_leaves_it_open():
-    log = Log(topology(budget=30)).agent_settings(0.05).baseline().ready(2).good(0.1, 60, A).routed_replies(0.1, 50, A)
+    log = Log(topology(budget=30)).watched(0.05).baseline().ready(2).good(0.1, 60, A).routed_replies(0.1, 50, A)
     result = log.routed_replies(50, 59, None).end(60).check(CHECK)
     assert result.verdict is UNKNOWN, result.reason
 

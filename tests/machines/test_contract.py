@@ -119,21 +119,21 @@ class World:
 
     def __init__(self, has_guest: bool, clock=HOST_CLOCK) -> None:
         self.has_guest, self.clock = has_guest, clock
-        self.peer_views: list[tuple[str, str, int, dict]] = []
+        self.reported: list[tuple[str, str, int, dict]] = []
         self.machine = None
         self.driver = None
         self._stream: int | None = None
         self._heard = b""
 
     def listen(self, *event) -> None:
-        self.peer_views.append(event)
+        self.reported.append(event)
 
     def events_of(self) -> list[str]:
-        return [kind for _, kind, _, _ in self.peer_views]
+        return [kind for _, kind, _, _ in self.reported]
 
     def stamp(self, kind: str) -> int:
         """Return the time of the last event of ``kind``."""
-        return [stamp for _, told, stamp, _ in self.peer_views if told == kind][-1]
+        return [stamp for _, told, stamp, _ in self.reported if told == kind][-1]
 
     def start(self) -> None:
         self.machine.start()
@@ -296,7 +296,7 @@ def world(request, tmp_path):
 
 
 def test_it_is_off_until_it_is_started(world):
-    assert world.machine.power() is Power.OFF and world.peer_views == []
+    assert world.machine.power() is Power.OFF and world.reported == []
     before = world.clock.now_ns()
     world.start()
     after = world.clock.now_ns()
@@ -322,7 +322,7 @@ def test_a_power_cut(world):
     before = world.clock.now_ns()
     stamp = world.machine.power_off("fence")
     assert before <= stamp <= world.clock.now_ns() and world.machine.power() is Power.OFF
-    assert world.peer_views[-1][1:] == ("power.off", stamp, {"why": "fence"})
+    assert world.reported[-1][1:] == ("power.off", stamp, {"why": "fence"})
     if world.has_guest:
         world.until(lambda: world.read() is None)  # its stream ends with it
         assert all(spoke <= stamp for spoke in world.spoke_at())  # after that nothing executed
@@ -361,7 +361,7 @@ def test_a_reset_is_a_power_cut_and_a_start(world):
     world.executes()
     world.machine.reset("fence")
     assert world.machine.power() is Power.ON
-    assert [(kind, data) for _, kind, _, data in world.peer_views] == [
+    assert [(kind, data) for _, kind, _, data in world.reported] == [
         ("power.on", {}), ("power.off", {"why": "fence"}), ("power.on", {})]
     if world.has_guest:
         world.until(lambda: world.read() is None)
@@ -395,8 +395,8 @@ def test_a_panic(world):
     if world.has_guest:
         world.until(lambda: "B" in world.machine.spec.console.read_text())
     world.machine.panic()
-    assert world.machine.power() is Power.OFF and world.peer_views[-1][1] == "power.off"
-    assert world.peer_views[-1][3] == {"why": "panic"}
+    assert world.machine.power() is Power.OFF and world.reported[-1][1] == "power.off"
+    assert world.reported[-1][3] == {"why": "panic"}
     if world.has_guest:
         world.until(lambda: world.read() is None)
         assert all(spoke <= world.stamp("power.off") for spoke in world.spoke_at())
@@ -417,7 +417,7 @@ def test_a_paused_machine_cannot_panic(world):
 def test_operations_on_a_machine_that_is_off_fail(world, action):
     with pytest.raises(MachineError, match="rs-01 is off"):
         getattr(world.machine, action)()
-    assert world.machine.power() is Power.OFF and world.peer_views == []
+    assert world.machine.power() is Power.OFF and world.reported == []
 
 
 def test_cables(world):
@@ -431,7 +431,7 @@ def test_cables(world):
     cable.up()
     cable.up()
     assert cable.is_up() and other.is_up()
-    told = [(kind, data) for _, kind, _, data in world.peer_views if kind.startswith("link")]
+    told = [(kind, data) for _, kind, _, data in world.reported if kind.startswith("link")]
     assert [told[0], told[-1]] == [("link.down", {"network": NETWORK}), ("link.up", {"network": NETWORK})]
     with pytest.raises(MachineError, match="rs-01 is not plugged into storage-2"):
         world.machine.link("storage-2")
@@ -443,7 +443,7 @@ def test_timestamps_never_go_back(world):
     for step in (world.machine.pause, world.machine.resume, world.machine.reset, world.machine.pause,
                  world.machine.power_off, world.machine.start, world.machine.power_off):
         step()
-    stamps = [begin, *(stamp for _, _, stamp, _ in world.peer_views), world.clock.now_ns()]
+    stamps = [begin, *(stamp for _, _, stamp, _ in world.reported), world.clock.now_ns()]
     assert all(one <= next_one for one, next_one in itertools.pairwise(stamps))
     assert world.events_of() == ["power.on", "power.paused", "power.resumed", "power.off", "power.on", "power.paused",
                              "power.off", "power.on", "power.off"]
@@ -456,7 +456,7 @@ def held(world, seconds: float) -> None:
     world.machine.start()
     assert world.events_of() == ["power.on"], "the first time is not held"
     world.machine.power_off()
-    world.peer_views.clear()
+    world.reported.clear()
 
 
 @pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
@@ -492,7 +492,7 @@ def test_a_power_cut_cancels_the_boot_delay(world):
 @pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
 def test_a_watchdog_resets_a_machine_that_hangs(world):
     world.start()
-    world.peer_views.clear()
+    world.reported.clear()
     with world.machine.lock:  # keeps a busy host from triggering the watchdog
         world.machine.pause(0.5)
         world.machine.resume()
@@ -500,7 +500,7 @@ def test_a_watchdog_resets_a_machine_that_hangs(world):
     before = world.stamp("power.paused")
     world.until(lambda: "power.on" in world.events_of())
     assert world.events_of() == ["power.paused", "power.resumed", "power.paused", "power.off", "power.on"]
-    assert {"why": "watchdog"} in [data for _, kind, _, data in world.peer_views if kind == "power.off"]
+    assert {"why": "watchdog"} in [data for _, kind, _, data in world.reported if kind == "power.off"]
     assert world.stamp("power.off") - before >= 0.6e9
 
 
@@ -516,7 +516,7 @@ def test_a_kernel_that_hangs_or_panics_in_its_watchdog_s_reset_is_reset(virtual_
         world.machine.panic()
     world.clock.sleep(3)
     assert world.events_of() == ["power.on", "power.off", "power.on"]
-    assert world.peer_views[1][3] == {"why": "watchdog"}
+    assert world.reported[1][3] == {"why": "watchdog"}
     world.leave()
 
 

@@ -73,14 +73,14 @@ def test_it_stops_at_a_time_and_at_an_event_and_the_course_is_the_same(lines):
     halt, seen = stops(lines, parse_breakpoint("2.25s"), [lambda halt: halt.until(parse_breakpoint("event 6"))])
     assert seen == [(2.25, 4), (3.0, 6)]
     assert halt.pause_count == 2 and halt.comparison.divergence == "" and halt.comparison.is_over
-    assert "the same 8 events" in halt.comparison.peer_views
+    assert "the same 8 events" in halt.comparison.reported
 
 
 def test_where_it_departs_is_said(lines):
     halt, seen = stops(lines, Breakpoint(number=3), odd=0.6)
     assert seen == [(1.6, 3)]
     assert halt.comparison.divergence.startswith("event 3 departs") and '"t_ns":1500000000' in halt.comparison.divergence
-    assert halt.comparison.peer_views == halt.comparison.divergence
+    assert halt.comparison.reported == halt.comparison.divergence
 
 
 def test_a_moment_that_never_comes_does_not_stop_it(lines):

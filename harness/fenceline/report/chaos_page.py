@@ -21,14 +21,14 @@ class EpisodeRow:
     seed: int
     verdict: str
     reason: str
-    course: str
+    states: str
     href: str
     picture: str = ""
 
 
 @dataclass(frozen=True)
 class FindingRow:
-    """One finding on the page. ``state`` is "new", "known" or "gone", and ``again`` says how often reruns reproduced
+    """One finding on the page. ``state`` is "new", "known" or "gone", and ``reruns`` says how often reruns reproduced
     it.
     """
 
@@ -39,7 +39,7 @@ class FindingRow:
     first: str
     last: str
     href: str
-    again: str = ""
+    reruns: str = ""
 
 
 def chaos_page(name: str, findings: Sequence[FindingRow], episodes: Sequence[EpisodeRow], coverage: str, coverage_text: str,

@@ -76,7 +76,7 @@ def _judge_exclusions(history: History, tally: Tally, node: str, changes: list[E
     recover after the healing.
     """
     checked_until_ns = next((event.t_ns for event in history.events_of("healing") if any(
-        whole.data.get("problems") for whole in history.events_of("whole"))), history.log_end_ns)
+        recovery.data.get("problems") for recovery in history.events_of("whole"))), history.log_end_ns)
     views = [event for event in history.by_kind.get("quorum", ()) if event.node == node]
     # comparing by value takes half a minute for thousands
     indexes = {id(event): index for index, event in enumerate(views)}
