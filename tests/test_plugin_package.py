@@ -65,7 +65,7 @@ assert "agent pg" not in capabilities_of(topology), "its daemons are not started
 assert incompatibility(make_fault("patroni-paused"), topology) is None
 assert "Patroni" in topology_schema()["$defs"]
 service = topology.services["pg"]
-assert (service.protocol, service.port) == ("pgsql", 5432) and "pg_is_in_recovery" in service.question
+assert (service.protocol, service.port) == ("pgsql", 5432) and "pg_is_in_recovery" in service.probe_request
 """)
 
 
