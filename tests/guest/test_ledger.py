@@ -125,10 +125,10 @@ def test_records_are_acknowledged_and_read_back(tmp_path, port):
     log = EventLog()
     loop = ObserverLoop(log)
     assert AppendClient(_Host(), logs.topology(), log, loop).services == ()  # nginx is not an append workload
-    daemon_settings = Thing(port=port, is_ledger=True)
+    daemon_settings = Thing(port=port, supports_appends=True)
     service = Thing(vip=Thing(address="127.0.0.1"), daemon=daemon_settings, protocol="http", question=None,
                     asked_every=None, port=port,
-                    active="one", client=None, is_ledger=True)
+                    active="one", client=None, supports_appends=True)
     client = AppendClient(_Host(), Thing(services={"web": service}, nodes={"rs-01": 1}), log, loop)
     try:
         eventually((tmp_path / "pid").exists, "the daemon to begin")

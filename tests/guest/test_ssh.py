@@ -201,7 +201,7 @@ def test_a_command_that_does_not_end(make):
     session.run("true")
     begun = time.monotonic()
     with pytest.raises(Timeout, match="rs-01: `hang` did not end within 0.3 s") as caught:
-        session.run("hang", timeout_s=0.3)
+        session.run("hang", within=0.3)
     assert 0.25 < caught.value.waited <= time.monotonic() - begun
     assert session.run("true").ok  # by a new connection
 
@@ -245,7 +245,7 @@ def test_a_guest_that_rejects_the_key(make):
 def test_an_unreachable_guest(make, server):
     server.close()
     with pytest.raises(MachineError, match="rs-01: no SSH: .*refused"):
-        make().run("true", timeout_s=PATIENCE)
+        make().run("true", within=PATIENCE)
 
 
 def test_a_port_without_an_ssh_server(keys):

@@ -206,8 +206,8 @@ def test_waiting_for_an_end(start):
 ORPHAN = """
 import os, signal, subprocess
 from fenceline.core.clock import HOST_CLOCK
-from fenceline.core.wait import until
-from fenceline.machines import process
+from fenceline.core.wait import poll_until
+from fenceline.host import process
 process.adopt_orphans()
 shell = ["sh", "-c", "sleep 100 > /dev/null & echo $!"]
 orphan = int(subprocess.run(shell, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=True).stdout)
@@ -221,11 +221,11 @@ try:
 except ProcessLookupError:
     print("reaped")
 assert process.wait_exit(orphan, 300, reap=True)
-with process.reaping("sleep"):
+with process.reaping_orphans("sleep"):
     orphan = int(subprocess.run(shell, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=True).stdout)
     other = subprocess.Popen(["false"])
     os.kill(orphan, signal.SIGKILL)
-    until(HOST_CLOCK, lambda: orphan not in process.children(os.getpid()), 300, "its end")
+    poll_until(HOST_CLOCK, lambda: orphan not in process.children(os.getpid()), 300, "its end")
 assert other.wait() == 1, "what runs something else is left to who started it"
 """
 

@@ -44,7 +44,7 @@ class Kernel(threading.Thread):
     def __init__(self, path, number, wishes, slow=0.0, last=WAIT, first=()):
         super().__init__(daemon=True)
         self.path, self.number, self.wishes, self.slow, self.last = path, number, list(wishes), slow, last
-        self.first, self.expect_reply, self.ran, self.free = first, [], [], []
+        self.first, self.answers, self.ran, self.free = first, [], [], []
 
     def rest(self):
         self.slow.wait(PATIENCE) if isinstance(self.slow, threading.Event) else time.sleep(self.slow)
@@ -60,7 +60,7 @@ class Kernel(threading.Thread):
             word = (4096 + 128 * slot) // 8
             for op, value in self.first:
                 link.sendall(MESSAGE.pack(op, 7, value))
-                self.expect_reply.append(MESSAGE.unpack(link.recv(MESSAGE.size)))
+                self.answers.append(MESSAGE.unpack(link.recv(MESSAGE.size)))
             for wish in [*self.wishes, FOREVER]:
                 words[word + 1] = wish
                 words[word] = 1 << 32 | 1
@@ -180,7 +180,7 @@ def test_a_job_scheduled_during_a_turn_lowers_the_machines_limit(world):
 def test_a_machine_that_joins_late_uses_its_own_clock_in_messages(world):
     world.run_until(500)
     kernel, machine = begin(world, 1, first=[(GET, 0), (GET_TOD, 0), (REQUEST, 30)])
-    assert [(op, value) for op, _, value in kernel.expect_reply] == [(ACK, 0), (ACK, 10**18 + 500), (ACK, 0)]
+    assert [(op, value) for op, _, value in kernel.answers] == [(ACK, 0), (ACK, 10**18 + 500), (ACK, 0)]
     assert machine.began == 500
 
 

@@ -11,6 +11,7 @@ import pytest
 from fenceline.machines.doctor import checks
 from fenceline.machines.doctor.checks import GIB, State
 from fenceline.machines.doctor.report import all_checks, examine, missing_packages, format_report
+from fenceline.host.packages import host_packages
 from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.libvirt import checks as libvirt_checks
 from fenceline.machines.virtual import checks as virtual_checks
@@ -135,7 +136,7 @@ UML, KVM = ("uml", "virtual"), ("libvirt (kvm)", "virtual")
 REAL = ("libvirt (kvm)", "uml")
 TCG = ("libvirt (tcg)", "uml", "virtual")
 RED = [
-    ("root", {"euid": 1000, "without_root": ["no tun (chmod)"]}, "missing", "not root", "mend: no tun (chmod)", NONE),
+    ("root", {"euid": 1000, "without_root": ["no tun (chmod)"]}, "missing", "not root", "fix: no tun (chmod)", NONE),
     ("root", {"capabilities": 1 << 12, "without_root": ["no tun"]}, "missing", "without CAP_SYS_ADMIN", "--privileged",
      NONE),
     ("/dev/net/tun", {"tun": "No such file or directory"}, "missing", "No such file", "modprobe tun", NONE),
@@ -167,7 +168,7 @@ RED = [
     ("KVM", {"kvm": (False, "does not boot")}, "note", "does not boot", "", TCG),
     ("KVM", {"image": None}, "note", "once the guest image is built", "", TCG),
     ("virtual kernel", {"kernel": None}, "missing", "compiled once", "fenceline kernel build", REAL),
-    ("virtual kernel", {"kernel": None, **programs("bison", "bc")}, "missing", "what compiles it is not there",
+    ("virtual kernel", {"kernel": None, **programs("bison", "bc")}, "missing", "the build tools are missing",
      "apt-get install bc bison; then: fenceline kernel build", REAL),
     ("sch_netem", {"modules": ()}, "note", "inside the guests", "", BOTH),
     (
@@ -249,7 +250,7 @@ def test_bootstrap_installs_everything_that_a_bare_host_lacks():
     named = missing_packages(bare)
     assert {"bison", "iproute2", "qemu-utils"} <= set(named)
     assert f"apt-get install {' '.join(named)}\n" in format_report(bare)  # all packages in one line
-    installed = Path(checks.__file__).with_name("packages.txt").read_text().splitlines()
+    installed = host_packages()
     assert set(named) - {"apt", "dpkg"} <= set(installed)  # every Debian has these two
 
 

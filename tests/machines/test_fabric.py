@@ -298,7 +298,7 @@ def test_the_fault_network_cut_for_real(cluster):
             fault.confirm(cluster, 0)
         fault.inject(cluster)
         fault.confirm(cluster, 0)
-        with pytest.raises(FaultError, match="are still out"):
+        with pytest.raises(FaultError, match="are still unplugged"):
             fault.confirm_healed(cluster)
         fault.heal(cluster)
         assert fault.confirm_healed(cluster) == {"links": "up", "arp": "answers"}
@@ -332,4 +332,4 @@ def test_cards_have_the_addresses_of_the_plan(fabric, topology):
 
 
 def test_packet_sockets_are_made_in_one_place():
-    assert [name for name, path in MODULES.items() if "AF_PACKET" in path.read_text()] == ["fenceline.machines.sockets"]
+    assert [name for name, path in MODULES.items() if "AF_PACKET" in path.read_text()] == ["fenceline.machines.network.sockets"]

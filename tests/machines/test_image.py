@@ -60,7 +60,7 @@ def test_a_user_supplied_disk_is_used_as_it_is(tmp_path):
         guest_image.ensure_image(print, Guest(image=str(disk), debs=("x.deb",)))
     with pytest.raises(ImageError, match="No such file.*name a bootable"):
         guest_image.ensure_image(print, Guest(image=str(tmp_path / "none")))
-    with pytest.raises(ValueError, match="packages: nothing is laid over a disk of your own"):
+    with pytest.raises(ValueError, match="packages: cannot be combined with your own disk image"):
         Guest(image="x", packages=("nginx",))
     assert Guest(image="x").merged_over(Guest(packages=("nginx",))) == Guest(image="x") == Guest().merged_over(Guest(image="x"))
     assert Guest(release="trixie").merged_over(Guest(image="x")) == Guest(release="trixie")

@@ -79,7 +79,7 @@ def test_a_builder_and_a_pruner_take_turns(store):
     image = store("old")
     with (image.rootfs.parent.parent / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        code = "from fenceline.machines.image.store import *; prune(survey([]))"
+        code = "from fenceline.machines.image.store import *; prune(list_images([]))"
         with subprocess.Popen([sys.executable, "-c", code]) as pruner:
             with pytest.raises(subprocess.TimeoutExpired):
                 pruner.wait(2)
@@ -96,5 +96,5 @@ def test_the_command_reports_sizes_and_removals(store, capsys, dry_run):
     image = store("0123456789abcdef")
     assert image_prune(type("Args", (), {"dry_run": dry_run})) == 0
     told = capsys.readouterr().out
-    assert told.count("wanted here") == 2 and ("would go" in told) is dry_run and ("removed" in told) is not dry_run
+    assert told.count("wanted here") == 2 and ("would be removed" in told) is dry_run and ("  removed" in told) is not dry_run
     assert ("would free: " in told) is dry_run and image.rootfs.exists() is dry_run

@@ -117,7 +117,7 @@ def test_the_compiled_kernel_is_booted_if_selected_and_recorded_in_the_run(machi
         assert ("/usr/local/sbin/modprobe" in seed.files) is (driver.boot_time > 0) is is_own
 
 
-@pytest.mark.parametrize(("choice", "words"), [("own", "fenceline kernel build"), ("mine", "say debian or own")])
+@pytest.mark.parametrize(("choice", "words"), [("own", "fenceline kernel build"), ("mine", "expected debian or own")])
 def test_a_selected_kernel_that_is_missing(machine, monkeypatch, choice, words):
     monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel", lambda: None)
     monkeypatch.setenv("FENCELINE_UML_KERNEL", choice)

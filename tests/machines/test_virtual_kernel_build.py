@@ -101,7 +101,7 @@ def test_the_build_reports_its_progress(monkeypatch, tmp_path):
 def test_too_little_space_is_reported(monkeypatch):
     monkeypatch.setattr(kernel_build, "SPACE_NEEDED", 2**60)
     monkeypatch.setattr(kernel_build.shutil, "which", lambda tool: "/bin/x")
-    with pytest.raises(KernelBuildError, match="GiB needed; make room, or set FENCELINE_CACHE"):
+    with pytest.raises(KernelBuildError, match="GiB needed; free some space, or set FENCELINE_CACHE"):
         kernel_build.ensure_kernel(print)
 
 

@@ -112,7 +112,7 @@ def sample_node(cluster: Any, node: str) -> tuple[str, int, int, int]:
     """
     names = " ".join(sorted(set(cluster.stack.daemons.values())))
     out = cluster.session(node).run(f"daemons='{names}'\n{_SAMPLE_SCRIPT}",
-                                    timeout_s=_COMMAND_TIMEOUT_S * cluster.driver.slowdown).out
+                                    within=_COMMAND_TIMEOUT_S * cluster.driver.slowdown).out
     try:
         boot, memory, files, logs = out.split()
         return boot, int(memory), int(files), int(logs)

@@ -44,9 +44,9 @@ class GuestLogs:
             session = cluster.session(node)
             try:
                 for path in cluster.stack.logs:
-                    result = session.run(f"tail -c 2000000 {path}", timeout_s=20, check=False)
+                    result = session.run(f"tail -c 2000000 {path}", within=20, check=False)
                     (target / Path(path).name).write_text(result.out)
-                journal = session.run("journalctl -b --no-pager -o short-monotonic | tail -n 3000", timeout_s=20,
+                journal = session.run("journalctl -b --no-pager -o short-monotonic | tail -n 3000", within=20,
                                       check=False)
                 (target / "journal.txt").write_text(journal.out)
             except FencelineError as error:

@@ -1,7 +1,7 @@
 """The sandbox for everything that executes foreign content: guest kernels, QEMU, crmsh and pcs, image builds, probes.
 
 bubblewrap (bwrap(1)) gives the program an empty root with the system's programs and the files that it was granted.
-util-linux then removes its privileges. docs/security.md says what this does and does not stop.
+util-linux then removes its privileges. docs/explanation/security.md says what this does and does not stop.
 """
 
 from __future__ import annotations

@@ -288,7 +288,7 @@ class Supervisor:
 
     def _run(self, node: str, command: str, given_up: Callable[[], bool]) -> dict[str, Any]:
         try:
-            result = self._cluster.session(node).run(command, timeout_s=_COMMAND_TIMEOUT_S, check=False, is_cancelled=given_up)
+            result = self._cluster.session(node).run(command, within=_COMMAND_TIMEOUT_S, check=False, is_cancelled=given_up)
         except MachineError:
             self._refuse_if_stopping()  # Report the shutdown if that was the cause.
             raise

@@ -81,7 +81,7 @@ def test_delay_jitter_and_order(fabric, cards, clock):
     assert len(came) == 400 and mean(times) == pytest.approx(50.1, abs=2) and 8 < pstdev(times) < 16
     assert [count for count, _ in came] != list(range(400))
     assert [count for count, _ in sent(clock, cards[::-1])] == list(range(400)), "what it sends is not late"
-    with pytest.raises(HostError, match="what rs-02 receives in service is shaped already"):
+    with pytest.raises(HostError, match="the traffic to rs-02 in service is shaped already"):
         fabric.shape("rs-02", "service", Shaping(rate=100))
     assert fabric.is_shaped("rs-02", "service", "netem") and not fabric.is_shaped("rs-02", "service", "tbf")
     fabric.unshape("rs-02", "service", "netem")
@@ -171,7 +171,7 @@ def test_an_external_host_answers_for_an_address_until_it_is_unplugged(fabric, c
     clock.sleep(0.5)
     stranger = bytes.fromhex(FOREIGN_MAC.replace(":", ""))
     assert any(data[:6] == cards[0].mac and data[6:12] == stranger for data in cards[0].received)
-    with pytest.raises(FaultError, match="still there"):
+    with pytest.raises(FaultError, match="still connected"):
         fault.confirm_healed(cluster)
     fault.heal(cluster)
     fault.heal(cluster)

@@ -49,7 +49,7 @@ class Card(Port):
     def __init__(self, fabric, node, network, answers=True):
         super().__init__(f"{node}.{network}")
         self.mac = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
-        self.switch, self.expect_reply, self.received = fabric.switches[network], answers, []
+        self.switch, self.answers, self.received = fabric.switches[network], answers, []
         self.ip = address(fabric.topology, node, network).packed
         self.switch.plug_in(self)
         fabric.cards[node, network] = self
@@ -59,7 +59,7 @@ class Card(Port):
 
     def deliver(self, frame):
         self.received.append(frame.data)
-        if self.expect_reply and self.is_up and frame.ethertype == 0x0806 and frame.data[38:42] == self.ip:
+        if self.answers and self.is_up and frame.ethertype == 0x0806 and frame.data[38:42] == self.ip:
             self.say(frame.data[6:12], bytes.fromhex("08060001080006040002") + self.mac + self.ip + frame.data[22:32])
 
 
@@ -75,7 +75,7 @@ def cards(fabric):
 
 def test_a_machine_answers_arp_where_its_cable_is_in(fabric, cards, clock):
     assert fabric.answers_arp("rs-01", "service", 2.0)
-    cards[0].expect_reply = False
+    cards[0].answers = False
     begun = clock.now()
     assert not fabric.answers_arp("rs-01", "service", 2.0)
     assert clock.now() - begun == pytest.approx(2, abs=0.01)
@@ -355,9 +355,9 @@ def test_zombies_of_an_earlier_simulation_do_not_occupy_a_cpu(fabric, clock, mon
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
 def test_simulations_that_begin_together_do_not_share_a_cpu():
     """Regression: two pytest workers each looked before the other had chosen, and a suite took twice as long."""
-    world = ("import os, sys; from fenceline.host.process import keep_to_one_cpu; worlds = sys.stdin.readline(); "
+    world = ("import os, sys; from fenceline.host.process import pin_to_one_cpu; worlds = sys.stdin.readline(); "
              "os.listdir = lambda _: worlds.split()  # nobody else's\n"
-             "keep_to_one_cpu(); print(*os.sched_getaffinity(0), flush=True); sys.stdin.readline()")
+             "pin_to_one_cpu(); print(*os.sched_getaffinity(0), flush=True); sys.stdin.readline()")
     worlds = [subprocess.Popen([sys.executable, "-c", world], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
               for _ in range(2)]
     try:

@@ -25,7 +25,7 @@ from fenceline.core.cache import file_sizes, has_sizes, is_truncated
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.paths import remove_folder
-from fenceline.core.places import cache_dir, search_path
+from fenceline.core.places import cache_dir, documentation, search_path
 from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.image.apt import debian_source, read_host_sources
@@ -209,7 +209,7 @@ def _user_supplied_image(guest: Guest) -> GuestImage:
             header = file.read(80)
         status = path.stat()
     except OSError as error:
-        raise ImageError(f"guest.image: {path}: {error.strerror}; name a bootable qcow2 or raw disk: see docs/own-image.md") from error
+        raise ImageError(f"guest.image: {path}: {error.strerror}; name a bootable qcow2 or raw disk: see {documentation('how-to/own-image.md')}") from error
     disk_format = "qcow2" if header.startswith(_QCOW2_MAGIC) else "raw"
     if disk_format == "qcow2" and _names_other_file(header):
         raise ImageError(f"guest.image: {path} has a backing file or an external data file, through which the guest "

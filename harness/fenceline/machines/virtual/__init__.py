@@ -1,1 +1,1 @@
-"""Machines in virtual time: User-Mode Linux in time-travel mode; see docs/virtual-time.md."""
+"""Machines in virtual time: User-Mode Linux in time-travel mode; see docs/explanation/virtual-time.md."""

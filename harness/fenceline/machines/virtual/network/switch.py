@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.network.frames import Frame
 
-LATENCY = 100_000  # the minimum from port to port, in ns: see ``fenceline.model.shape.Line``
+LATENCY = 100_000  # the minimum from port to port, in ns: see ``fenceline.model.topology_fields.LinkQuality``
 NS_PER_BYTE = 8  # 1 Gbit/s
 #: Called with a port and a frame that passes it.
 Tap = Callable[["Port", Frame], None]
