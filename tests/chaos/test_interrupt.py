@@ -16,10 +16,10 @@ import pytest
 from fenceline.core.interrupts import uninterrupted
 from fenceline.host import rootless
 from fenceline.machines.image.guest_image import find_image
-from tests.chaos.test_fleet_tls import running_fleet
+from tests.chaos.test_tls import running_fleet
 from tests.chaos.test_full_disk import FAKE_FENCELINE, PLAN
-from tests.chaos.test_hypervisor import PASSES, uri  # noqa: F401
-from tests.chaos.test_spread import PATIENT
+from tests.chaos.test_ssh_worker import PASSES, uri  # noqa: F401
+from tests.chaos.test_remote_scenarios import PATIENT
 from tests.clocks import PATIENCE, eventually
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST, started
@@ -77,7 +77,7 @@ def test_a_campaign_keeps_its_results_and_says_that_it_was_interrupted(tmp_path)
 #: `fenceline` with fake clusters. SIGTERM comes while the cluster of a judged episode is taken down.
 _INTERRUPTED_IN_TEARDOWN = CONFTEST.replace("pathlib.Path(__file__).parent", "pathlib.Path.cwd()") + """
 import signal, sys, fenceline.chaos.episode, fenceline.cli
-fenceline.chaos.episode.ScheduleExecutor.play = lambda self: None
+fenceline.chaos.episode.ScheduleExecutor.run = lambda self: None
 def down(self):
     signal.raise_signal(signal.SIGTERM)
     (HERE / "down").touch()
@@ -104,7 +104,7 @@ def _write_long_project(folder: Path) -> None:
 
 
 @pytest.mark.parametrize("route", ["dask", "ssh"])
-def test_scenarios_elsewhere_are_stopped_and_finished_ones_are_reported(tmp_path, uri, route):  # noqa: F811
+def test_remote_scenarios_are_stopped_and_finished_ones_are_reported(tmp_path, uri, route):  # noqa: F811
     _write_long_project(tmp_path)
     with contextlib.ExitStack() as stack:
         option = (f"--fenceline-libvirt-uri={uri()}" if route == "ssh" else
@@ -144,9 +144,9 @@ def test_ctrl_c_twice_removes_real_machines(tmp_path):
         os.killpg(process.pid, signal.SIGINT)
         output = process.communicate(timeout=PATIENCE)[0]
     assert process.returncode == 130 and "interrupted" in output and "Traceback" not in output, output
-    made = [entry["undo"] for entry in entries if entry["op"] == "do"]
-    assert not [path for undo in made if "path" in undo and (path := Path(undo["path"])).exists()]
-    assert not [undo["pid"] for undo in made if "pid" in undo and Path(f"/proc/{undo['pid']}").exists()]
+    undo_actions = [entry["undo"] for entry in entries if entry["op"] == "do"]
+    assert not [path for undo in undo_actions if "path" in undo and (path := Path(undo["path"])).exists()]
+    assert not [undo["pid"] for undo in undo_actions if "pid" in undo and Path(f"/proc/{undo['pid']}").exists()]
     assert not _processes_with(str(tmp_path)) and not Path(f"/run/netns/fl-{journal.stem}").exists()
     assert not journal.exists() and not list(tmp_path.glob("night/episodes/*"))
 

@@ -1,4 +1,4 @@
-"""Profiles: what may be drawn, shipped ones and the user's."""
+"""Shipped and user-defined profiles, which select the faults to generate."""
 
 from __future__ import annotations
 
@@ -11,32 +11,32 @@ from fenceline.faults.samples import chaos_samples
 SHIPPED = ["admin", "everything", "fencing", "load", "network", "power", "storage", "time"]
 
 
-def test_the_shipped_ones_are_there_and_draw_something():
+def test_every_shipped_profile_selects_faults():
     assert sorted(known_profiles()) == SHIPPED
     for name in SHIPPED:
         assert load_profile(name).weights() and load_profile(name).description
 
 
-def test_everything_draws_every_fault_that_is_no_defect():
+def test_everything_selects_all_faults_except_seeded_defects():
     assert set(load_profile("everything").weights()) == {
         name for name, cls in FAULTS.items() if chaos_samples(cls) and cls.__module__.startswith("fenceline.faults.")}
 
 
-def test_no_shipped_one_draws_a_defect():
+def test_no_shipped_profile_selects_a_seeded_defect():
     defects = {name for name in FAULTS if not chaos_samples(FAULTS[name])}
     assert {"fence-device-lies", "fencing-off", "vip-stranger", "manual-fencing"} <= defects
     for name in SHIPPED:
         assert not defects & set(load_profile(name).weights())
 
 
-def test_a_family_is_shared_out_and_a_fault_has_its_own_weight(tmp_path):
+def test_a_family_weight_is_divided_and_a_fault_weight_overrides_it(tmp_path):
     path = tmp_path / "mine.yaml"
     path.write_text("families: {time: 3}\nfaults: {clock-step: 0, stun: 2}\nrest: [1s, 2s]\n")
     assert load_profile(str(path)).weights() == {"clock-drift": 1.0, "clock-strobe": 1.0, "stun": 2.0}
     assert load_profile("mine", [tmp_path]).rest == (1.0, 2.0)
 
 
-@pytest.mark.parametrize(("text", "place"), [
+@pytest.mark.parametrize(("text", "location"), [
     ("families: {tyme: 1}\n", "families: no family 'tyme'; the nearest: time"),
     ("faults: {stum: 1}\n", "faults: no fault 'stum'; the nearest: stun"),
     ("families: {time: -1}\n", "families: time: a weight is 0 or more"),
@@ -46,18 +46,18 @@ def test_a_family_is_shared_out_and_a_fault_has_its_own_weight(tmp_path):
     ("families: {time: 1}\nat_once: 0\n", "at_once:"),
     ("families: [time]\n", "families:"),
 ])
-def test_an_error_names_its_place(tmp_path, text, place):
+def test_an_error_names_its_location(tmp_path, text, location):
     path = tmp_path / "bad.yaml"
     path.write_text(text)
     with pytest.raises(ProfileError) as error:
         load_profile(str(path))
-    assert str(path) in error.value.message and place in error.value.message
+    assert str(path) in error.value.message and location in error.value.message
 
 
-def test_an_unknown_one_is_told_with_those_that_there_are():
+def test_an_unknown_profile_error_lists_the_known_ones():
     with pytest.raises(ProfileError, match=r"no profile 'netwrok': .*admin, everything.*do you mean network\?"):
         load_profile("netwrok")
 
 
-def test_families_are_the_first_words_of_their_pages():
+def test_the_expected_families_exist():
     assert {"network", "node", "storage", "fencing", "administration", "time"} <= set(families())

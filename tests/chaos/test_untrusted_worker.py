@@ -28,8 +28,8 @@ from fenceline.cli.commands.nightly import write_reports
 from fenceline.model.verdict import Verdict
 from fenceline.report.coverage import coverage_svg
 from fenceline.report.untrusted import import_allure_results, safe_svg
-from tests.chaos.test_campaign import PLAN, repertoire
-from tests.chaos.test_hypervisor import PASSES, uri  # noqa: F401
+from tests.chaos.test_campaign import PLAN, generator_for
+from tests.chaos.test_ssh_worker import PASSES, uri  # noqa: F401
 from tests.scenario.test_plugin import CONFTEST, session
 
 SCRIPT = "alert(1)"
@@ -129,22 +129,22 @@ def test_bad_answers_break_only_their_episodes_and_no_script_reaches_the_reports
                {"outcome": "[", "folder": good}, None, {"outcome": 1, "folder": good},
                {"outcome": outcome(reason="<b>\x1b[2J"), "folder": good}]
     monkeypatch.setattr("fenceline.chaos.workers.fleet._WORKER", {"identity": {}})
-    night, lines = tmp_path / "night", []
-    ledger = CampaignStore(night, PLAN)
+    campaign_folder, lines = tmp_path / "night", []
+    store = CampaignStore(campaign_folder, PLAN)
     with distributed.LocalCluster(n_workers=1, processes=False, protocol="tcp", host="127.0.0.1",
                                   resources={CLUSTER: 1}, dashboard_address="127.0.0.1:0",
                                   local_directory=tmp_path / "dask") as cluster:
         fleet = Fleet(cluster.scheduler_address, {}, run_job=lambda order: answers[order["number"]])
-        outcomes = Campaign(night, PLAN, ledger, fleet, repertoire, log_progress=lines.append).run()
-    assert [one.verdict for one in outcomes] == [Verdict.BROKEN] * 5 + [Verdict.PASS]
-    write_reports(night, ledger, tmp_path / "history.sqlite", 1, {})
-    page = (night / "report.html").read_text()
+        outcomes = Campaign(campaign_folder, PLAN, store, fleet, generator_for, log_progress=lines.append).run()
+    assert [result.verdict for result in outcomes] == [Verdict.BROKEN] * 5 + [Verdict.PASS]
+    write_reports(campaign_folder, store, tmp_path / "history.sqlite", 1, {})
+    page = (campaign_folder / "report.html").read_text()
     assert "harmless" in page and "<b>" not in page and "\x1b" not in page + "".join(lines)
-    assert not [path for path in night.rglob("*") if path.is_file() and SCRIPT.encode() in path.read_bytes()]
+    assert not [path for path in campaign_folder.rglob("*") if path.is_file() and SCRIPT.encode() in path.read_bytes()]
     assert not list(tmp_path.rglob("marker"))
 
 
-def test_our_own_pictures_lose_nothing(tmp_path):
+def test_our_own_svg_files_are_unchanged_by_sanitising(tmp_path):
     (tmp_path / "a.svg").write_text(coverage_svg(Counter({("steady", "<stun>", "serves"): 1}), ["steady"], ["<stun>"]))
     before, after = ET.parse(tmp_path / "a.svg").getroot(), ET.fromstring(safe_svg(tmp_path / "a.svg"))
     assert [(e.tag, e.attrib, e.text) for e in after.iter()] == [(e.tag, e.attrib, e.text) for e in before.iter()]
@@ -170,7 +170,7 @@ def test_allure_results_arrive_without_active_content(tmp_path):
 
 
 def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):  # noqa: F811
-    where = uri()
+    address = uri()
     (tmp_path / "runs" / "old").mkdir(parents=True)
     (tmp_path / "runs" / "old" / "run.json").write_text("mine")
     folder = archive_of(file("runs/old/run.json", "[]"))
@@ -181,8 +181,8 @@ def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):  
                json.dumps({"outcome": json.dumps({"reports": reports, "said": ""}), "folder": folder})]
     script = "".join(f"read order; printf '%s\\n' {shlex.quote(answer)}\n" for answer in answers)
     (tmp_path / "there").write_text(f"#!/bin/sh\necho '{{}}'\n{script}")
-    anyone = "import fenceline.chaos.workers.identity\nfenceline.chaos.identity.identity = dict\n"
-    done = session(tmp_path, *[PASSES] * 4, options=("--fenceline-libvirt-uri", where), conftest=CONFTEST + anyone)
+    no_identity_check = "import fenceline.chaos.workers.identity\nfenceline.chaos.workers.identity.identity = dict\n"
+    done = session(tmp_path, *[PASSES] * 4, options=("--fenceline-libvirt-uri", address), conftest=CONFTEST + no_identity_check)
     assert "1 passed" in done.output and "3 errors" in done.output and "Traceback" not in done.output, done.output
     assert (tmp_path / "runs" / "old" / "run.json").read_text() == "mine"
 
@@ -190,9 +190,9 @@ def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):  
 def test_a_worker_gets_no_secrets(tmp_path):
     project = tmp_path / "project"
     sent = ["features/a.feature", "adopted/cib.xml", "topologies/config/corosync.conf"]
-    kept_back = ["config/cib.xml", "customer/config/drbd.conf", "customer/adoption.json", ".env", ".secrets.yaml",
+    withheld = ["config/cib.xml", "customer/config/drbd.conf", "customer/adoption.json", ".env", ".secrets.yaml",
                  "client.key", "out/run/run.json", "out/run/topology.yaml", "../outside.yaml"]
-    for name in sent + kept_back:
+    for name in sent + withheld:
         (project / name).parent.mkdir(parents=True, exist_ok=True)
         (project / name).write_text(name)
     (project / "key.txt").write_text("-----BEGIN PRIVATE KEY-----")

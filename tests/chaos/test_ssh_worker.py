@@ -1,4 +1,4 @@
-"""``--fenceline-libvirt-uri qemu+ssh://HOST/system``: the scenarios run on that host. A script stands for ssh."""
+"""``--fenceline-libvirt-uri qemu+ssh://HOST/system`` runs the scenarios on that host. A script replaces ssh."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ import pytest
 from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.workers.fleet import packed
 from fenceline.chaos.workers.ssh import SshWorker
-from tests.chaos.test_spread import FAILS
+from tests.chaos.test_remote_scenarios import FAILS
 from tests.clocks import PATIENCE, eventually
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST, finished, session, started
 
 #: What `fenceline worker -` does, on a host that has no guest image.
-_THERE = f"""\
+_REMOTE_WORKER = f"""\
 #!{sys.executable}
 import sys
 sys.path.insert(0, {str(ROOT)!r})
@@ -38,69 +38,69 @@ PASSES = """
 
 @pytest.fixture
 def uri(tmp_path):
-    """Makes the URI of a host whose Fenceline says to be as here but for ``changes``."""
+    """Return a function that makes the URI of a host whose identity equals ours, except for ``changes``."""
     def make(**changes: str) -> str:
-        there, ssh = tmp_path / "there", tmp_path / "ssh"
-        there.write_text(_THERE.replace("CHANGES", repr(changes)))
+        remote_script, ssh = tmp_path / "there", tmp_path / "ssh"
+        remote_script.write_text(_REMOTE_WORKER.replace("CHANGES", repr(changes)))
         ssh.write_text(f"#!/bin/sh\necho \"$@\" >{shlex.quote(str(tmp_path / 'asked'))}\n"
                        "for last; do :; done\nexec sh -c \"$last\"\n")
-        there.chmod(0o755)
+        remote_script.chmod(0o755)
         ssh.chmod(0o755)
-        return f"qemu+ssh://root@node7:222/system?command={ssh}&fenceline={there}"
+        return f"qemu+ssh://root@node7:222/system?command={ssh}&fenceline={remote_script}"
     return make
 
 
-def test_scenarios_run_on_that_host_and_are_reported_here(tmp_path, uri):
+def test_scenarios_run_remotely_and_are_reported_locally(tmp_path, uri):
     done = session(tmp_path, PASSES, FAILS, options=("--fenceline-libvirt-uri", uri(), "--fenceline-seed=7"))
     assert done.code == 1 and "1 failed, 1 passed, 1 skipped" in done.output, done.output
     assert "single mount: as the tag says" in done.output
-    assert "node7: " in done.output, "its progress is told while it runs"
+    assert "node7: " in done.output, "its progress is messages while it runs"
     assert len(list((tmp_path / "runs").glob("*/verdict.json"))) == 2
     assert "-p 222 root@node7 " in (tmp_path / "asked").read_text()
 
 
 @pytest.mark.parametrize(("named", "used"), [("auto", "libvirt"), ("uml", "uml")])
-def test_its_machines_are_libvirt_s_unless_another_driver_is_named(tmp_path, uri, named, used):
+def test_the_remote_driver_defaults_to_libvirt(tmp_path, uri, named, used):
     done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", uri(), f"--driver={named}"))
     assert f"node7: fenceline: driver {used}," in done.output, done.output
 
 
-@pytest.mark.parametrize(("changes", "said"), [
+@pytest.mark.parametrize(("changes", "message"), [
     ({"code": "0815"}, "node7 is refused: its code is 0815, here it is"),
     ({"guest image": "other"}, "its guest image is other")])
-def test_another_fenceline_is_refused(tmp_path, uri, changes, said):
+def test_a_different_fenceline_is_refused(tmp_path, uri, changes, message):
     done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", uri(**changes)))
-    assert done.code == pytest.ExitCode.USAGE_ERROR and said in done.output and "Traceback" not in done.output
+    assert done.code == pytest.ExitCode.USAGE_ERROR and message in done.output and "Traceback" not in done.output
 
 
-def test_a_host_without_fenceline_is_told_with_what_it_said(tmp_path, uri):
-    where = uri()
+def test_a_host_without_fenceline_is_reported_with_its_output(tmp_path, uri):
+    address = uri()
     (tmp_path / "there").unlink()
-    done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", where))
+    done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", address))
     assert done.code == pytest.ExitCode.USAGE_ERROR and "Traceback" not in done.output
     assert "node7 cannot run scenarios" in done.output and "not found" in done.output
     assert "fenceline image build" in done.output
 
 
-def test_what_comes_back_and_can_t_be_written_is_told_and_the_next_order_is_taken(tmp_path):
-    there, result = tmp_path / "there", tmp_path / "result"
+def test_a_result_that_cannot_be_saved_is_reported_and_the_next_job_runs(tmp_path):
+    remote_script, result = tmp_path / "there", tmp_path / "result"
     result.mkdir()
     answer = json.dumps({"folder": packed(result), "outcome": "played"})
-    there.write_text(f"#!/bin/sh\necho '{{}}'\nwhile read order; do echo '{answer}'; done\n")
-    there.chmod(0o755)
-    host = SshWorker(f"qemu+ssh://node7/system?command={there}", {}, lambda line: None)
+    remote_script.write_text(f"#!/bin/sh\necho '{{}}'\nwhile read order; do echo '{answer}'; done\n")
+    remote_script.chmod(0o755)
+    host = SshWorker(f"qemu+ssh://node7/system?command={remote_script}", {}, lambda line: None)
     try:
-        told = []
-        for number, folder in enumerate((there / "no-folder", tmp_path / "kept")):
+        messages = []
+        for number, folder in enumerate((remote_script / "no-folder", tmp_path / "kept")):
             host.submit(0, Job(number, "f.feature", "{}", folder, "pytest", 9))
-            told.append(host.next_message(PATIENCE))
+            messages.append(host.next_message(PATIENCE))
     finally:
         host.close()
-    assert told[0].has_exited and told[0].text.startswith("the worker's files cannot be saved: ") and "no-folder" in told[0].text
-    assert told[1].outcome == "played" and host.free == [0]
+    assert messages[0].has_exited and messages[0].text.startswith("the worker's files cannot be saved: ") and "no-folder" in messages[0].text
+    assert messages[1].outcome == "played" and host.free == [0]
 
 
-def test_ctrl_c_here_takes_down_what_stands_there(tmp_path, uri):
+def test_ctrl_c_takes_down_the_remote_cluster(tmp_path, uri):
     (tmp_path / "conftest.py").write_text(CONFTEST + f"""
 import time
 @given("it takes long")
@@ -115,7 +115,7 @@ def long():
     process = started(tmp_path, ("--fenceline-libvirt-uri", uri()))
     try:
         eventually(lambda: (tmp_path / "began").exists() or process.poll() is not None, "it to begin")
-        process.send_signal(signal.SIGTERM)  # as Ctrl-C, which a test that runs in the background would ignore
+        process.send_signal(signal.SIGTERM)  # acts like Ctrl-C, which a background test would ignore
         output, _ = process.communicate(timeout=PATIENCE)
     finally:
         process.kill()

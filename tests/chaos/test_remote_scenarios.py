@@ -1,4 +1,4 @@
-"""``--fenceline-scheduler``: scenarios run on the workers of a fleet and are reported where pytest was called."""
+"""``--fenceline-scheduler`` runs scenarios on the workers of a fleet and reports them locally."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ from fenceline.chaos.workers.remote_scenarios import BATCH_SIZE, files_to_send  
 _WORKER = """
 import asyncio, sys
 from distributed import Worker
-from fenceline.chaos.workers.fleet import CLUSTER, open_here
+from fenceline.chaos.workers.fleet import CLUSTER, start_worker
 from fenceline.chaos.workers.identity import identity
-open_here(identity(), ("false",), 1)
+start_worker(identity(), ("false",), 1)
 async def go():
     async with Worker(sys.argv[1], nthreads=1, resources={CLUSTER: 1}, dashboard=False, death_timeout=300) as worker:
         await worker.finished()
@@ -52,7 +52,7 @@ PATIENT = """
 import fenceline.chaos.workers.fleet
 fenceline.chaos.workers.fleet._SCHEDULER_TIMEOUT_S = 300
 """
-#: No scheduler is there: nobody need wait for its answer as long as for one that is.
+#: No scheduler is running, so use a short timeout.
 IMPATIENT = """
 import fenceline.chaos.workers.fleet
 fenceline.chaos.workers.fleet._SCHEDULER_TIMEOUT_S = 0.5
@@ -68,7 +68,7 @@ def scheduler():
 
 @pytest.fixture
 def workers(scheduler):
-    """Two, as processes of their own."""
+    """Start two worker processes."""
     started = [subprocess.Popen([sys.executable, "-c", _WORKER, scheduler], cwd="/",
                                 env={**os.environ, "PYTHONPATH": str(ROOT)}, start_new_session=True) for _ in range(2)]
     yield started
@@ -77,7 +77,7 @@ def workers(scheduler):
         process.wait()
 
 
-def test_scenarios_run_elsewhere_and_are_reported_here(tmp_path, scheduler, workers):
+def test_scenarios_run_on_workers_and_are_reported_locally(tmp_path, scheduler, workers):
     (tmp_path / "test_own.py").write_text("def test_own(): pass\n")
     done = session(tmp_path, FEATURE, FAILS, options=(
         "--fenceline-scheduler", scheduler, "--fenceline-seed=7", f"--alluredir={tmp_path / 'allure'}"),
@@ -89,16 +89,16 @@ def test_scenarios_run_elsewhere_and_are_reported_here(tmp_path, scheduler, work
     assert (tmp_path / "history.sqlite").is_file() and list((tmp_path / "allure").glob("*-result.json"))
 
 
-@pytest.mark.parametrize(("options", "said"), [
+@pytest.mark.parametrize(("options", "message"), [
     (("--fenceline-scheduler=tcp://127.0.0.1:9",), "the scheduler tcp://127.0.0.1:9 can't be reached"),
-    (("--fenceline-scheduler=tcp://127.0.0.1:9", "-n2"), "there is no -n"),
+    (("--fenceline-scheduler=tcp://127.0.0.1:9", "-n2"), "support neither -n"),
 ])
-def test_what_can_not_be_is_one_message(tmp_path, monkeypatch, options, said):
+def test_a_usage_error_is_one_message(tmp_path, monkeypatch, options, message):
     done = session(tmp_path, FAILS, options=options, conftest=CONFTEST + IMPATIENT)
-    assert done.code == pytest.ExitCode.USAGE_ERROR and said in done.output and "Traceback" not in done.output
+    assert done.code == pytest.ExitCode.USAGE_ERROR and message in done.output and "Traceback" not in done.output
 
 
-def test_a_worker_gets_the_texts_of_the_project_and_nothing_else(tmp_path):
+def test_a_worker_gets_only_the_text_files_of_the_project(tmp_path):
     for name in ("features/a.feature", "topologies/b.yaml", "conftest.py", ".git/config.py", "reports/runs/x/run.yaml",
                  ".venv/x.py", "env/pyvenv.cfg", "env/lib/y.py", "disk.img"):
         path = tmp_path / name

@@ -1,4 +1,4 @@
-"""A schedule played on a scene: in time, by moments, and with what it leaves out."""
+"""Running a schedule: timed actions, anchored actions and skipped actions."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ from tests.judge.logs import A, B, Log
 
 @pytest.fixture
 def tickle():
-    """A fault that leaves a trace and nothing else; ``deaf`` nodes don't feel it."""
-    deaf: set[str] = set()
+    """Register a fault that only leaves events. Yield the set of nodes on which it has no effect."""
+    unaffected: set[str] = set()
 
     @fault
     @dataclasses.dataclass(frozen=True)
@@ -50,7 +50,7 @@ def tickle():
             pass
 
         def confirm(self, cluster: Any, since_ns: int) -> dict[str, Any]:
-            if self.node in deaf:
+            if self.node in unaffected:
                 raise FaultError(f"{self.node} does not laugh")
             return {"laughs": True}
 
@@ -59,7 +59,7 @@ def tickle():
 
         def confirm_healed(self, cluster: Any) -> dict[str, Any]:
             return {}
-    yield deaf
+    yield unaffected
     FAULTS._items.pop("tickle")
     FAULTS._sources.pop("tickle")
 
@@ -68,125 +68,125 @@ def schedule(*actions: dict, length: float = 20.0):
     return parse_schedule({"topology": "web-iscsi", "service": "web", "length": length, "actions": list(actions)}, "x")
 
 
-def told(stage, kind: str) -> list[dict]:
+def event_data(stage, kind: str) -> list[dict]:
     return [event.data for event in stage.run.log.events() if event.kind == kind]
 
 
-def answers(stage, node: str) -> None:
+def record_reply(stage, node: str) -> None:
     stage.run.log.record("client", node, "reply", {
         "service": "web", "ok": True, "sent_ns": stage.clock.now_ns(), "from": node, "status": 200, "error": None})
 
 
-def test_each_is_done_at_its_time_and_healed_after_its_time(stage, tickle):
-    player = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.3, "for": 0.2},
+def test_actions_are_injected_and_healed_on_time(stage, tickle):
+    executor = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.3, "for": 0.2},
                                     {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1}))
-    player.run()
-    begun = next(event.t_ns for event in stage.run.log.events() if event.kind == "chaos")
+    executor.run()
+    start = next(event.t_ns for event in stage.run.log.events() if event.kind == "chaos")
     nodes = {event.data["id"]: event.data["targets"][0] for event in stage.run.log.events()
              if event.kind == "fault.begin"}
-    at = {(event.kind, nodes[event.data["id"]]): (event.t_ns - begun) / 1e9 for event in stage.run.log.events()
+    at = {(event.kind, nodes[event.data["id"]]): (event.t_ns - start) / 1e9 for event in stage.run.log.events()
           if event.kind in ("fault.begin", "fault.confirmed", "fault.healed")}
-    # no sooner; how much later, the host decides
+    # These are lower bounds. Any further delay depends on the host.
     assert at["fault.begin", B] >= 0.1 and at["fault.healed", B] >= at["fault.confirmed", B] + 0.1
     assert at["fault.begin", A] >= 0.3 and at["fault.healed", A] >= at["fault.confirmed", A] + 0.2
-    assert player.confirmed == 2 and not stage.cluster.faults.active
+    assert executor.confirmed == 2 and not stage.cluster.faults.active
 
 
 @pytest.mark.parametrize(("heals_all", "left"), [(False, [A]), (True, [])])
-def test_one_without_a_time_stays_for_the_scene_to_settle_with(stage, tickle, heals_all, left):
+def test_an_action_without_a_duration_stays_active_unless_all_are_healed(stage, tickle, heals_all, left):
     ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1},
                            {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1}, length=0.5),
            heals_all=heals_all).run()
     assert [active.fault.node for active in stage.cluster.faults.active] == left
 
 
-@pytest.mark.parametrize("is_said", [True, False])
-def test_a_long_healing_is_waited_for_where_its_fault_says_so(stage, tickle, monkeypatch, is_said):
-    """Seen: BROKEN, as a replica was still being filled after four minutes."""
+@pytest.mark.parametrize("is_declared", [True, False])
+def test_a_slow_healing_is_awaited_if_the_fault_declares_a_timeout(stage, tickle, monkeypatch, is_declared):
+    """Regression: the verdict was BROKEN because a replica was still resynchronising after four minutes."""
     monkeypatch.setattr(FAULTS["tickle"], "heal", lambda self, cluster: cluster.clock.sleep(300))
-    if is_said:
+    if is_declared:
         monkeypatch.setattr(FAULTS["tickle"], "heal_timeout_s", lambda self, cluster: 300.0, raising=False)
-    with contextlib.nullcontext() if is_said else pytest.raises(ClusterError, match="did not end"):
+    with contextlib.nullcontext() if is_declared else pytest.raises(ClusterError, match="did not end"):
         ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1})).run()
 
 
-def test_a_moment_is_waited_for(stage, tickle):
+def test_an_anchored_action_waits_for_its_moment(stage, tickle):
     stage.run.log.listeners.append(
         lambda event: event.kind == "fault.confirmed" and event.data["id"] == 1 and stage.run.log.record(
             "bmc", A, "bmc.request", {"action": "off"}))
     ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
                            {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "delay": 0.1,
                             "for": 0.1})).run()
-    assert [one["targets"] for one in told(stage, "fault.begin")] == [[A], [B]]
-    assert told(stage, "anchor")[0]["wanted_s"] == 0.1
+    assert [data["targets"] for data in event_data(stage, "fault.begin")] == [[A], [B]]
+    assert event_data(stage, "anchor")[0]["wanted_s"] == 0.1
 
 
-def test_a_moment_that_never_comes_spoils_nothing(stage, tickle):
+def test_a_moment_that_never_comes_is_harmless(stage, tickle):
     ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
                            {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "for": 0.1},
                            length=2.0)).run()
-    assert len(told(stage, "fault.begin")) == 1 and not told(stage, "fault.unconfirmed")
+    assert len(event_data(stage, "fault.begin")) == 1 and not event_data(stage, "fault.unconfirmed")
 
 
-def test_whoever_serves_then_is_hit(stage, tickle):
-    answers(stage, B)
+def test_the_active_node_is_resolved_at_injection(stage, tickle):
+    record_reply(stage, B)
     ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0.1,
                             "for": 0.1})).run()
-    assert told(stage, "fault.begin")[0]["targets"] == [B]
-    assert told(stage, "chaos.hit")[0]["roles"] == {B: "serves"}
+    assert event_data(stage, "fault.begin")[0]["targets"] == [B]
+    assert event_data(stage, "chaos.hit")[0]["roles"] == {B: "serves"}
 
 
-def test_what_can_not_be_done_is_left_out_and_told(stage, tickle):
+def test_impossible_actions_are_skipped_with_a_reason(stage, tickle):
     stage.cluster.machines[A].power_off()
     ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0, "for": 0.1},
                            {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
                            {"fault": "hang", "with": {"node": B}, "at": 0, "for": 0.1}),
            lambda name: "this host has no pause" if name == "hang" else None).run()
-    assert {(one["number"], one["reason"]) for one in told(stage, "chaos.skipped")} == {
-        (0, "nobody serves web now"), (1, "rs-01 is not running"), (2, "this host has no pause")}
-    assert not told(stage, "fault.begin")
+    assert {(data["number"], data["reason"]) for data in event_data(stage, "chaos.skipped")} == {
+        (0, "no node is running web now"), (1, "rs-01 is not running"), (2, "this host has no pause")}
+    assert not event_data(stage, "fault.begin")
 
 
-def test_a_move_to_where_the_service_is_is_left_out(stage):
-    answers(stage, B)
+def test_a_move_to_the_active_node_is_skipped(stage):
+    record_reply(stage, B)
     ScheduleExecutor(stage, schedule({"fault": "move", "with": {"service": "web", "node": B}, "at": 0.1, "for": 0.1})).run()
-    assert [one["reason"] for one in told(stage, "chaos.skipped")] == ["rs-02 serves already"]
+    assert [data["reason"] for data in event_data(stage, "chaos.skipped")] == ["rs-02 is already the active node"]
 
 
-def test_two_that_want_the_same_the_second_is_left_out(stage, tickle):
+def test_the_second_of_two_conflicting_actions_is_skipped(stage, tickle):
     ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.5},
                            {"fault": "tickle", "with": {"node": A}, "at": 0.2, "for": 0.1})).run()
-    assert "has tickle" in told(stage, "chaos.skipped")[0]["reason"]
+    assert "has tickle" in event_data(stage, "chaos.skipped")[0]["reason"]
 
 
-def test_one_without_effect_is_healed_and_told(stage, tickle):
+def test_an_ineffective_fault_is_recorded_and_healed(stage, tickle):
     tickle.add(A)
-    player = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}))
-    player.run()
-    assert told(stage, "fault.unconfirmed") and told(stage, "fault.healed") and player.confirmed == 0
+    executor = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}))
+    executor.run()
+    assert event_data(stage, "fault.unconfirmed") and event_data(stage, "fault.healed") and executor.confirmed == 0
 
 
-def test_a_mistake_in_a_fault_breaks_the_run(stage, tickle, monkeypatch):
+def test_a_bug_in_a_fault_breaks_the_run(stage, tickle, monkeypatch):
     monkeypatch.setattr(FAULTS["tickle"], "inject", lambda self, cluster: 1 / 0)
     ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1})).run()
-    assert "ZeroDivisionError" in told(stage, "broken")[0]["reason"]
+    assert "ZeroDivisionError" in event_data(stage, "broken")[0]["reason"]
 
 
-def test_who_interrupts_it_does_not_wait_for_its_healing(stage, tickle, monkeypatch):
-    player = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 60}, length=60))
+def test_an_interrupt_does_not_wait_for_healing(stage, tickle, monkeypatch):
+    executor = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 60}, length=60))
 
     def interrupted(*_: Any) -> None:
         stage.run.log.wait_for(lambda event: event.kind == "fault.confirmed", PATIENCE, "a fault")
         raise KeyboardInterrupt
-    monkeypatch.setattr(player, "_wait", interrupted)
-    begun = stage.clock.now()
+    monkeypatch.setattr(executor, "_wait", interrupted)
+    start = stage.clock.now()
     with pytest.raises(KeyboardInterrupt):
-        player.run()
-    assert not told(stage, "fault.healed") and stage.clock.now() - begun < 60  # all have ended
+        executor.run()
+    assert not event_data(stage, "fault.healed") and stage.clock.now() - start < 60  # all threads have ended
 
 
 @pytest.mark.parametrize(("silent", "invalid"), [((), False), ((A,), False), ((A, B), True)])
-def test_it_is_invalid_where_nothing_took_effect(stage, tickle, silent, invalid):
+def test_an_episode_is_invalid_if_no_action_took_effect(stage, tickle, silent, invalid):
     tickle.update(silent)
     ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
                            {"fault": "tickle", "with": {"node": B}, "at": 0, "for": 0.1})).run()
@@ -195,13 +195,13 @@ def test_it_is_invalid_where_nothing_took_effect(stage, tickle, silent, invalid)
     _judge_faults(history, tally)
     assert tally.result("well").verdict is Verdict.PASS
     _judge_chaos(history, tally)
-    found = tally.result("well")
-    assert (found.verdict is Verdict.INVALID) is invalid
-    assert not invalid or "of the 2 actions of the chaos" in found.reason
+    result = tally.result("well")
+    assert (result.verdict is Verdict.INVALID) is invalid
+    assert not invalid or "of the 2 actions of the chaos" in result.reason
 
 
-def test_a_cluster_that_fell_apart_before_any_fault_has_failed_all_the_same():
-    """Seen: INVALID, as every action was left out after both nodes had reset themselves."""
+def test_a_cluster_that_collapses_before_any_fault_fails():
+    """Regression: the verdict was INVALID because every action was skipped after both nodes had reset themselves."""
     log = Log().baseline().ready().add(1, "scenario", None, "chaos", actions=5).off(2, A).end(60)
     tally = Tally("evidence")
     _judge_chaos(build_history(log.events, log.topology), tally)
@@ -209,39 +209,39 @@ def test_a_cluster_that_fell_apart_before_any_fault_has_failed_all_the_same():
     assert log.check("healthy cluster fences nobody").verdict is Verdict.FAIL
 
 
-# --- by a sentence, and as an episode -------------------------------------------------------------------------------
+# --- as a step, and as an episode ---- -------------------------------------------------------------------------------
 
 
-def test_the_sentence_draws_plays_and_leaves_its_schedule(stage, tickle, tmp_path, monkeypatch):
+def test_the_chaos_step_generates_runs_and_saves_a_schedule(stage, tickle, tmp_path, monkeypatch):
     monkeypatch.setattr("fenceline.chaos.executor.local_environment", lambda driver: None)
     monkeypatch.setattr("fenceline.chaos.executor.unmet_requirements", lambda names, where: [])
     profile = tmp_path / "mine.yaml"
     profile.write_text("faults: {tickle: 1}\nrest: [100ms, 300ms]\nlasts: [100ms, 200ms]\nanchored: 0\nmoving: 0\n")
     run_chaos(stage, str(profile), 1.0, 7)
-    drawn = load_schedule(stage.run.folder / SCHEDULE)
-    assert drawn.seed == 7 and len(drawn.actions) >= 2
-    assert len(told(stage, "chaos.hit")) + len(told(stage, "chaos.skipped")) == len(drawn.actions)
+    generated = load_schedule(stage.run.folder / SCHEDULE)
+    assert generated.seed == 7 and len(generated.actions) >= 2
+    assert len(event_data(stage, "chaos.hit")) + len(event_data(stage, "chaos.skipped")) == len(generated.actions)
     tickle.update((A, B))
     with pytest.raises(FaultError, match="took effect"):
         run_chaos(stage, str(profile), 1.0, 8)
 
 
-def test_an_episode_is_a_run_whose_verdict_says_what_was_proven(tickle, tmp_path, monkeypatch):
-    """The pool's, the scene's and the judge's own path, on machines that are fakes: nobody asks them anything."""
+def test_an_episode_is_a_judged_run(tickle, tmp_path, monkeypatch):
+    """Use the real pool, context and judge with fake machines, which no client probes."""
     monkeypatch.setattr("fenceline.scenario.pool.Cluster", FakeCluster)
     lines: list[str] = []
-    scene = EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(lines.append)), tmp_path / "runs",
+    runner = EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(lines.append)), tmp_path / "runs",
                   history=tmp_path / "history.sqlite")
-    outcome = scene.run(schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}), "a test")
-    assert outcome.verdict is Verdict.INVALID and "no client asked" in outcome.reason
+    outcome = runner.run(schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}), "a test")
+    assert outcome.verdict is Verdict.INVALID and "no client probed" in outcome.reason
     assert outcome.confirmed == 1 and [hit[1] for hit in outcome.hits] == ["tickle"]
     folder = Path(outcome.folder)
     assert load_schedule(folder / SCHEDULE).actions[0].fault == "tickle" and (folder / "verdict.json").exists()
-    with open_chaos_history(tmp_path / "history.sqlite") as memory:
-        assert [row[3] for row in memory.episodes()] == ["INVALID"]
+    with open_chaos_history(tmp_path / "history.sqlite") as history:
+        assert [row[3] for row in history.episodes()] == ["INVALID"]
 
 
-def test_a_schedule_that_does_not_fit_builds_nothing(tmp_path, monkeypatch):
+def test_an_invalid_schedule_builds_no_cluster(tmp_path, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.pool.Cluster", None)
     with pytest.raises(ScheduleError, match="no node 'rs-09'"):
         EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(print)), tmp_path / "runs").run(
@@ -252,41 +252,41 @@ def test_a_schedule_that_does_not_fit_builds_nothing(tmp_path, monkeypatch):
 # --- in virtual time --------------------------------------------------------------------------------------------------
 
 
-def played_in_a_world(web, folder) -> tuple[list[tuple], float]:
-    """What the log has of an hour in a virtual world, with the seconds that it took really."""
-    clock, begun = VirtualClock(7), time.monotonic()
+def run_in_simulation(web, folder) -> tuple[list[tuple], float]:
+    """Run an hour-long schedule in virtual time. Return its events and the real seconds that it took."""
+    clock, start = VirtualClock(7), time.monotonic()
     folder.mkdir()
     try:
         with make_cluster(web, folder, EventLog(clock=clock)) as cluster:
-            scene = make_scene(cluster, folder, "web")
-            scene.run.log.listeners.append(
+            context = make_scene(cluster, folder, "web")
+            context.run.log.listeners.append(
                 lambda event: event.kind == "fault.confirmed" and event.node is None and event.data["id"] == 1
-                and scene.run.log.record("bmc", A, "bmc.request", {"action": "off"}))
-            ScheduleExecutor(scene, schedule({"fault": "tickle", "with": {"node": A}, "at": 600, "for": 1200.5},
+                and context.run.log.record("bmc", A, "bmc.request", {"action": "off"}))
+            ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 600, "for": 1200.5},
                                    {"fault": "tickle", "with": {"node": B}, "at": 601, "for": 10},
                                    {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "delay": 0.2,
                                     "for": 0.3}, length=3600.0)).run()
-            return [(event.t_ns, event.kind, event.node, event.data) for event in scene.run.log.events()
-                    if event.source in ("fault", "scenario", "bmc")], time.monotonic() - begun
+            return [(event.t_ns, event.kind, event.node, event.data) for event in context.run.log.events()
+                    if event.source in ("fault", "scenario", "bmc")], time.monotonic() - start
     finally:
         clock.end()
 
 
-def test_in_a_virtual_world_an_hour_passes_at_once_and_exactly(web, tmp_path, tickle):
-    events, took = played_in_a_world(web, tmp_path / "a")
+def test_in_virtual_time_an_hour_passes_quickly_and_exactly(web, tmp_path, tickle):
+    events, elapsed_s = run_in_simulation(web, tmp_path / "a")
     at = {(kind, data["id"]): t_ns for t_ns, kind, _, data in events if kind in ("fault.begin", "fault.healed")}
     assert at["fault.begin", 1] == 600 * 10**9 and at["fault.begin", 3] == 601 * 10**9
     assert at["fault.begin", 2] == 600_200_000_000  # 200 ms after the fencing, to the nanosecond
     assert (at["fault.healed", 1], at["fault.healed", 2]) == (1_800_500_000_000, 600_500_000_000)
-    assert took < 3600 / 2
+    assert elapsed_s < 3600 / 2
 
 
-def test_in_a_virtual_world_the_same_schedule_has_the_same_log(web, tmp_path, tickle):
-    assert played_in_a_world(web, tmp_path / "a")[0] == played_in_a_world(web, tmp_path / "b")[0]
+def test_in_virtual_time_the_same_schedule_gives_the_same_log(web, tmp_path, tickle):
+    assert run_in_simulation(web, tmp_path / "a")[0] == run_in_simulation(web, tmp_path / "b")[0]
 
 
-def test_one_that_stays_is_not_over_before_its_length(web, tmp_path, tickle):
-    took = []
+def test_a_schedule_with_stays_runs_for_its_full_length(web, tmp_path, tickle):
+    elapsed_s = []
     for stays in (False, True):
         clock, folder = VirtualClock(7), tmp_path / str(stays)
         folder.mkdir()
@@ -294,6 +294,6 @@ def test_one_that_stays_is_not_over_before_its_length(web, tmp_path, tickle):
             ScheduleExecutor(make_scene(cluster, folder, "web"), schedule(
                 {"fault": "tickle", "with": {"node": A}, "at": 1, "for": 2}, length=60.0).model_copy(
                     update={"stays": stays})).run()
-            took.append(clock.now())
+            elapsed_s.append(clock.now())
         clock.end()
-    assert took[0] < 10 and took[1] == 60
+    assert elapsed_s[0] < 10 and elapsed_s[1] == 60

@@ -18,7 +18,7 @@ from fenceline.chaos.workers import fleet
 from fenceline.chaos.workers.tls import FleetSecurityError, create_certificates, endpoint
 from fenceline.cli import main
 from fenceline.core.errors import HostError
-from tests.chaos.test_spread import FAILS, PATIENT
+from tests.chaos.test_remote_scenarios import FAILS, PATIENT
 from tests.clocks import PATIENCE
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST, session
@@ -35,11 +35,11 @@ sys.exit(fenceline.cli.main(sys.argv[1:]))
 
 
 @contextlib.contextmanager
-def running(folder, greeting: str, *words: object) -> Iterator[tuple[subprocess.Popen, str]]:
-    """Run a command of a fleet; yield it and its line with ``greeting``. It must end cleanly on SIGTERM."""
+def running(folder, greeting: str, *arguments: object) -> Iterator[tuple[subprocess.Popen, str]]:
+    """Run a fleet command, and yield the process and its line with ``greeting``. It must exit cleanly on SIGTERM."""
     environment = {**os.environ, "PYTHONPATH": str(ROOT), "FENCELINE_STATE": str(folder / "state"),
                    "FENCELINE_CACHE": str(folder / "cache")}
-    with subprocess.Popen([sys.executable, "-c", _FENCELINE, *map(str, words)], stderr=subprocess.PIPE, text=True,
+    with subprocess.Popen([sys.executable, "-c", _FENCELINE, *map(str, arguments)], stderr=subprocess.PIPE, text=True,
                           env=environment, cwd=folder) as process:
         try:
             yield process, next(line.strip() for line in process.stderr if greeting in line)
@@ -105,7 +105,7 @@ def test_missing_and_expired_certificates_are_named(tmp_path):
         endpoint("tls://host", tmp_path, "worker")
 
 
-def test_every_port_of_a_fleet_turns_strangers_away(tls_fleet, tmp_path):
+def test_every_port_of_a_fleet_rejects_unknown_peers(tls_fleet, tmp_path):
     create_certificates(tmp_path, 1)
     _, ports = tls_fleet
     assert len({port for _, port in ports}) == 2, "one for the scheduler, one for the worker, none for HTTP"

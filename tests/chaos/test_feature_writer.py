@@ -1,4 +1,4 @@
-"""What was found is said in the project's own sentences, and they mean the same."""
+"""A failing schedule is written as a feature whose steps inject the same faults."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ def _steps():
     load_steps()
 
 
-class Echo:
-    """A scene that says what a sentence would have injected while ``serving`` serves."""
+class RecordingContext:
+    """A scenario context that records the faults that steps inject while ``serving`` is the active node."""
 
     def __init__(self, topology, service: str, serving: str) -> None:
         self.cluster = SimpleNamespace(
@@ -37,35 +37,35 @@ class Echo:
         self.faults = self
         self.injected: list = []
 
-    def node(self, words: str) -> str:
-        return self._known.get(words, words.removeprefix("node "))
+    def node(self, phrase: str) -> str:
+        return self._known.get(phrase, phrase.removeprefix("node "))
 
     def inject(self, name: str, **parameters) -> None:
         self.injected.append(make_fault(name, **parameters))
 
 
 @pytest.mark.parametrize("topology", TOPOLOGIES)
-def test_what_is_said_means_what_was_drawn(topology):
-    about = load_topology(topology)
-    service = next(iter(about.services))
-    speaker = StepWriter(about, service)
-    repertoire = ScheduleGenerator(about, load_profile("everything"))
-    own, count = 0, 0
+def test_a_written_step_injects_the_generated_fault(topology):
+    loaded = load_topology(topology)
+    service = next(iter(loaded.services))
+    writer = StepWriter(loaded, service)
+    generator = ScheduleGenerator(loaded, load_profile("everything"))
+    specific_steps, count = 0, 0
     for seed in range(12):
-        for action in repertoire.generate(seed, 90).actions:
-            for serving in about.preferred_nodes(service)[:2]:
-                echo = Echo(about, service, serving)
-                sentence = injection_step(action, speaker)
-                step_for(echo, sentence)()
-                wanted = make_fault(action.fault, **resolve_roles(action.fault, action.parameters, echo.node))
-                assert [asdict(one) for one in echo.injected] == [asdict(wanted)], sentence
-            own += speaker.injection_step(action) is not None
+        for action in generator.generate(seed, 90).actions:
+            for serving in loaded.preferred_nodes(service)[:2]:
+                context = RecordingContext(loaded, service, serving)
+                step_text = injection_step(action, writer)
+                step_for(context, step_text)()
+                expected = make_fault(action.fault, **resolve_roles(action.fault, action.parameters, context.node))
+                assert [asdict(fault) for fault in context.injected] == [asdict(expected)], step_text
+            specific_steps += writer.injection_step(action) is not None
             count += 1
-    # the few others, an eighth of 500, are said as on the command line; here are some hundred
-    assert own > 0.8 * count
+    # The rest, about an eighth, use the generic step with command-line syntax.
+    assert specific_steps > 0.8 * count
 
 
-def test_a_feature_says_it_all(web):
+def test_a_feature_contains_the_whole_schedule(web):
     schedule = parse_schedule({"topology": "web-iscsi", "service": "web", "length": 60,
                                "changes": {"services": {"web": {"failover_budget": "20s"}}}, "actions": [
         {"fault": "network-cut", "with": {"node": "rs-01", "networks": "heartbeat"}, "at": 2, "for": 10},
@@ -75,10 +75,10 @@ def test_a_feature_says_it_all(web):
         {"fault": "reset", "with": {"node": "rs-01"}, "at": 20, "for": 3}]}, "x")
     assert feature_text(FailingSchedule(schedule, "single mount", "3 of 5 (23 to 88 %)"), web, ["night of 1 May"]) == f'''\
 # night of 1 May
-# breaks in 3 of 5 (23 to 88 %) runs; schedule {schedule.key}
+# fails in 3 of 5 (23 to 88 %) runs; schedule {schedule.key}
 Feature: Found by chaos on web-iscsi
 
-  Scenario: network-cut and stun and power-off and reset: single mount breaks
+  Scenario: network-cut and stun and power-off and reset: single mount is violated
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services:
@@ -103,21 +103,21 @@ Feature: Found by chaos on web-iscsi
 
 
 def test_every_line_of_a_feature_is_a_step(web):
-    repertoire = ScheduleGenerator(web, load_profile("everything"))
+    generator = ScheduleGenerator(web, load_profile("everything"))
     for seed in range(5):
-        text = feature_text(FailingSchedule(repertoire.generate(seed, 60), "liveness at the end", "1 of 1"), web)
+        text = feature_text(FailingSchedule(generator.generate(seed, 60), "liveness at the end", "1 of 1"), web)
         for line in text.splitlines():
-            word, _, sentence = line.strip().partition(" ")
-            if word in ("When", "And"):
-                step_for(None, sentence)
-            if word == "Then":
-                assert sentence == "the cluster has recovered within 300 seconds"
+            keyword, _, step_text = line.strip().partition(" ")
+            if keyword in ("When", "And"):
+                step_for(None, step_text)
+            if keyword == "Then":
+                assert step_text == "the cluster has recovered within 300 seconds"
 
 
-def test_where_nobody_is_at_home_nodes_are_said_by_name():
-    about = load_topology("web-iscsi")
-    web = about.services["web"]
-    loose = about.model_copy(update={"services": {"web": web.model_copy(update={
+def test_nodes_are_named_if_the_service_has_no_preferred_node():
+    loaded = load_topology("web-iscsi")
+    web = loaded.services["web"]
+    unordered = loaded.model_copy(update={"services": {"web": web.model_copy(update={
         "domain": web.domain.model_copy(update={"ordered": False})})}})
-    assert StepWriter(about, "web").node("rs-01") == "the active node"
-    assert StepWriter(loose, "web").node("rs-01") == "node rs-01"
+    assert StepWriter(loaded, "web").node("rs-01") == "the active node"
+    assert StepWriter(unordered, "web").node("rs-01") == "node rs-01"

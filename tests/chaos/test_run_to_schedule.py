@@ -1,4 +1,4 @@
-"""A scenario's run as a schedule."""
+"""Conversion of a scenario's run to a schedule."""
 
 from __future__ import annotations
 
@@ -20,30 +20,30 @@ def at(seconds, kind, **data):
 
 
 def fault(number, seconds, name, **parameters):
-    """It is confirmed half a second after it began."""
+    """Return the events of a fault that is confirmed half a second after it begins."""
     return [at(seconds, "fault.begin", id=number, fault=name, params=asdict(make_fault(name, **parameters)), cost={}),
             at(seconds + 0.1, "fault.injected", id=number), at(seconds + 0.5, "fault.confirmed", id=number)]
 
 
 READY = at(10, "ready", service="web")
-COURSE = [READY, *fault(1, 11, "network-cut", node="rs-01", networks="heartbeat"), at(15.5, "fault.healed", id=1),
+EVENTS = [READY, *fault(1, 11, "network-cut", node="rs-01", networks="heartbeat"), at(15.5, "fault.healed", id=1),
           at(16, "fault.begin", id=2, fault="hang", params={"node": "rs-01"}, cost={}),
           at(16, "fault.unconfirmed", id=2, reason="refused"),
           *fault(3, 17.25, "power-off", node="rs-02"), at(29.75, "healing"), at(33, "fault.healed", id=3),
           at(40, "scenario.end")]
 
 
-def saved(folder, events, **facts):
-    (folder / "run.json").write_text(json.dumps({"seed": 7, "driver": "auto", "driver_used": "uml"} | facts))
+def save_run(folder, events, **run_info):
+    (folder / "run.json").write_text(json.dumps({"seed": 7, "driver": "auto", "driver_used": "uml"} | run_info))
     (folder / "topology.yaml").write_text(dump_topology(load_topology("web-iscsi")))
     (folder / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in events))
     return folder
 
 
-def test_its_faults_come_and_go_when_they_did(tmp_path):
+def test_faults_keep_their_times_and_durations(tmp_path):
     changes = {"fencing": {"action": "off"}}
-    schedule = schedule_of_run(saved(tmp_path, COURSE, given={"topology": "web-iscsi", "changes": changes}))
-    assert [(one.fault, one.parameters["node"], one.at, one.lasts) for one in schedule.actions] == [
+    schedule = schedule_of_run(save_run(tmp_path, EVENTS, given={"topology": "web-iscsi", "changes": changes}))
+    assert [(action.fault, action.parameters["node"], action.at, action.lasts) for action in schedule.actions] == [
         ("network-cut", "rs-01", 1.0, 4.0), ("power-off", "rs-02", 7.25, None)]
     assert (schedule.topology, schedule.changes, schedule.seed, schedule.driver, schedule.length) == (
         "web-iscsi", changes, 7, "uml", 20)
@@ -51,12 +51,12 @@ def test_its_faults_come_and_go_when_they_did(tmp_path):
     assert parse_schedule(parse_yaml(dump_schedule(schedule)), "it") == schedule
 
 
-def test_a_run_that_does_not_name_its_topology_is_played_on_its_own_copy(tmp_path):
-    assert topology_of(schedule_of_run(saved(tmp_path, COURSE))) == load_topology("web-iscsi")
+def test_a_run_without_a_topology_name_uses_its_saved_copy(tmp_path):
+    assert topology_of(schedule_of_run(save_run(tmp_path, EVENTS))) == load_topology("web-iscsi")
 
 
-@pytest.mark.parametrize(("events", "said"), [([at(1, "broken")], "never became ready"),
+@pytest.mark.parametrize(("events", "message"), [([at(1, "broken")], "never became ready"),
                                               ([READY, at(20, "healing")], "no fault was injected")])
-def test_a_run_without_a_course_is_refused(tmp_path, events, said):
-    with pytest.raises(ScheduleError, match=said):
-        schedule_of_run(saved(tmp_path, events))
+def test_a_run_without_faults_is_refused(tmp_path, events, message):
+    with pytest.raises(ScheduleError, match=message):
+        schedule_of_run(save_run(tmp_path, events))

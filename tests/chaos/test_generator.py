@@ -1,0 +1,268 @@
+"""Schedule generation is deterministic, and a survivable schedule never exempts a service."""
+
+from __future__ import annotations
+
+import inspect
+import itertools
+import os
+import subprocess
+import sys
+
+import pytest
+import yaml
+
+from fenceline.chaos.random_stream import RandomStream
+from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
+from fenceline.chaos.generation.moments import failover_moments
+from fenceline.chaos.profile import Profile, known_profiles, load_profile
+from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, check_schedule, dump_schedule, parse_schedule
+from fenceline.chaos.generation.survivability import Survivability, Footprint
+from fenceline.core.errors import FaultError
+from fenceline.faults import FAULTS, make_fault
+from fenceline.judge.exemptions.survivability import exemption_reason
+from fenceline.model.impact import Impact
+from fenceline.model.load import known_topologies, load_topology
+from fenceline.scenario.anchors import anchor_predicate
+
+TOPOLOGIES = [path.stem for path in known_topologies()]
+_DIGEST = """
+import hashlib
+from fenceline.chaos.generation.generator import ScheduleGenerator
+from fenceline.chaos.profile import load_profile
+from fenceline.chaos.schedule import dump_schedule
+from fenceline.model.load import load_topology
+digest = hashlib.sha256()
+generators = [ScheduleGenerator(load_topology(topology), load_profile(profile), title=profile) for topology, profile in (
+    ("web-iscsi", "network"), ("ledger-drbd", "everything"), ("web-iscsi-3", "admin"), ("lvs-keepalived", "power"))]
+for seed in range(10_000):
+    digest.update(dump_schedule(generators[seed % 4].generate(seed, 24.0)).encode())
+print(digest.hexdigest())
+"""
+
+
+def test_ten_thousand_seeds_give_the_same_bytes_under_different_hash_seeds():
+    processes = [subprocess.Popen([sys.executable, "-c", _DIGEST], stdout=subprocess.PIPE, text=True,
+                                env=os.environ | {"PYTHONHASHSEED": seed}) for seed in ("1", "2")]
+    digests = [process.communicate(timeout=3000)[0] for process in processes]
+    assert digests[0] and digests[0] == digests[1]
+
+
+def test_faults_stay_active_if_the_profile_asks_unless_they_end_by_themselves(web):
+    def generate(staying):
+        profile = Profile(ground="any", faults={"power-off": 1, "service-kill": 1}, staying=staying)
+        return [action for seed in range(30) for action in ScheduleGenerator(web, profile).generate(seed, 60).actions]
+    assert {action.fault for action in generate(0.5) if action.lasts is None} == {"power-off"}
+    assert all(action.lasts for action in generate(0))
+
+
+def test_an_episode_shorter_than_the_longest_rest_still_has_an_action(web):
+    power = ScheduleGenerator(web, load_profile("power"))
+    assert all(power.generate(seed, 30.0).actions for seed in range(50))
+
+
+def test_the_footprint_of_an_unhealed_fault_lasts_until_the_end(web):
+    stays = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "at": 5})
+    assert ScheduleGenerator(web, load_profile("power")).footprint(stays, 60).end_s == 60
+
+
+def test_an_application_is_killed_on_the_active_node(web):
+    generator = ScheduleGenerator(web, Profile(ground="any", faults={"service-kill": 1}, moving=0))
+    assert {action.parameters["node"] for seed in range(20) for action in generator.generate(seed, 60).actions} == {ACTIVE_NODE_NOW}
+
+
+def test_the_random_stream_is_stable():
+    """The values are recorded. If they change, every saved seed generates a different schedule."""
+    stream = RandomStream(7, "schedule")
+    assert [stream.below(1000) for _ in range(5)] == [397, 953, 225, 850, 702]
+
+
+def test_the_random_stream_weights_and_shuffles():
+    stream = RandomStream(1)
+    choices = [stream.weighted_choice(["a", "b", "c"], [1, 0, 3]) for _ in range(4000)]
+    assert choices.count("b") == 0 and 2800 < choices.count("c") < 3200
+    assert sorted(stream.shuffled("abc")) == ["a", "b", "c"]
+    assert {len(set(stream.shuffled("abc"))) for _ in range(50)} == {3}
+    numbers = [stream.between(2, 32) for _ in range(2000)]
+    assert min(numbers) >= 2 and max(numbers) <= 32 and 900 < sum(number < 8 for number in numbers) < 1100
+    with pytest.raises(ValueError, match="nothing to choose from"):
+        stream.weighted_choice(["a"], [0])
+
+
+def test_another_seed_topology_or_profile_gives_another_schedule(web):
+    network = load_profile("network")
+    texts = {dump_schedule(ScheduleGenerator(topology, profile, title="x").generate(seed, 60).model_copy(update={"seed": 0}))
+             for topology, profile, seed in (
+                 (web, network, 1), (web, network, 2), (load_topology("web-iscsi-3"), network, 1),
+                 (web, network.model_copy(update={"at_once": 3}), 1))}
+    assert len(texts) == 4
+
+
+@pytest.mark.parametrize("topology", TOPOLOGIES)
+def test_generated_schedules_are_valid_and_survive_a_round_trip(topology):
+    loaded = load_topology(topology)
+    generator = ScheduleGenerator(loaded, load_profile("everything"), title="everything")
+    for seed in range(10):
+        schedule = generator.generate(seed, 90)
+        check_schedule(schedule, loaded, topology)
+        assert all(action.at is None or 0 < action.at < 90 for action in schedule.actions)
+        assert parse_schedule(yaml.safe_load(dump_schedule(schedule)), "again") == schedule
+
+
+def overlapping_footprints(generator, schedule):
+    """Return, for the start of each action, the footprints that are in effect then."""
+    footprints = [generator.footprint(action, schedule.length) for action in schedule.actions]
+    return [[other for other in footprints if other.begin_s <= footprint.begin_s < other.recovered_s] for footprint in footprints]
+
+
+@pytest.mark.parametrize("topology", TOPOLOGIES)
+def test_a_survivable_schedule_never_exempts_a_service(topology):
+    """Apply the judge's rule to all overlapping faults, for every node that may legitimately be fenced."""
+    loaded = load_topology(topology)
+    survivability = Survivability(loaded)
+    generator = ScheduleGenerator(loaded, load_profile("network"), title="network")
+    action_count = 0
+    for seed in range(15):
+        schedule = generator.generate(seed, 120)
+        action_count += len(schedule.actions)
+        for overlapping in overlapping_footprints(generator, schedule):
+            alternatives = [[outcome for impact in footprint.impacts for outcome in survivability.outcomes(impact)] for footprint in overlapping]
+            for impacts in itertools.islice(itertools.product(*alternatives), 200):
+                joint = Impact()
+                for impact in impacts:
+                    joint |= impact
+                assert all(exemption_reason(loaded, name, joint) is None for name in loaded.services)
+    assert action_count > 15
+
+
+def test_a_survivable_schedule_never_takes_both_nodes_down(web):
+    """Without the survivability check, the second node would go down while the first still boots."""
+    profile = Profile(families={"node": 1}, rest=(1, 3), at_once=8, anchored=0, moving=0)
+    assert _clashes(web, profile) == 0
+    assert _clashes(web, profile.model_copy(update={"ground": "any"})) > 20
+
+
+def _clashes(topology, profile) -> int:
+    """Count how often a node goes down within 20 s of the other node's return."""
+    count = 0
+    for seed in range(6):
+        downtimes = sorted((action.at, action.lasts + action.at, action.parameters["node"])
+                     for action in ScheduleGenerator(topology, profile).generate(seed, 150).actions
+                     if action.fault in ("power-off", "hang", "panic"))
+        count += sum(later[0] < earlier[1] + 20 and earlier[2] != later[2]
+                     for earlier, later in itertools.combinations(downtimes, 2))
+    return count
+
+
+def test_the_profile_limits_the_number_of_active_faults(web):
+    profile = Profile(ground="any", families={"network": 1}, rest=(1, 2), lasts=(20, 30), at_once=2, anchored=0)
+    for seed in range(4):
+        actions = ScheduleGenerator(web, profile).generate(seed, 120).actions
+        for action in actions:
+            assert sum(other.at <= action.at < other.at + (other.lasts or 0) for other in actions) <= 2
+
+
+def test_faults_with_the_same_claim_do_not_overlap(web):
+    profile = Profile(ground="any", faults={"standby": 1}, rest=(1, 2), lasts=(20, 30), at_once=8, anchored=0)
+    for seed in range(10):
+        standbys = sorted((action.parameters["node"], action.at, action.lasts)
+                       for action in ScheduleGenerator(web, profile.model_copy(update={"moving": 0})).generate(seed, 90).actions)
+        assert all(earlier[0] != later[0] or later[1] >= earlier[1] + earlier[2] for earlier, later in itertools.pairwise(standbys))
+
+
+def test_maintenance_mode_allows_one_other_fault_at_a_time(web):
+    profile = Profile(ground="maintenance", families={"administration": 1, "node": 1}, rest=(1, 3), at_once=4)
+    generator = ScheduleGenerator(web, profile)
+    for seed in range(20):
+        for overlapping in overlapping_footprints(generator, generator.generate(seed, 120)):
+            # a fault may overlap with its neighbour
+            assert sum(not footprint.is_admin for footprint in overlapping) <= 2
+            if all(footprint.is_admin for footprint in overlapping):
+                assert Survivability(web).is_survivable(overlapping)
+
+
+def test_a_fault_on_the_active_node_has_an_impact_for_each_candidate(web):
+    generator = ScheduleGenerator(web, load_profile("power"))
+    action = Action.model_validate({"fault": "power-off", "with": {"node": ACTIVE_NODE_NOW}, "at": 5, "for": 5})
+    assert [sorted(impact.lost) for impact in generator.footprint(action, 60).impacts] == [["rs-01"], ["rs-02"]]
+
+
+def test_a_service_is_never_moved_to_the_active_node(web):
+    """Regression: three of the nine hours of a soak test were inconclusive."""
+    generator = ScheduleGenerator(web, Profile(ground="any", faults={"move": 1, "ban": 1}, moving=1))
+    generated = {(action.fault, action.parameters["node"]) for seed in range(20)
+             for action in generator.generate(seed, 60).actions}
+    assert generated == {("move", "rs-01"), ("move", "rs-02"), ("ban", ACTIVE_NODE_NOW)}
+
+
+def test_the_first_action_does_not_move_a_service_to_its_initial_node(web):
+    """Regression: the action was skipped, which made one episode in a hundred inconclusive."""
+    generator = ScheduleGenerator(web, Profile(ground="any", faults={"move": 1}))
+    generated = [[action.parameters["node"] for action in generator.generate(seed, 60.0).actions] for seed in range(40)]
+    assert {nodes[0] for nodes in generated} == {"rs-02"} and any("rs-01" in nodes for nodes in generated)
+
+
+def test_an_anchored_action_counts_as_active_throughout(web):
+    action = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "after": "fencing starts",
+                                    "for": 5})
+    footprint = ScheduleGenerator(web, load_profile("power")).footprint(action, 60)
+    assert footprint.begin_s == 0 and footprint.overlaps(Footprint(500, 501, 502, ()))
+
+
+def test_numbers_stay_within_their_limits(web):
+    for seed in range(60):
+        for action in ScheduleGenerator(web, load_profile("everything")).generate(seed, 60).actions:
+            if ACTIVE_NODE_NOW not in action.parameters.values():
+                make_fault(action.fault, **action.parameters)
+
+
+def test_a_profile_without_applicable_faults_is_refused(web):
+    with pytest.raises(FaultError, match="no fault of the profile mine applies to the topology web-iscsi"):
+        ScheduleGenerator(web, Profile(families={"drbd": 1}), title="mine")
+
+
+def test_preferred_hits_are_generated_more_often(web):
+    generator = ScheduleGenerator(web, load_profile("everything"))
+
+    def prefer(hit: Hit) -> float:
+        return 100.0 if hit.fault == "reset" else 1.0
+    plain, guided = (sum(action.fault == "reset" for seed in range(30) for action in generator.generate(
+        seed, 90, prefer=chosen).actions) for chosen in (None, prefer))
+    assert guided > 2 * max(plain, 1)
+
+
+def test_a_mutated_schedule_starts_like_its_base(web):
+    generator = ScheduleGenerator(web, load_profile("everything"), title="everything")
+    base = generator.generate(3, 120)
+    mutated = [generator.mutate(base, seed) for seed in range(8)]
+    assert len({schedule.key for schedule in mutated}) > 4
+    for schedule in mutated:
+        assert schedule.actions[0] == base.actions[0]
+        check_schedule(schedule, web, "grown")
+    assert dump_schedule(generator.mutate(base, 5)) == dump_schedule(generator.mutate(base, 5))
+
+
+@pytest.mark.parametrize("topology", TOPOLOGIES)
+def test_every_failover_moment_is_a_valid_anchor(topology):
+    loaded = load_topology(topology)
+    for service in loaded.services:
+        for moment in failover_moments(loaded, service):
+            assert callable(anchor_predicate(moment.text, lambda phrase: phrase.removeprefix("node ")))
+
+
+def test_the_shipped_profiles_generate_actions_on_different_topologies():
+    for topology, profile in itertools.product(("web-iscsi", "ledger-drbd", "lvs-keepalived", "web-nfs-heartbeat"),
+                                               sorted(known_profiles())):
+        generator = ScheduleGenerator(load_topology(topology), load_profile(profile), title=profile)
+        assert generator.generate(1, 120).actions or generator.generate(2, 120).actions, (topology, profile)
+
+
+def test_a_kernel_service_is_never_stopped_by_a_signal():
+    generator = ScheduleGenerator(load_topology("ha-nfs"), load_profile("everything"))
+    generated = {action.fault for seed in range(200) for action in generator.generate(seed, 120).actions}
+    assert "service-kill" in generated and "service-stop" not in generated
+
+
+def test_a_fault_that_is_never_generated_has_a_comment_with_the_reason():
+    unexplained = [name for name in FAULTS if getattr(FAULTS.get(name), "chaos_samples", None) == ()
+              and "# never drawn: " not in inspect.getsource(FAULTS.get(name))]
+    assert unexplained == []
