@@ -1,7 +1,7 @@
-"""A cluster without machines, for the supervisor's tests: it does what its topology's description says.
+"""A cluster without machines for the supervisor's tests. Its topology's description selects its behaviour.
 
-``fail``: does not come up. ``slow``: comes up until it is stopped. ``die``: kills its own process. ``stuck``:
-can't be taken down.
+``fail``: it does not come up. ``slow``: it keeps starting until it is stopped. ``die``: it kills its own process.
+``stuck``: it cannot be taken down.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from fenceline.model.impact import Impact
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 ROOT = Path(__file__).resolve().parents[1]
-#: What ``launch`` runs instead of the real supervisor: the same one, with this cluster.
+#: The command that ``launch`` runs in tests: the real supervisor with this cluster.
 COMMAND = (
     sys.executable,
     "-c",
@@ -68,10 +68,10 @@ class Itch:
 
 
 class FakeCluster:
-    """What the supervisor and the status need of a cluster."""
+    """The parts of a cluster that the supervisor and ``status`` use."""
 
-    def __init__(self, topology: Any, log: Any, consoles: Path, order: Any, say: Any) -> None:
-        self.topology, self.log, self.consoles, self.say = topology, log, consoles, say
+    def __init__(self, topology: Any, log: Any, consoles: Path, spec: Any, log_progress: Any) -> None:
+        self.topology, self.log, self.consoles, self.log_progress = topology, log, consoles, log_progress
         self.clock = log.clock
         self.identity = "0badcafe"
         self.driver = SimpleNamespace(name="fake", slowdown=1.0, boot_time=0.0)
@@ -96,24 +96,24 @@ class FakeCluster:
         self.services = SimpleNamespace(is_answering=lambda service: True)
 
     def up(self) -> None:
-        words = self.topology.description.split()
+        behaviours = self.topology.description.split()
         self.consoles.mkdir(parents=True)
         for node in self.topology.nodes:
             (self.consoles / f"{node}.log").write_text(f"one\ntwo\n{node} login:\n")
         self.folder.mkdir()
         write_access(self.folder, self.topology, SimpleNamespace(public="ssh-ed25519 AAAA"),
                      ["ip", "netns", "exec", "fl-0badcafe"])
-        self.say("machines are booting")
+        self.log_progress("machines are booting")
         try:
-            if "fail" in words:
+            if "fail" in behaviours:
                 raise ClusterError(
-                    "it was not whole within 1 s: rs-01 has not joined", "last lines:\n  panic"
+                    "the cluster was not healthy within 1 s: rs-01 has not joined", "last lines:\n  panic"
                 )
-            if "die" in words:
+            if "die" in behaviours:
                 os.kill(os.getpid(), signal.SIGKILL)
-            while "slow" in words:
+            while "slow" in behaviours:
                 time.sleep(0.05)
-                self.say("still booting")
+                self.log_progress("still booting")
         except BaseException:
             self.down()
             raise
@@ -150,5 +150,5 @@ class FakeCluster:
 
 
 def main() -> int:
-    """The supervisor's process with this cluster."""
+    """Run the supervisor with the fake cluster."""
     return supervisor.main(FakeCluster)

@@ -1,4 +1,4 @@
-"""The command's words, errors and exit statuses."""
+"""The command line: arguments, errors and exit statuses."""
 
 from __future__ import annotations
 
@@ -28,14 +28,14 @@ from tests.fakecluster import ROOT
 
 
 @pytest.fixture(autouse=True)
-def own_folders(tmp_path, monkeypatch):
+def private_folders(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_STATE", str(tmp_path / "state"))
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
     monkeypatch.delenv("FENCELINE_DEBUG", raising=False)
 
 
-def words_of(parser, prefix=()):
-    """Every command's words."""
+def subcommands(parser, prefix=()):
+    """Yield each command and subcommand as a tuple of names."""
     for action in parser._actions:
         if (
             getattr(action, "choices", None)
@@ -44,17 +44,17 @@ def words_of(parser, prefix=()):
         ):
             for name, sub in action.choices.items():
                 yield (*prefix, name)
-                yield from words_of(sub, (*prefix, name))
+                yield from subcommands(sub, (*prefix, name))
 
 
-ALL_WORDS = sorted(words_of(make_parser()))
+ALL_COMMANDS = sorted(subcommands(make_parser()))
 
 
-# -- words ---------------------------------------------------------------------------------------------------
+# -- arguments -----------------------------------------------------------------------------------------------
 
 
-def test_every_promised_command_is_there():
-    assert set(ALL_WORDS) == {
+def test_the_set_of_commands():
+    assert set(ALL_COMMANDS) == {
         ("doctor",),
         ("import",),
         ("adopt",),
@@ -108,17 +108,17 @@ def test_every_promised_command_is_there():
     }
 
 
-@pytest.mark.parametrize("words", [
+@pytest.mark.parametrize("arguments", [
     "fault inject {} network-cut node=a networks=b", "fault inject network-cut {} node=a networks=b",
     "fault inject network-cut node=a {} networks=b", "fault inject network-cut node=a networks=b {}"])
 @pytest.mark.parametrize("option", ["-c web", "--cluster web", "--cluster=web", "-c web --json", "--json -c web"])
-def test_options_go_anywhere(words, option):
-    args = make_parser().parse_args(words.format(option).split())
+def test_options_go_anywhere(arguments, option):
+    args = make_parser().parse_args(arguments.format(option).split())
     assert (args.name, args.parameters, args.cluster) == ("network-cut", ["node=a", "networks=b"], "web")
     assert args.json is ("--json" in option)
 
 
-@pytest.mark.parametrize(("words", "wanted"), [
+@pytest.mark.parametrize(("arguments", "expected"), [
     ("fault inject maintenance -c web", {"name": "maintenance", "parameters": [], "cluster": "web"}),
     ("fault heal -c web 3", {"fault": "3", "cluster": "web"}),
     ("fault heal 3 -c web", {"fault": "3", "cluster": "web"}),
@@ -127,31 +127,31 @@ def test_options_go_anywhere(words, option):
     ("status --json web", {"cluster": "web", "json": True}), ("down --all", {"all": True, "cluster": None}),
     ("ssh -c web rs-01 ls -c x", {"cluster": "web", "node": "rs-01", "command": ["ls", "-c", "x"]}),
 ])
-def test_words_between_options(words, wanted):
-    args = vars(make_parser().parse_args(words.split()))
-    assert {key: args[key] for key in wanted} == wanted
+def test_positional_arguments_between_options(arguments, expected):
+    args = vars(make_parser().parse_args(arguments.split()))
+    assert {key: args[key] for key in expected} == expected
 
 
-@pytest.mark.parametrize("words", ["fault inject", "fault inject -c web", "fault inject a=b -x", "fault heal 1 2",
+@pytest.mark.parametrize("arguments", ["fault inject", "fault inject -c web", "fault inject a=b -x", "fault heal 1 2",
                                    "console"])
-def test_what_is_no_command_is_still_refused(words, capsys):
-    with pytest.raises(SystemExit) as ended:
-        make_parser().parse_args(words.split())
-    assert ended.value.code == 2 and "KEY=VALUE" not in capsys.readouterr().err.split("error:")[1]
+def test_an_incomplete_command_is_refused(arguments, capsys):
+    with pytest.raises(SystemExit) as exit_info:
+        make_parser().parse_args(arguments.split())
+    assert exit_info.value.code == 2 and "KEY=VALUE" not in capsys.readouterr().err.split("error:")[1]
 
 
-@pytest.mark.parametrize("words", [(), *ALL_WORDS], ids=" ".join)
-def test_help_is_there_for_every_command(words, capsys):
-    with pytest.raises(SystemExit) as ended:
-        main([*words, "--help"])
-    assert ended.value.code == 0
-    said = capsys.readouterr().out
-    assert said.startswith(f"usage: {' '.join(['fenceline', *words])}")
-    assert "None" not in said
+@pytest.mark.parametrize("arguments", [(), *ALL_COMMANDS], ids=" ".join)
+def test_every_command_has_help(arguments, capsys):
+    with pytest.raises(SystemExit) as exit_info:
+        main([*arguments, "--help"])
+    assert exit_info.value.code == 0
+    output = capsys.readouterr().out
+    assert output.startswith(f"usage: {' '.join(['fenceline', *arguments])}")
+    assert "None" not in output
 
 
 @pytest.mark.parametrize(
-    "words",
+    "arguments",
     [
         [],
         ["nonsense"],
@@ -164,40 +164,40 @@ def test_help_is_there_for_every_command(words, capsys):
     ],
     ids=" ".join,
 )
-def test_wrong_words_are_a_usage_error(words, capsys):
-    with pytest.raises(SystemExit) as ended:
-        main(words)
-    assert ended.value.code == 2
+def test_wrong_arguments_are_a_usage_error(arguments, capsys):
+    with pytest.raises(SystemExit) as exit_info:
+        main(arguments)
+    assert exit_info.value.code == 2
     assert "usage: fenceline" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("words", ["reap now", "fault heal 1 2", "chaos run web --nonsense"])
-def test_words_too_many_are_answered_with_the_commands_own_usage(words, capsys):
-    with pytest.raises(SystemExit) as ended:
-        main(words.split())
-    command = " ".join(words.split()[:-1]).removesuffix(" web").removesuffix(" 1")
-    assert ended.value.code == 2 and capsys.readouterr().err.startswith(f"usage: fenceline {command} [")
+@pytest.mark.parametrize("arguments", ["reap now", "fault heal 1 2", "chaos run web --nonsense"])
+def test_extra_arguments_show_the_usage_of_the_subcommand(arguments, capsys):
+    with pytest.raises(SystemExit) as exit_info:
+        main(arguments.split())
+    command = " ".join(arguments.split()[:-1]).removesuffix(" web").removesuffix(" 1")
+    assert exit_info.value.code == 2 and capsys.readouterr().err.startswith(f"usage: fenceline {command} [")
 
 
 @pytest.mark.parametrize(
-    "words",
-    [words for words in ALL_WORDS if words not in [("image",), ("kernel",), ("fault",), ("topology",), ("chaos",)]],
+    "arguments",
+    [arguments for arguments in ALL_COMMANDS if arguments not in [("image",), ("kernel",), ("fault",), ("topology",), ("chaos",)]],
     ids=" ".join,
 )
-def test_every_command_leads_to_a_function(words):
+def test_every_command_leads_to_a_function(arguments):
     rest = {"up": ["t"], "ssh": ["n"], "console": ["n"], "judge": ["r"], "inject": ["f"], "check": ["f"],
             "compare": ["a", "b"], "import": ["a", "b"], "run": ["t"], "chaos replay": ["s"],
             "replay": ["r", "--until", "1s"], "sweep": ["s", "--fault", "hang"],
             "shrink": ["s"], "nightly": ["p"], "worker": ["tcp://x:1"], "adopt": ["f"],
             "scheduler": ["tls://x:1"], "certificates": ["d"],
             "cp": ["n:/a", "b"], "step": ["1s"], "note": ["begin", "n"]}
-    args = make_parser().parse_args([*words, *rest.get(" ".join(words), rest.get(words[-1], []))])
+    args = make_parser().parse_args([*arguments, *rest.get(" ".join(arguments), rest.get(arguments[-1], []))])
     cell = dict(zip(args.run.__code__.co_freevars, args.run.__closure__, strict=True))
     module = __import__(f"fenceline.cli.commands.{cell['module'].cell_contents}", fromlist=["x"])
     assert callable(getattr(module, cell["function"].cell_contents))
 
 
-def test_the_options_of_a_command_on_a_node_are_its_own():
+def test_options_after_the_node_belong_to_the_remote_command():
     args = make_parser().parse_args(["ssh", "-c", "web", "rs-01", "ls", "-l", "--cluster"])
     assert (args.cluster, args.node, args.command) == ("web", "rs-01", ["ls", "-l", "--cluster"])
 
@@ -206,7 +206,7 @@ def test_the_options_of_a_command_on_a_node_are_its_own():
 
 
 @pytest.mark.parametrize(
-    ("words", "status", "error"),
+    ("arguments", "status", "error"),
     [
         (["status"], 1, "no cluster is up; bring one up: fenceline up TOPOLOGY"),
         (["status", "web"], 1, "no cluster 'web' is up"),
@@ -230,8 +230,8 @@ def test_the_options_of_a_command_on_a_node_are_its_own():
         (["up", "nonsense"], 2, "no topology 'nonsense'"),
         (["up", "web-iscsi", "--name", "a b"], 1, "'a b' is not a valid cluster name"),
         (["topology", "check", "nonsense"], 2, "no topology 'nonsense'"),
-        (["topology", "check", __file__], 2, "test_cli.py: a topology's file ends in .yaml or .yml"),
-        # 1 is an answer of these: what goes wrong is none
+        (["topology", "check", __file__], 2, "test_cli.py: the name of a topology file must end in .yaml or .yml"),
+        # For these commands 1 is a result, so an error must exit with 2.
         (["compare", "nowhere", "b"], 2, "nowhere: no such history or folder of runs"),
         (["compare", __file__, "b"], 2, "test_cli.py: not a history: file is not a database"),
         (["chaos", "replay", str(ROOT / "docs")], 2, "docs: contains neither a schedule nor a run: name a"),
@@ -245,16 +245,16 @@ def test_the_options_of_a_command_on_a_node_are_its_own():
     ],
     ids=lambda value: " ".join(value) if isinstance(value, list) else None,
 )
-def test_errors_are_one_line_with_the_way_out(words, status, error, capsys):
-    assert main(words) == status
-    said = capsys.readouterr()
-    assert said.out == ""
-    assert said.err.startswith("fenceline: ") and said.err.count("\n") == 1
-    assert error in said.err
+def test_an_error_is_one_line_that_says_what_to_do(arguments, status, error, capsys):
+    assert main(arguments) == status
+    output = capsys.readouterr()
+    assert output.out == ""
+    assert output.err.startswith("fenceline: ") and output.err.count("\n") == 1
+    assert error in output.err
 
 
-def test_a_drawn_schedule_finds_its_topology_again(tmp_path, capsys):
-    """Seen: a soak on a file elsewhere ended with "no topology 'web-site'", before its first episode."""
+def test_a_generated_schedule_finds_its_topology_file(tmp_path, capsys):
+    """Regression: a soak test on a topology outside the project failed with "no topology 'web-site'"."""
     path = tmp_path / "site.yaml"
     path.write_text(find_topology("web-iscsi").read_text())
     assert main(["chaos", "run", str(path), "--seed", "1", "--dry-run"]) == 0
@@ -262,11 +262,11 @@ def test_a_drawn_schedule_finds_its_topology_again(tmp_path, capsys):
 
 
 @pytest.mark.parametrize(("command", "status"), [("report", 1), ("matrix", 2)])
-def test_without_runs_there_is_no_page_of_them(tmp_path, monkeypatch, capsys, command, status):
+def test_without_runs_no_report_is_written(tmp_path, monkeypatch, capsys, command, status):
     monkeypatch.chdir(tmp_path)
     assert main([command]) == status
-    assert capsys.readouterr().err == (f"fenceline: no finished runs in {tmp_path}/reports/runs: make some with "
-                                       "pytest, or name their folder with --runs-dir\n")
+    assert capsys.readouterr().err == (f"fenceline: no finished runs in {tmp_path}/reports/runs: run "
+                                       "pytest first, or name their folder with --runs-dir\n")
     assert not (tmp_path / "reports").exists()
 
 
@@ -277,8 +277,8 @@ def test_a_history_without_episodes_has_no_coverage(tmp_path, capsys):
     assert "it has no episodes yet: fenceline chaos run adds some" in capsys.readouterr().err
 
 
-def test_a_driver_that_cannot_be_imported_is_an_error_like_others(monkeypatch, capsys):
-    """Which drivers there are is asked for before the words are understood."""
+def test_a_driver_that_cannot_be_imported_is_an_ordinary_error(monkeypatch, capsys):
+    """The drivers are listed before the arguments are parsed."""
     def make():
         raise HostError("the driver plug-in 'odd' can't be imported")
     monkeypatch.setattr(cli, "make_parser", make)
@@ -286,29 +286,29 @@ def test_a_driver_that_cannot_be_imported_is_an_error_like_others(monkeypatch, c
     assert capsys.readouterr().err == "fenceline: the driver plug-in 'odd' can't be imported\n"
 
 
-def test_what_was_interrupted_proved_less_than_was_asked_for(tmp_path, monkeypatch, capsys):
-    """All that it had played was well, and a script that asks its exit status must not take that for the whole."""
-    answers = iter([Outcome(Verdict.PASS, "every promise was kept", folder="x")])
+def test_an_interrupted_chaos_run_exits_with_130(tmp_path, monkeypatch, capsys):
+    """The finished episodes passed, but a script must not take that for a complete run."""
+    answers = iter([Outcome(Verdict.PASS, "all invariants hold", folder="x")])
 
-    def play(schedule, origin):
+    def run_episode(schedule, origin):
         for outcome in answers:
             return outcome
         raise KeyboardInterrupt
 
     @contextlib.contextmanager
-    def stage(*_, **__):
-        yield SimpleNamespace(run=play)
+    def fake_runner(*_, **__):
+        yield SimpleNamespace(run=run_episode)
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(chaos, "console_runner", stage)
+    monkeypatch.setattr(chaos, "console_runner", fake_runner)
     assert main(["chaos", "run", "web-iscsi", "--for", "1h"]) == 130
     assert "1 episodes: 1 PASS" in capsys.readouterr().out
 
 
-def test_a_mistake_in_fenceline_is_no_traceback_unless_asked_for(monkeypatch, capsys):
+def test_an_internal_error_shows_a_traceback_only_on_request(monkeypatch, capsys):
     monkeypatch.setattr(control, "find", lambda *_: 1 / 0)
     assert main(["status"]) == 1
-    said = capsys.readouterr().err
-    assert "internal error: ZeroDivisionError" in said and "Traceback" not in said
+    output = capsys.readouterr().err
+    assert "internal error: ZeroDivisionError" in output and "Traceback" not in output
     monkeypatch.setenv("FENCELINE_DEBUG", "1")
     with pytest.raises(ZeroDivisionError):
         main(["status"])
@@ -323,13 +323,13 @@ def test_ctrl_c_is_130(monkeypatch, capsys):
     assert capsys.readouterr().err == "fenceline: interrupted\n"
 
 
-def test_who_has_closed_its_output_gets_none(monkeypatch, capsys):
+def test_a_closed_stdout_is_not_an_error(monkeypatch, capsys):
     monkeypatch.setattr(sys, "stdout", None)
     assert main(["topology", "list"]) == 0
     assert capsys.readouterr().err == ""
 
 
-def test_a_reader_that_has_enough_is_no_error():
+def test_a_broken_pipe_is_not_an_error():
     done = subprocess.run(
         f"{sys.executable} -m fenceline.cli topology schema | head -n 1",
         shell=True,
@@ -341,7 +341,7 @@ def test_a_reader_that_has_enough_is_no_error():
     assert (done.stdout, done.stderr) == ("{\n", "")
 
 
-def test_a_folder_that_cannot_be_written_is_said(tmp_path, capsys):
+def test_an_unwritable_runs_folder_is_reported(tmp_path, capsys):
     (tmp_path / "file").write_text("")
     assert main(["up", "web-iscsi", "--runs-dir", str(tmp_path / "file")]) == 1
     assert "--runs-dir" in capsys.readouterr().err
@@ -352,40 +352,40 @@ def test_a_folder_that_cannot_be_written_is_said(tmp_path, capsys):
 
 def test_every_fault_is_listed_and_each_of_its_parameters_explained(capsys):
     assert main(["fault", "list"]) == 0
-    said = capsys.readouterr().out
-    listed = {line.split()[0] for line in said.splitlines() if line and not line[0].isspace()}
+    output = capsys.readouterr().out
+    listed = {line.split()[0] for line in output.splitlines() if line and not line[0].isspace()}
     for name, cls in FAULTS.items():
         assert name in listed
         for parameter in types_of(cls):
-            assert f"      {parameter}: {help_of(cls, parameter)}\n" in said
+            assert f"      {parameter}: {help_of(cls, parameter)}\n" in output
 
 
-def test_a_fault_is_told_in_whole_sentences_and_found_by_a_word(capsys):
+def test_faults_are_described_in_full_sentences_and_can_be_filtered(capsys):
     assert main(["fault", "list", "cut-one"]) == 0
-    said = capsys.readouterr().out
-    assert said.splitlines()[2].endswith("the last one first.") and "power-off" not in said
+    output = capsys.readouterr().out
+    assert output.splitlines()[2].endswith("the last one first.") and "power-off" not in output
     for cls in FAULTS.values():
-        told = [line for line in fault_commands.describe(cls)[1:] if not line.startswith("      ")]
-        assert told[-1].endswith("."), told
+        lines = [line for line in fault_commands.describe(cls)[1:] if not line.startswith("      ")]
+        assert lines[-1].endswith("."), lines
     assert main(["fault", "list", "sectors"]) == 0
     assert "first: a whole number, the first of them, from 1 on\n" in capsys.readouterr().out
     assert main(["fault", "list", "nonsense"]) == 1
     assert "no fault has 'nonsense' in its name" in capsys.readouterr().err
 
 
-def test_words_become_parameters_of_the_declared_types():
+def test_arguments_become_parameters_of_the_declared_types():
     cut = FAULTS["cut-one-by-one"]
     assert fault_commands.parameters_of(cut, ["nodes=a,b", "networks=x", "interval=500ms"]) == {
         "nodes": ("a", "b"), "networks": ("x",), "interval": 0.5}
-    for words, said in (
+    for arguments, message in (
         (["nodes=a,b", "networks="], "'networks=' is not key=value"),
         (["nodes=a,b"], "needs networks"),
         (["nodes=a,b", "networks=x", "interval=soon"], "interval: 'soon' is not a duration"),
         (["nodes=a", "nodes=b"], "nodes is given twice"),
         (["node=a"], "'node=a' is not key=value with a parameter of cut-one-by-one; write: cut-one-by-one nodes=NODES"),
     ):
-        with pytest.raises(FaultError, match=said):
-            fault_commands.parameters_of(cut, words)
+        with pytest.raises(FaultError, match=message):
+            fault_commands.parameters_of(cut, arguments)
 
 
 def test_topologies_are_checked_listed_and_described(tmp_path, capsys):
@@ -398,17 +398,17 @@ def test_topologies_are_checked_listed_and_described(tmp_path, capsys):
     bad = tmp_path / "bad.yaml"
     bad.write_text("name: bad\nnodes: {a: {memory: lots}}\nnetworks: {n: {role: x, subnet: 10.0.0.0/24}}\n")
     assert main(["topology", "check", str(bad)]) == 2
-    said = capsys.readouterr().err
-    assert "nodes.a.memory" in said and "networks.n.role" in said
+    output = capsys.readouterr().err
+    assert "nodes.a.memory" in output and "networks.n.role" in output
     assert main(["topology", "check", str(bad), "web-iscsi"]) == 2
     both = capsys.readouterr()
-    assert "2 cluster nodes" in both.out and both.err == said
+    assert "2 cluster nodes" in both.out and both.err == output
 
 
 # -- reap ----------------------------------------------------------------------------------------------------
 
 
-def test_reap_removes_what_the_dead_left_and_says_so(tmp_path, capsys):
+def test_reap_removes_and_lists_the_leftovers_of_dead_runs(tmp_path, capsys):
     assert main(["reap"]) == 0
     assert capsys.readouterr().out == "nothing to remove\n"
     journals = tmp_path / "state" / "journal"
@@ -421,8 +421,8 @@ def test_reap_removes_what_the_dead_left_and_says_so(tmp_path, capsys):
     (tmp_path / "state" / "clusters" / "web.lock").touch()
     (tmp_path / "state" / "clusters" / "web.sock").touch()
     assert main(["reap"]) == 0
-    said = capsys.readouterr().out
-    assert f"removed 0badcafe: folder {folder}" in said and "removed cluster web" in said
+    output = capsys.readouterr().out
+    assert f"removed 0badcafe: folder {folder}" in output and "removed cluster web" in output
     assert not folder.exists() and not list((tmp_path / "state" / "clusters").iterdir())
 
 

@@ -1,4 +1,4 @@
-"""The command on a cluster without machines, from up to down."""
+"""The cluster commands from ``up`` to ``down``, with a cluster that has no machines."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.fakecluster import COMMAND, ROOT
 
 
 @pytest.fixture(autouse=True)
-def own_state(tmp_path, monkeypatch):
+def private_state(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_STATE", str(tmp_path / "state"))
     monkeypatch.delenv("FENCELINE_DEBUG", raising=False)
 
@@ -26,7 +26,7 @@ def fake_clusters(monkeypatch):
     import fenceline.lab.launch
 
     real = fenceline.lab.launch.launch
-    monkeypatch.setattr(fenceline.lab.launch, "launch", lambda order, say: real(order, say, COMMAND))
+    monkeypatch.setattr(fenceline.lab.launch, "launch", lambda spec, log_progress: real(spec, log_progress, COMMAND))
     handlers = {number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)}
     yield
     for number, handler in handlers.items():
@@ -36,7 +36,7 @@ def fake_clusters(monkeypatch):
             os.kill(entry.pid, signal.SIGTERM)
 
 
-def test_in_virtual_time_a_cluster_waits_for_who_asks_something_of_it(fake_clusters, tmp_path, capsys, monkeypatch):
+def test_a_cluster_in_virtual_time_advances_only_during_commands(fake_clusters, tmp_path, capsys, monkeypatch):
     assert main(["up", "web-iscsi", "--driver=virtual", "--runs-dir", str(tmp_path / "runs")]) == 0
     assert "`fenceline step 10s`" in capsys.readouterr().out
     assert main(["step", "2s"]) == 0 and main(["step", "500ms"]) == 0
@@ -54,25 +54,25 @@ def test_in_virtual_time_a_cluster_waits_for_who_asks_something_of_it(fake_clust
 
 def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch):
     assert main(["up", "web-iscsi", "--runs-dir", str(tmp_path / "runs")]) == 0
-    said = capsys.readouterr()
-    assert "web-iscsi is up after" in said.out and "fenceline fault list" in said.out
-    assert "machines are booting" in said.err
+    output = capsys.readouterr()
+    assert "web-iscsi is up after" in output.out and "fenceline fault list" in output.out
+    assert "machines are booting" in output.err
 
     assert main(["up", "web-iscsi"]) == 1
     assert "is up already" in capsys.readouterr().err
 
     assert main(["step", "1s"]) == 1 and "runs in real time" in capsys.readouterr().err
     assert main(["status"]) == 0
-    said = capsys.readouterr().out
-    for words in (
+    output = capsys.readouterr().out
+    for expected in (
         "quorum: yes; DC: rs-01",
         "rs-02   on     online, standby  yes: rs-01, rs-02",
         "storage host",
         "web      rs-01  192.168.98.244  rs-01        yes",
-        "faults in force: none",
+        "active faults: none",
         "outages: none",
     ):
-        assert words in said
+        assert expected in output
     assert main(["status", "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["services"][0]["owner"] == "rs-01"
 
@@ -83,7 +83,7 @@ def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch)
     assert main(["fault", "heal", "1"]) == 0
     assert "healed 1: itch" in capsys.readouterr().out
     assert main(["fault", "heal"]) == 0
-    assert capsys.readouterr().out == "no fault is in force\n"
+    assert capsys.readouterr().out == "no fault is active\n"
 
     assert main(["console", "rs-01", "-n", "2"]) == 0
     assert capsys.readouterr().out == "two\nrs-01 login:\n"
@@ -91,21 +91,21 @@ def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch)
     assert "there are rs-01, rs-02, san-01" in capsys.readouterr().err
 
     ran = []
-    monkeypatch.setattr(tools, "_exec", lambda words, more=None: ran.append((words, more or {})))
+    monkeypatch.setattr(tools, "_exec", lambda arguments, environment=None: ran.append((arguments, environment or {})))
     monkeypatch.setattr(tools.shutil, "which", lambda *_, **__: "/usr/bin/x")
     main(["ssh", "rs-02", "--", "uname", "-r"])
     folder = control.find(None).folder
     assert ran[0][0][:3] == ["ssh", "-F", f"{folder}/ssh_config"] and ran[0][0][-3:] == ["rs-02", "uname", "-r"]
     main(["exec", "--", "ansible", "-m", "ping"])
-    words, told = ran[1]
-    assert words[0] == f"{folder}/enter" and words[-4:] == [folder, "ansible", "-m", "ping"]
-    assert told["FENCELINE_NODES"] == "rs-01 rs-02" and told["FENCELINE_STORAGE_NODES"] == "san-01"
-    assert told["FENCELINE_MACHINES"] == "rs-01 rs-02 san-01" and told["FENCELINE_CLUSTER"] == "web-iscsi"
+    arguments, environment = ran[1]
+    assert arguments[0] == f"{folder}/enter" and arguments[-4:] == [folder, "ansible", "-m", "ping"]
+    assert environment["FENCELINE_NODES"] == "rs-01 rs-02" and environment["FENCELINE_STORAGE_NODES"] == "san-01"
+    assert environment["FENCELINE_MACHINES"] == "rs-01 rs-02 san-01" and environment["FENCELINE_CLUSTER"] == "web-iscsi"
     main(["cp", "rs-01:/var/log/x", "y", "z"])
     assert ran[2][0][0] == "scp" and ran[2][0][-3:] == ["rs-01:/var/log/x", "y", "z"]
-    for words, said in ((["cp", "a", "b"], "NODE:PATH"), (["cp", "rs-09:/x", "b"], "no node 'rs-09'"),
+    for arguments, expected in ((["cp", "a", "b"], "NODE:PATH"), (["cp", "rs-09:/x", "b"], "no node 'rs-09'"),
                         (["ssh", "rs-09"], "there are rs-01, rs-02, san-01")):
-        assert main(words) == 1 and said in capsys.readouterr().err
+        assert main(arguments) == 1 and expected in capsys.readouterr().err
     assert len(ran) == 3
     assert main(["inventory"]) == 0
     hosts = json.loads(capsys.readouterr().out)["all"]
@@ -114,25 +114,25 @@ def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch)
     assert main(["ssh-config"]) == 0 and "Host rs-01\n" in capsys.readouterr().out
 
     assert main(["status", "--json"]) == 0
-    told = json.loads(capsys.readouterr().out)
-    assert told["nodes"][0]["bmc"] == {"address": "10.71.4.111", "port": 623, "user": "fenceline", "password": "secret"}
-    assert told["nodes"][2]["bmc"] is None
-    assert told["free_addresses"]["service"] == {"first": "192.168.98.128", "last": "192.168.98.239"}
+    status = json.loads(capsys.readouterr().out)
+    assert status["nodes"][0]["bmc"] == {"address": "10.71.4.111", "port": 623, "user": "fenceline", "password": "secret"}
+    assert status["nodes"][2]["bmc"] is None
+    assert status["free_addresses"]["service"] == {"first": "192.168.98.128", "last": "192.168.98.239"}
 
     assert main(["note", "begin", "cts-lab"]) == 0 and "cts-lab begins" in capsys.readouterr().out
     assert main(["note", "begin", "cts-lab"]) == 1 and "has begun already" in capsys.readouterr().err
-    assert main(["note", "end", "ansible"]) == 1 and "at work: cts-lab" in capsys.readouterr().err
+    assert main(["note", "end", "ansible"]) == 1 and "open notes: cts-lab" in capsys.readouterr().err
     assert main(["status", "--json"]) == 0 and json.loads(capsys.readouterr().out)["notes"] == ["cts-lab"]
     assert main(["note", "end", "cts-lab"]) == 0 and "cts-lab has ended" in capsys.readouterr().out
 
     assert main(["down"]) == 0
-    said = capsys.readouterr().out
-    assert "web-iscsi has been taken down" in said and "verdict " in said and "fenceline judge" in said
+    output = capsys.readouterr().out
+    assert "web-iscsi has been taken down" in output and "verdict " in output and "fenceline judge" in output
     assert main(["down", "--all"]) == 0
     assert capsys.readouterr().out == "no cluster is up\n"
 
 
-def test_what_is_left_at_the_end_is_said(fake_clusters, tmp_path, capsys):
+def test_down_reports_what_it_could_not_remove(fake_clusters, tmp_path, capsys):
     raw = (ROOT / "topologies" / "web-iscsi.yaml").read_text().replace("description:", "description: stuck #")
     (tmp_path / "stuck.yaml").write_text(raw)
     assert main(["up", str(tmp_path / "stuck.yaml"), "--runs-dir", str(tmp_path)]) == 0
@@ -140,10 +140,10 @@ def test_what_is_left_at_the_end_is_said(fake_clusters, tmp_path, capsys):
     assert "not removed: rs-01 survives SIGKILL; try `fenceline reap`" in capsys.readouterr().err
 
 
-def test_up_that_fails_shows_the_console_and_where_the_run_is(fake_clusters, tmp_path, capsys):
+def test_a_failed_up_shows_the_console_and_the_run_folder(fake_clusters, tmp_path, capsys):
     raw = (ROOT / "topologies" / "web-iscsi.yaml").read_text().replace("description:", "description: fail #")
     (tmp_path / "fail.yaml").write_text(raw)
     assert main(["up", str(tmp_path / "fail.yaml"), "--runs-dir", str(tmp_path)]) == 1
-    said = capsys.readouterr().err
-    assert "fenceline: it was not whole within 1 s: rs-01 has not joined\n  last lines:\n    panic" in said
-    assert "run folder:" in said and "Traceback" not in said
+    output = capsys.readouterr().err
+    assert "fenceline: the cluster was not healthy within 1 s: rs-01 has not joined\n  last lines:\n    panic" in output
+    assert "run folder:" in output and "Traceback" not in output

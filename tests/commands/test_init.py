@@ -1,4 +1,5 @@
-"""What ``fenceline init`` makes works as it is: it is collected and run, and what its CI files call is there."""
+"""The project that ``fenceline init`` creates works unchanged: its feature runs, and its CI files call valid commands.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +23,7 @@ from fenceline.host.packages import host_packages
 from fenceline.model.load import load_topology
 from tests.scenario.test_plugin import CHECKOUT, CONFTEST
 
-#: A fake cluster has no cable that could be cut: its scenario ends there, and waits for no fencing that can't come.
+#: A fake cluster has no cables. Fail at that step, so that the scenario does not wait for fencing.
 NO_CABLES = """
 from fenceline.faults.network.cables import NetworkCut
 
@@ -35,10 +36,10 @@ ALWAYS = {"features/first.feature", "topologies/my-web.yaml", "pytest.ini", ".gi
 
 
 @pytest.fixture
-def made(tmp_path, capsys):
-    """Makes a project; its folder."""
-    def make(*words: str) -> Path:
-        assert main(["init", str(tmp_path / "new"), *words]) == 0
+def new_project(tmp_path, capsys):
+    """Return a function that creates a project and returns its folder."""
+    def make(*arguments: str) -> Path:
+        assert main(["init", str(tmp_path / "new"), *arguments]) == 0
         capsys.readouterr()
         return tmp_path / "new"
     return make
@@ -48,64 +49,64 @@ def files(folder: Path) -> set[str]:
     return {str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file()}
 
 
-def ran(folder: Path, command: list[str], **environment: str) -> subprocess.CompletedProcess:
-    """pytest's own ``command`` in the project, on fake clusters: a plugin from outside of it puts them there."""
+def run_pytest(folder: Path, command: list[str], **environment: str) -> subprocess.CompletedProcess:
+    """Run pytest with the arguments ``command`` in the project. A plugin outside the project supplies fake clusters."""
     outside = folder.parent / "outside"
     outside.mkdir(exist_ok=True)
     (outside / "fakes_for_init.py").write_text(CONFTEST + NO_CABLES)
-    kept = {key: value for key, value in os.environ.items() if key != "PYTEST_ADDOPTS"}
+    inherited = {key: value for key, value in os.environ.items() if key != "PYTEST_ADDOPTS"}
     return subprocess.run(
         [sys.executable, "-m", "pytest", "-p", "fakes_for_init", *command], cwd=folder, text=True, timeout=600,
-        env={**kept, "PYTHONPATH": f"{outside}:{CHECKOUT}", "FENCELINE_STATE": str(folder.parent / "state"),
+        env={**inherited, "PYTHONPATH": f"{outside}:{CHECKOUT}", "FENCELINE_STATE": str(folder.parent / "state"),
              **environment}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
 
 
 def commands(text: str) -> list[list[str]]:
-    """Every call of ours in a CI file: its words, as a shell splits them."""
-    found = re.findall(r"\b(?:fenceline|pytest) [a-z-][^\n')]*", text)
-    return [shlex.split(line) for line in found if "github.io" not in line]
+    """Return the arguments of each call of fenceline or pytest in a CI file."""
+    calls = re.findall(r"\b(?:fenceline|pytest) [a-z-][^\n')]*", text)
+    return [shlex.split(line) for line in calls if "github.io" not in line]
 
 
-# -- what is made ----------------------------------------------------------------------------------------------
+# -- the files --- ----------------------------------------------------------------------------------------------
 
 
-def test_a_project(made):
-    assert files(made()) == ALWAYS
+def test_a_project(new_project):
+    assert files(new_project()) == ALWAYS
 
 
-@pytest.mark.parametrize("place", CI)
-def test_a_project_with_ci(made, place):
-    folder = made("--ci", place)
-    assert files(folder) == ALWAYS | {CI[place][0], "nightly.yaml"}
-    assert "@" not in re.sub(r"actions/[a-z/-]+@", "", (folder / CI[place][0]).read_text())
+@pytest.mark.parametrize("service", CI)
+def test_a_project_with_ci(new_project, service):
+    folder = new_project("--ci", service)
+    assert files(folder) == ALWAYS | {CI[service][0], "nightly.yaml"}
+    assert "@" not in re.sub(r"actions/[a-z/-]+@", "", (folder / CI[service][0]).read_text())
 
 
-def test_here_if_no_folder_is_named(tmp_path, monkeypatch, capsys):
+def test_the_default_folder_is_the_current_one(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     assert main(["init"]) == 0
-    said = capsys.readouterr()
-    assert files(tmp_path) == ALWAYS == set(said.out.split())
-    assert "fenceline doctor" in said.err
+    output = capsys.readouterr()
+    assert files(tmp_path) == ALWAYS == set(output.out.split())
+    assert "fenceline doctor" in output.err
 
 
 @pytest.mark.parametrize("name", [*sorted(ALWAYS), "Jenkinsfile"])
-def test_nothing_is_written_over(tmp_path, capsys, name):
+def test_nothing_is_overwritten(tmp_path, capsys, name):
     (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).write_text("mine")
     assert main(["init", str(tmp_path), "--ci", "jenkins"]) == 1
-    said = capsys.readouterr().err
-    assert f"{tmp_path} already has {name}; nothing was written" in said and said.count("\n") == 1
+    output = capsys.readouterr().err
+    assert f"{tmp_path} already has {name}; nothing was written" in output and output.count("\n") == 1
     assert files(tmp_path) == {name} and (tmp_path / name).read_text() == "mine"
 
 
-def test_everything_that_is_in_the_way_is_said_at_once(made, capsys):
-    folder = made()
+def test_all_existing_files_are_reported_together(new_project, capsys):
+    folder = new_project()
     assert main(["init", str(folder)]) == 1
-    said = capsys.readouterr().err
-    assert all(name in said for name in ALWAYS)
+    output = capsys.readouterr().err
+    assert all(name in output for name in ALWAYS)
 
 
-def test_settings_of_pytest_are_not_hidden(tmp_path, capsys):
+def test_existing_pytest_settings_are_not_hidden(tmp_path, capsys):
     (tmp_path / "pyproject.toml").write_text("[tool.pytest.ini_options]\naddopts = '-q'\n")
     assert main(["init", str(tmp_path)]) == 1
     assert "pyproject.toml (pytest.ini would hide its pytest settings)" in capsys.readouterr().err
@@ -113,7 +114,7 @@ def test_settings_of_pytest_are_not_hidden(tmp_path, capsys):
     assert main(["init", str(tmp_path)]) == 0
 
 
-def test_a_place_that_is_none(capsys):
+def test_an_unknown_ci_service_is_refused(capsys):
     with pytest.raises(SystemExit):
         main(["init", "--ci", "cron"])
     assert "invalid choice: 'cron'" in capsys.readouterr().err
@@ -122,20 +123,20 @@ def test_a_place_that_is_none(capsys):
 # -- it works --------------------------------------------------------------------------------------------------
 
 
-def test_its_topology_is_web_iscsi_with_more_words(made, monkeypatch, capsys):
-    folder = made()
+def test_its_topology_equals_web_iscsi(new_project, monkeypatch, capsys):
+    folder = new_project()
     monkeypatch.chdir(folder / "features")
     assert main(["topology", "check", "my-web"]) == 0
-    own = load_topology(str(folder / "topologies" / "my-web.yaml"))
-    assert own.model_copy(update={"name": "web-iscsi"}) == load_topology("web-iscsi")
+    topology = load_topology(str(folder / "topologies" / "my-web.yaml"))
+    assert topology.model_copy(update={"name": "web-iscsi"}) == load_topology("web-iscsi")
 
 
-def test_its_feature_is_collected_and_run(made):
-    folder = made()
-    done = ran(folder, ["--collect-only", "-q"])
+def test_its_feature_is_collected_and_run(new_project):
+    folder = new_project()
+    done = run_pytest(folder, ["--collect-only", "-q"])
     assert "features/first.feature::test_heartbeat_cut_triggers_fence_then_relocate" in done.stdout, done.stdout
-    done = ran(folder, ["-q", "--fenceline-driver=uml"])
-    # the fake cluster knows no network that could be cut: what it lacks is a machine, and not a word
+    done = run_pytest(folder, ["-q", "--fenceline-driver=uml"])
+    # It fails because a fake cluster has no cables, and not because a step is unknown.
     assert "no step says" not in done.stdout and "1 failed" in done.stdout, done.stdout
     assert len(list((folder / "reports" / "runs").iterdir())) == 1
 
@@ -143,57 +144,57 @@ def test_its_feature_is_collected_and_run(made):
 # -- CI --------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("place", CI)
-def test_the_commands_of_a_ci_file_are_there(made, place):
-    folder = made("--ci", place)
-    found = commands((folder / CI[place][0]).read_text())
-    ours = [words[1:] for words in found if words[0] == "fenceline"]
-    assert {" ".join(words) for words in ours} >= {"image build", "doctor", "report"}
-    for words in ours:
-        assert callable(make_parser().parse_args([re.sub(r"\$\w+", "77", word) for word in words]).run)
-    assert [words[:3] for words in ours if words[0] == "chaos"] == [["chaos", "nightly", "nightly.yaml"]]
-    runs = [words[1:] for words in found if words[0] == "pytest"]
-    assert len(runs) == 2 and all({"--junitxml=junit.xml", "--alluredir=allure-results"} <= {*words} for words in runs)
-    nightly, = (words for words in runs if any(word.startswith("--fenceline-repeat=") for word in words))
+@pytest.mark.parametrize("service", CI)
+def test_the_commands_of_a_ci_file_are_valid(new_project, service):
+    folder = new_project("--ci", service)
+    calls = commands((folder / CI[service][0]).read_text())
+    ours = [arguments[1:] for arguments in calls if arguments[0] == "fenceline"]
+    assert {" ".join(arguments) for arguments in ours} >= {"image build", "doctor", "report"}
+    for arguments in ours:
+        assert callable(make_parser().parse_args([re.sub(r"\$\w+", "77", word) for word in arguments]).run)
+    assert [arguments[:3] for arguments in ours if arguments[0] == "chaos"] == [["chaos", "nightly", "nightly.yaml"]]
+    runs = [arguments[1:] for arguments in calls if arguments[0] == "pytest"]
+    assert len(runs) == 2 and all({"--junitxml=junit.xml", "--alluredir=allure-results"} <= {*arguments} for arguments in runs)
+    nightly, = (arguments for arguments in runs if any(word.startswith("--fenceline-repeat=") for word in arguments))
     assert any(word.startswith("--fenceline-seed=$") for word in nightly)
 
 
-@pytest.mark.parametrize("place", CI)
-def test_a_night_as_it_stands_there(made, place):
-    folder = made("--ci", place)
-    *_, nightly = (words for words in commands((folder / CI[place][0]).read_text()) if "--fenceline-repeat=5" in words)
-    words = [re.sub(r"\$\w+", "77", word) for word in nightly[1:]]
-    done = ran(folder, [*words, "--fenceline-driver=uml", "-q"])
-    assert "5 failed" in done.stdout, done.stdout  # each on a fake cluster: see above
+@pytest.mark.parametrize("service", CI)
+def test_the_nightly_pytest_command_runs_as_written(new_project, service):
+    folder = new_project("--ci", service)
+    *_, nightly = (arguments for arguments in commands((folder / CI[service][0]).read_text()) if "--fenceline-repeat=5" in arguments)
+    arguments = [re.sub(r"\$\w+", "77", word) for word in nightly[1:]]
+    done = run_pytest(folder, [*arguments, "--fenceline-driver=uml", "-q"])
+    assert "5 failed" in done.stdout, done.stdout  # fake clusters have no cables
     assert (folder / "junit.xml").is_file() and list((folder / "allure-results").glob("*-result.json"))
     runs = list((folder / "reports" / "runs").iterdir())
-    # each repetition has a seed of its own, counted from the one that was given
+    # The repetitions use consecutive seeds, starting at the given one.
     assert sorted(json.loads((run / "run.json").read_text())["seed"] for run in runs) == [77, 78, 79, 80, 81]
 
 
-def test_the_chaos_of_a_night_can_be_drawn(made):
-    folder = made("--ci", "github")
+def test_the_nightly_plan_generates_a_schedule(new_project):
+    folder = new_project("--ci", "github")
     plan = load_plan(folder / "nightly.yaml")
     topology, profile, seed = plan.model_copy(update={"seed": 77}).episode_settings(0)
-    drawn = ScheduleGenerator(load_topology(topology, [folder / "topologies"]), load_profile(profile)).generate(seed, plan.length)
-    assert topology == "my-web" and drawn.actions
+    schedule = ScheduleGenerator(load_topology(topology, [folder / "topologies"]), load_profile(profile)).generate(seed, plan.length)
+    assert topology == "my-web" and schedule.actions
     assert seed != plan.episode_settings(0)[2]
 
 
-def test_github(made):
-    folder = made("--ci", "github")
-    flow = yaml.safe_load((folder / ".github/workflows/fenceline.yml").read_text())
-    assert set(flow[True]) == {"push", "pull_request", "schedule"}  # YAML takes the word "on" for a truth value
-    job = flow["jobs"]["features"]
+def test_github(new_project):
+    folder = new_project("--ci", "github")
+    workflow = yaml.safe_load((folder / ".github/workflows/fenceline.yml").read_text())
+    assert set(workflow[True]) == {"push", "pull_request", "schedule"}  # YAML reads the key "on" as a boolean
+    job = workflow["jobs"]["features"]
     steps = job["steps"]
     assert job["container"]["options"] == "--privileged"
     assert set(host_packages()) <= set(shlex.split(steps[1]["run"]))
-    # in a container github.workspace is the host's path, and actions/cache keeps nothing of a job that failed
+    # In a container, github.workspace is the host's path. actions/cache saves nothing if the job fails.
     assert 'echo "FENCELINE_CACHE=$PWD/.fenceline" >> "$GITHUB_ENV"' in steps[1]["run"]
-    said = [step.get("uses") or step["run"] for step in steps]
-    restored, built, saved = said.index("actions/cache/restore@v4"), said.index("fenceline image build"), said.index(
+    step_names = [step.get("uses") or step["run"] for step in steps]
+    restored, built, saved = step_names.index("actions/cache/restore@v4"), step_names.index("fenceline image build"), step_names.index(
         "actions/cache/save@v4")
-    assert restored < built < saved < next(number for number, words in enumerate(said) if words.startswith("pytest"))
+    assert restored < built < saved < next(number for number, arguments in enumerate(step_names) if arguments.startswith("pytest"))
     cache = steps[restored]["with"]
     assert cache == steps[saved]["with"]
     assert cache["path"] == ".fenceline/images" and "steps.image.outputs.key" in cache["key"]
@@ -201,13 +202,13 @@ def test_github(made):
     assert upload["if"] == "always()" and upload["with"]["path"].split() == ["junit.xml", "allure-results", "reports"]
 
 
-def test_gitlab(made):
-    jobs = yaml.safe_load((made("--ci", "gitlab") / ".gitlab-ci.yml").read_text())
+def test_gitlab(new_project):
+    jobs = yaml.safe_load((new_project("--ci", "gitlab") / ".gitlab-ci.yml").read_text())
     common = jobs[".fenceline"]
     assert set(host_packages()) <= set(shlex.split(common["before_script"][1]))
     assert common["artifacts"]["reports"] == {"junit": "junit.xml"} and common["artifacts"]["when"] == "always"
     assert common["cache"]["paths"] == [".fenceline/images"] and common["cache"]["when"] == "always"
-    # else a push to a branch with a merge request has two pipelines
+    # Otherwise a push to a branch with a merge request starts two pipelines.
     assert jobs["workflow"]["rules"] == [{"if": '$CI_PIPELINE_SOURCE == "merge_request_event"', "when": "never"},
                                          {"when": "always"}]
     rules = {name: jobs[name]["rules"][0]["if"] for name in ("features", "nightly", "chaos")}
@@ -216,11 +217,11 @@ def test_gitlab(made):
     assert all(jobs[name]["extends"] == ".fenceline" for name in rules)
 
 
-def test_jenkins(made):
-    """As far as text goes."""
-    text = (made("--ci", "jenkins") / "Jenkinsfile").read_text()
+def test_jenkins(new_project):
+    """Check the text only, because Jenkins is not installed."""
+    text = (new_project("--ci", "jenkins") / "Jenkinsfile").read_text()
     assert text.count("{") == text.count("}") and text.count("(") == text.count(")")
     assert set(host_packages()) <= set(text.split("install -y")[1].split("'")[0].split())
-    # a workspace stays from one build to the next
+    # Jenkins keeps the workspace between builds.
     assert text.index("rm -rf junit.xml allure-results reports/runs") < text.index("pytest")
     assert "junit 'junit.xml, " in text and "triggers { cron(" in text and "TimerTrigger" in text

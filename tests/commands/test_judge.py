@@ -1,4 +1,4 @@
-"""``fenceline judge``: saved runs, without a cluster."""
+"""``fenceline judge`` judges saved runs without a cluster."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from fenceline.model.load import dump_topology
 from tests.judge.logs import A, B, Log, green, ns
 
 
-def saved(folder: Path, log: Log) -> Path:
+def save_run(folder: Path, log: Log) -> Path:
     folder.mkdir(parents=True)
     (folder / "topology.yaml").write_text(dump_topology(log.topology))
     (folder / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in log.events))
@@ -41,30 +41,30 @@ def silent() -> Log:
         (silent, 4, "UNKNOWN"),
     ],
 )
-def test_judge_exits_by_the_verdict(tmp_path, capsys, log, status, verdict):
-    folder = saved(tmp_path / "run", log())
+def test_the_exit_status_follows_the_verdict(tmp_path, capsys, log, status, verdict):
+    folder = save_run(tmp_path / "run", log())
     assert main(["judge", str(folder)]) == status
     assert capsys.readouterr().out.startswith(f"verdict {verdict}: ")
     assert main(["judge", "run", "--runs-dir", str(tmp_path), "--json"]) == status
     assert json.loads(capsys.readouterr().out)["verdict"] == verdict
 
 
-def test_judge_shows_phases_and_findings_and_leaves_the_run_alone(tmp_path, capsys):
-    folder = saved(tmp_path / "run", failing())
+def test_judge_shows_phases_and_check_results_and_does_not_change_the_run(tmp_path, capsys):
+    folder = save_run(tmp_path / "run", failing())
     (folder / "verdict.json").write_text('{"verdict": "PASS"}')
     main(["judge", str(folder)])
-    said = capsys.readouterr()
-    for word in (
+    output = capsys.readouterr()
+    for expected in (
         "outage of web:",
         "rs-01 -> rs-02",
         "\n  fence ",
         "\n  storage ",
         "±",
         "single mount",
-        "FINDING",
+        "CHECK",
     ):
-        assert word in said.out
-    assert "the saved verdict was PASS" in said.err
+        assert expected in output.out
+    assert "the saved verdict was PASS" in output.err
     assert (folder / "verdict.json").read_text() == '{"verdict": "PASS"}'
 
 
@@ -77,9 +77,9 @@ def test_judge_shows_phases_and_findings_and_leaves_the_run_alone(tmp_path, caps
         ("events.jsonl", None, "no run"),
     ],
 )
-def test_a_run_folder_that_is_none_is_a_usage_error(tmp_path, capsys, name, text, error):
-    folder = saved(tmp_path / "run", green())
+def test_an_invalid_run_folder_is_a_usage_error(tmp_path, capsys, name, text, error):
+    folder = save_run(tmp_path / "run", green())
     (folder / name).unlink() if text is None else (folder / name).write_text(text)
     assert main(["judge", str(folder)]) == 2
-    said = capsys.readouterr().err
-    assert error in said and "Traceback" not in said
+    output = capsys.readouterr().err
+    assert error in output and "Traceback" not in output

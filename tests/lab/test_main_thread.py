@@ -1,4 +1,4 @@
-"""What others ask of the main thread."""
+"""Calls that other threads hand to the main thread."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from fenceline.lab.main_thread import MainThread
 from tests.clocks import PATIENCE
 
 
-def test_it_is_done_by_who_serves_and_what_goes_wrong_is_the_askers():
-    main, told = MainThread(), []
+def test_a_call_runs_on_the_main_thread_and_raises_in_the_caller():
+    main, results = MainThread(), []
 
-    def ask() -> None:
-        told.append(main.call(threading.current_thread))
+    def make_calls() -> None:
+        results.append(main.call(threading.current_thread))
         with pytest.raises(ZeroDivisionError):
             main.call(lambda: 1 / 0)
         main.end()
-    asker = threading.Thread(target=ask)
-    asker.start()
+    caller = threading.Thread(target=make_calls)
+    caller.start()
     main.serve()
-    asker.join(PATIENCE)
-    assert told == [threading.current_thread()]
+    caller.join(PATIENCE)
+    assert results == [threading.current_thread()]
     with pytest.raises(ClusterError, match="taken down"):
         main.call(lambda: None)

@@ -1,4 +1,4 @@
-"""While somebody else is at work a cluster is judged for safety only; before and after that everything is owed."""
+"""While a note is open, only the safety invariants are checked. Before and after it, all of them are."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from tests.judge import logs
 from tests.judge.logs import A, B
 
 
-class _At:
-    """A log that stamps as it is told."""
+class _TimedLog:
+    """A log that stamps its events with the time in ``t``."""
 
     def __init__(self, events: list[Event]) -> None:
         self.events, self.t = events, 0.0
@@ -26,22 +26,22 @@ class _At:
         self.events.append(Event(logs.ns(self.t), source, node, kind, data))
 
 
-def noted(log: logs.Log, begin: float, end: float | None) -> list[Event]:
-    at = _At(list(log.events))
-    notes = Notes(SimpleNamespace(topology=logs.topology()), at)
-    at.t = begin
+def with_note(log: logs.Log, begin: float, end: float | None) -> list[Event]:
+    timed_log = _TimedLog(list(log.events))
+    notes = Notes(SimpleNamespace(topology=logs.topology()), timed_log)
+    timed_log.t = begin
     notes.begin("cts-lab")
     if end is not None:
-        at.t = end
+        timed_log.t = end
         notes.end("cts-lab")
-    return sorted(at.events, key=lambda event: event.t_ns)
+    return sorted(timed_log.events, key=lambda event: event.t_ns)
 
 
-def played() -> logs.Log:
-    """Somebody fences rs-01 twice, while the service is away from 6 s to 40 s, and it moves to rs-02."""
+def manual_fencing_log() -> logs.Log:
+    """Return a log in which an operator fences rs-01 twice. The service is down from 6 s to 40 s and moves to rs-02."""
     log = logs.Log().baseline().ready()
     log.good(0.5, 6, A)
-    log.bad_sectors(6, 40)
+    log.bad(6, 40)
     for at in (6.0, 16.0):
         log.bmc(at, A).off(at + 0.1, A).power(at + 0.2, A, "on")
         log.agent(at + 2, A).quorum(at + 4, A, True, A, B).quorum(at + 4, B, True, A, B)
@@ -51,37 +51,37 @@ def played() -> logs.Log:
     return log.end(90)
 
 
-def failed(events: list[Event]) -> set[str]:
-    return {one.check for one in judge(events, logs.topology()).results if one.verdict is Verdict.FAIL}
+def failed_checks(events: list[Event]) -> set[str]:
+    return {result.check for result in judge(events, logs.topology()).results if result.verdict is Verdict.FAIL}
 
 
-def test_without_a_note_it_is_all_owed():
-    assert {"healthy cluster fences nobody", "liveness at the end"} <= failed(list(played().events))
+def test_without_a_note_all_invariants_are_checked():
+    assert {"healthy cluster fences nobody", "liveness at the end"} <= failed_checks(list(manual_fencing_log().events))
 
 
-def test_what_somebody_does_who_said_so_is_owed_by_nobody():
-    assert failed(noted(played(), 5, 42)) == set()
-    assert failed(noted(played(), 5, None)) == set()
+def test_manual_changes_during_a_note_are_exempt():
+    assert failed_checks(with_note(manual_fencing_log(), 5, 42)) == set()
+    assert failed_checks(with_note(manual_fencing_log(), 5, None)) == set()
 
 
-def test_two_mounts_are_two_mounts_whoever_did_it():
-    assert "single mount" in failed(noted(played().mount(20, A).mount(21, B).ticks(20, 30, A, B), 5, 42))
+def test_a_double_mount_fails_even_during_a_note():
+    assert "single mount" in failed_checks(with_note(manual_fencing_log().mount(20, A).mount(21, B).ticks(20, 30, A, B), 5, 42))
 
 
-def test_what_comes_long_after_he_is_done_is_owed_again():
-    late = played()
+def test_the_exemption_ends_some_time_after_the_note():
+    late = manual_fencing_log()
     late.bmc(85, B).off(85.1, B)
-    assert "fenced only for cause" in failed(noted(late, 5, 12)) | failed(noted(late, 5, 42))
-    # the service is away until 40 s, and he was done at 7 s
-    assert "liveness at the end" in failed(noted(played(), 5, 5.5))
+    assert "fenced only for cause" in failed_checks(with_note(late, 5, 12)) | failed_checks(with_note(late, 5, 42))
+    # The service is down until 40 s, long after the note has ended.
+    assert "liveness at the end" in failed_checks(with_note(manual_fencing_log(), 5, 5.5))
 
 
-def test_notes_pair_up():
+def test_begin_and_end_must_match():
     log = EventLog()
     notes = Notes(SimpleNamespace(topology=logs.topology()), log)
-    with pytest.raises(ClusterError, match="at work: nobody"):
+    with pytest.raises(ClusterError, match="open notes: none"):
         notes.end("cts-lab")
-    with pytest.raises(ClusterError, match="can't name"):
+    with pytest.raises(ClusterError, match="is not a valid name"):
         notes.begin(" ")
     notes.begin("cts-lab")
     notes.begin("ansible")
