@@ -1,7 +1,7 @@
-Feature: One part of the cluster software, or one node
-  Corosync without Pacemaker, Pacemaker without Corosync, and a node that is left alone for maintenance.
+Feature: Single cluster components and node maintenance
+  Corosync runs without Pacemaker, Pacemaker runs without Corosync, or one node is in maintenance mode.
 
-  Scenario: Pacemaker alone is stopped, and its node votes on
+  Scenario: Stopping only Pacemaker moves the service and keeps the node's vote
     Given the topology "web-iscsi" is up and "web" is answering
     When pacemaker alone is stopped on the active node
     Then "web" relocates to the standby within 40 seconds
@@ -12,7 +12,7 @@ Feature: One part of the cluster software, or one node
     And "web" stays on the standby for 2 seconds
 
   @fencing
-  Scenario: Pacemaker alone is killed
+  Scenario: Killing only Pacemaker gets the node fenced
     Given the topology "web-iscsi" is up and "web" is answering
     When pacemaker alone is killed on the active node, with all its processes
     Then the active node is fenced within 30 seconds
@@ -21,14 +21,14 @@ Feature: One part of the cluster software, or one node
     And the file system was never mounted on two nodes
 
   @fencing
-  Scenario: Corosync alone is stopped under a Pacemaker that runs services
+  Scenario: Stopping Corosync under a running Pacemaker fails the service over
     Given the topology "web-iscsi" is up and "web" is answering
     When corosync alone is stopped on the active node
     Then "web" relocates to the standby within 60 seconds
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
 
-  Scenario: Corosync alone is started again, and then Pacemaker
+  Scenario: Restarting Pacemaker on the standby does not interrupt the service
     Given the topology "web-iscsi" is up and "web" is answering
     When pacemaker alone is stopped on the standby
     And 5 seconds pass
@@ -37,7 +37,7 @@ Feature: One part of the cluster software, or one node
     And "web" was not interrupted
     And nobody is fenced
 
-  Scenario: Maintenance of the node that serves
+  Scenario: Maintenance of the active node does not interrupt the service
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {failover_budget: 45s}}
@@ -49,16 +49,16 @@ Feature: One part of the cluster software, or one node
     Then the cluster has recovered within 30 seconds
     And "web" was not interrupted
 
-  Scenario: Maintenance of the standby does not keep the cluster from mending what runs on the other
+  Scenario: Maintenance of the standby does not block recovery on the active node
     Given the topology "web-iscsi" is up and "web" is answering
     When the standby is put into maintenance
     And the process of "web" is killed
     Then "web" is restarted in place on the node that serves now within 20 seconds
     And nobody is fenced
 
-  # Found by chaos, as a false alarm: its fencing device's resource was never stopped, and "is thought to be active there".
+  # The fencing is correct: the node's fence device resource was never stopped, so it "is thought to be active there".
   @fencing
-  Scenario: A node that left in maintenance mode is fenced, as that ends before it is back
+  Scenario: A node that left during maintenance mode is fenced when the mode ends
     Given the topology "web-iscsi" is up and "web" is answering
     When the cluster is put into maintenance mode
     And the cluster software of the standby is stopped

@@ -1,12 +1,12 @@
-Feature: A daemon of the cluster software dies
-  On the active node, one after the other: whatever the cluster does about it, nothing runs twice, and it mends itself.
-  That it is whole in the end is judged in any case. A probe that met a dying daemon stays among Pacemaker's failed
-  actions until an administrator cleans up: that alone is no reason to call the night a bad one.
+Feature: Cluster daemon failures
+  One cluster daemon is killed on the active node. However the cluster reacts, no resource may run twice, and the
+  cluster must recover. A probe that hit a dying daemon stays in Pacemaker's failed actions until an administrator
+  cleans up. That alone does not fail the run.
 
-  Scenario Outline: The daemon <daemon> dies on the active node, and the cluster mends itself
+  Scenario Outline: The cluster recovers when <daemon> is killed on the active node
     Given the topology "web-iscsi" is up and "web" is answering
     When the daemon "<daemon>" is killed on the active node
-    # a cluster that finds its member incapable fences it, a few seconds later
+    # The cluster may fence the affected node a few seconds later.
     And 15 seconds pass
     Then the active node rejoins within 60 seconds
     And "web" answers within 60 seconds

@@ -1,7 +1,7 @@
-Feature: The cluster software is stopped and started
-  By its administrator, in every order, also at a bad moment, and under services that are to run on.
+Feature: Stopping and starting the cluster software
+  An administrator stops and starts the cluster software in different orders, at bad moments, and while services run.
 
-  Scenario: Reattach: restarted everywhere while the service runs on
+  Scenario: A restart of all nodes in maintenance mode leaves the service running
     Given the topology "web-iscsi" is up and "web" is answering
     When the cluster is put into maintenance mode
     And the cluster software is stopped on all nodes at once
@@ -14,7 +14,7 @@ Feature: The cluster software is stopped and started
     And the outage of "web" was at most 0.5 seconds
     And no node has core files, crashes, full disks or empty logs
 
-  Scenario: Stopped and started on all nodes at once
+  Scenario: The cluster recovers from a stop and start of all nodes at once
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: nobody is left who could run it
     When the cluster software is stopped on all nodes at once
@@ -24,7 +24,7 @@ Feature: The cluster software is stopped and started
     And the file system was never mounted on two nodes
     And the VIP never had two owners
 
-  Scenario: Stopped and started on one node after the other
+  Scenario: The cluster recovers from a stop and start of one node after the other
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: nobody is left who could run it
     When the cluster software is stopped on one node after the other
@@ -34,7 +34,7 @@ Feature: The cluster software is stopped and started
     And the file system was never mounted on two nodes
     And the VIP never had two owners
 
-  Scenario: Flip: the active node leaves, and comes back
+  Scenario: The active node leaves and rejoins without fencing
     Given the topology "web-iscsi" is up and "web" is answering
     When the cluster software of the active node is stopped
     Then "web" relocates to the standby within 40 seconds
@@ -44,7 +44,7 @@ Feature: The cluster software is stopped and started
     And nobody is fenced
     And the file system was never mounted on two nodes
 
-  Scenario Outline: A start that is interrupted after <seconds> seconds
+  Scenario Outline: A node rejoins after its start is interrupted at <seconds> seconds
     Given the topology "web-iscsi" is up and "web" is answering
     When the start of the cluster software of the standby is interrupted after <seconds> seconds
     And the cluster software of the standby is started again
@@ -57,7 +57,7 @@ Feature: The cluster software is stopped and started
       | 0.2     |
       | 2       |
 
-  Scenario: A start without a configuration
+  Scenario: A node that lost its configuration gets it back from the cluster
     Given the topology "web-iscsi" is up and "web" is answering
     When the cluster software of the standby is stopped and loses its configuration
     And the cluster software of the standby is started again
@@ -66,21 +66,21 @@ Feature: The cluster software is stopped and started
     And "web" stays on the active node for 1 second
     And nobody is fenced
 
-  # Found by chaos. With admin_epoch 0 the empty configuration, to which a DC adds a few things, was the newer one.
-  Scenario: A node without a configuration is DC before the other one is back
+  # With admin_epoch 0, the empty configuration would count as newer once the DC has added to it.
+  Scenario: The configuration survives when a node without one becomes DC first
     Given the topology "web-iscsi" is up and "web" is answering
     When the cluster software of the standby is stopped and loses its configuration
     And the power of the active node is cut
     And corosync is started again on the standby
     And pacemaker is started again on the standby
-    # its dc-deadtime is the default now, 20 s
+    # Without a configuration, dc-deadtime has its default of 20 s.
     And 30 seconds pass
     And all faults are healed
     Then "web" answers within 60 seconds
     And all nodes have the same configuration
 
   @quorum
-  Scenario: At random near the quorum point
+  Scenario: Random stops and starts near the quorum point are safe
     Given the topology "web-iscsi-3" is up and "webservice" is answering, with
       """
       stack: {quorum: {wait_for_all: false}}
@@ -95,7 +95,7 @@ Feature: The cluster software is stopped and started
     And nobody is fenced
     And the file system was never mounted on two nodes
 
-  Scenario: One node at a time, as an upgrade does it
+  Scenario: A rolling restart causes only a short outage
     Given the topology "web-iscsi" is up and "web" is answering
     When the cluster software of the standby is stopped
     And the cluster software of the standby is started again

@@ -1,8 +1,9 @@
-Feature: Upgrades, one node at a time
-  Two releases are one cluster meanwhile; and packages that nobody took a node out of service for.
+Feature: Rolling upgrades
+  Nodes with different releases form one cluster during an upgrade. Packages are also upgraded on a node that is in
+  service.
 
   @slow
-  Scenario: From one release of Debian to the next, node by node
+  Scenario: A rolling upgrade to the next Debian release causes only a short outage
     Given the topology "web-upgrade" is up and "web" is answering
     When the standby is upgraded
     And all faults are healed
@@ -20,7 +21,7 @@ Feature: Upgrades, one node at a time
     And the VIP never had two owners
 
   @slow @fencing
-  Scenario: The older half dies in the middle of an upgrade
+  Scenario: The upgraded node takes over when the older node is lost during an upgrade
     Given the topology "web-upgrade" is up and "web" is answering
     When the standby is upgraded
     And all faults are healed
@@ -30,13 +31,13 @@ Feature: Upgrades, one node at a time
     And "web" relocates to the standby within 40 seconds
     And nothing was taken over before the fencing
     And the file system was never mounted on two nodes
-    # "Local feature set is incompatible with DC's": only newer nodes are left, and they take no older one back
+    # The upgraded node does not let an older one rejoin: "Local feature set is incompatible with DC's".
     When all faults are healed
     And the active node is upgraded
     And all faults are healed
     Then the cluster has recovered within 90 seconds
 
-  Scenario: Corosync's package is upgraded on the active node, unattended
+  Scenario: An unattended upgrade of Corosync on the active node causes no fencing
     Given the topology "web-iscsi" is up and "web" is answering
     When the package "corosync" is upgraded on the active node, which goes on meanwhile
     And all faults are healed
@@ -47,7 +48,7 @@ Feature: Upgrades, one node at a time
     And the VIP never had two owners
 
   @tour
-  Scenario: The agents' package is upgraded on the active node, unattended
+  Scenario: An unattended upgrade of the resource agents does not move the service
     Given the topology "web-iscsi" is up and "web" is answering
     When the package "resource-agents" is upgraded on the active node, which goes on meanwhile
     And all faults are healed

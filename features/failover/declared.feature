@@ -1,9 +1,9 @@
-Feature: Daemons that a declaration describes
-  PostgreSQL, Apache httpd and a container of Podman need no Python: a YAML file says their agent, their packages, their
-  port and what clients ask. Whatever is promised of a service holds for them too.
+Feature: Applications declared in YAML
+  PostgreSQL, Apache httpd and a Podman container need no Python code. A YAML file declares the resource agent, the
+  packages, the port and the client's request. All invariants apply to these services too.
 
   @storage @fencing
-  Scenario Outline: The power of the active node is cut
+  Scenario Outline: The application fails over when the active node loses power
     Given the topology "<topology>" is up and "<service>" is answering
     When the power of the active node is cut
     Then "<service>" relocates to the standby within 45 seconds
@@ -18,7 +18,7 @@ Feature: Daemons that a declaration describes
       | podman-iscsi | web     |
 
   @storage
-  Scenario Outline: The service is killed, and restarted in place
+  Scenario Outline: A killed application is restarted in place
     Given the topology "<topology>" is up and "<service>" is answering
     When the process of "<service>" is killed
     Then "<service>" is restarted in place on the active node within 30 seconds
@@ -30,7 +30,7 @@ Feature: Daemons that a declaration describes
       | pgsql-iscsi  | pgsql   |
 
   @storage
-  Scenario Outline: The service is moved on purpose
+  Scenario Outline: The application moves to the standby on request
     Given the topology "<topology>" is up and "<service>" is answering
     When "<service>" is moved to the standby
     Then "<service>" relocates to the standby within 40 seconds

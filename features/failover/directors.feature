@@ -1,10 +1,9 @@
 Feature: Front-end load balancers
-  A pair of directors shares an address by VRRP and hands requests to real servers. Both kinds of loss are measured:
-  that of the director, which costs everybody a moment, and that of a real server, which costs those that were sent to
-  it.
+  Two directors share an address by VRRP and forward requests to real servers. The loss of a director briefly affects
+  all clients. The loss of a real server affects the clients that were sent to it. Both are measured.
 
   @twin
-  Scenario Outline: A real server is lost
+  Scenario Outline: A lost real server is removed from the pool and added again
     Given the topology "<topology>" is up and "web" is answering
     When the power of the first real server is cut
     Then every client of "web" is answered again within 10 seconds
@@ -18,7 +17,7 @@ Feature: Front-end load balancers
       | lvs-keepalived     |
       | haproxy-keepalived |
 
-  Scenario Outline: keepalived dies, and its children take the address away
+  Scenario Outline: The VIP moves when the keepalived parent process is killed
     Given the topology "<topology>" is up and "web" is answering
     When the daemon "keepalived" is killed on the active node
     Then "web" relocates to the standby within 5 seconds
@@ -30,13 +29,13 @@ Feature: Front-end load balancers
       | haproxy-keepalived |
 
   @tour
-  Scenario: The proxy of the active director dies
+  Scenario: The VIP moves when HAProxy is killed on the active director
     Given the topology "haproxy-keepalived" is up and "web" is answering
     When the daemon "haproxy" is killed on the active node
     Then "web" relocates to the standby within 10 seconds
     And the VIP never had two owners
 
-  Scenario: The preferred director returns and takes the address back
+  Scenario: The preferred director takes the VIP back when it returns
     Given the topology "haproxy-keepalived" is up and "web" is answering
     When the power of the active node is cut
     Then "web" relocates to the standby within 5 seconds
@@ -44,7 +43,7 @@ Feature: Front-end load balancers
     Then "web" relocates to the active node within 30 seconds
     And the VIP never had two owners
 
-  Scenario: Without preemption the returning director stays the backup
+  Scenario: Without preemption a returning director stays the backup
     Given the topology "lvs-keepalived" is up and "web" is answering
     When the power of the active node is cut
     Then "web" relocates to the standby within 5 seconds
@@ -53,7 +52,7 @@ Feature: Front-end load balancers
     And "web" stays on the standby for 2 seconds
     And the VIP never had two owners
 
-  Scenario: A director that does not reach its clients is relieved by its track script
+  Scenario: A track script moves the VIP when the director cannot reach its clients
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       stack:
@@ -63,7 +62,7 @@ Feature: Front-end load balancers
     When the service network of the active node is cut
     Then "web" relocates to the standby within 10 seconds
 
-  Scenario: Two addresses of one sync group move together
+  Scenario: The addresses of a sync group move together
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       stack: {sync_groups: {front: [web, shop]}}
@@ -80,7 +79,7 @@ Feature: Front-end load balancers
     And "shop" relocates to the standby within 5 seconds
     And the VIP never had two owners
 
-  Scenario Outline: The way back by <forwarding> follows the director
+  Scenario Outline: Forwarding by <forwarding> works after a director failover
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       services:

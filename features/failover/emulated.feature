@@ -1,6 +1,6 @@
 Feature: Heartbeat loss on libvirt machines
-  The headline scenario again, on QEMU. Without KVM such machines are some ten times slower than UML's, so its
-  cluster has the timing that its own administrator would give it: a longer token, and a longer budget.
+  The headline scenario on QEMU. Without KVM these machines are about ten times slower than UML machines, so the cluster
+  has a longer token timeout and a longer failover budget.
 
   @libvirt @smoke @fencing @slow
   Scenario: Heartbeat cut triggers fence then relocate on libvirt
@@ -10,10 +10,11 @@ Feature: Heartbeat loss on libvirt machines
       fencing: {delay: {rs-02: 20s}, timeout: 120s}
       services:
         web:
-          # all outages after one fault together: while a node boots beside it on a slow host, an answer takes seconds
+          # The budget covers all outages after one fault. On a slow host, a reply takes seconds while another node
+          # boots.
           failover_budget: 240s
-          # an emulated node that looks every few seconds has no time left for anything else; and while another one
-          # boots on a slow host, a look takes its time
+          # Frequent monitors would use all of an emulated node's CPU. They also need long timeouts while another node
+          # boots.
           group:
             - {kind: filesystem, lun: www, mountpoint: /srv/www, monitor: 30s, extra: &patient {operations: {monitor: {timeout: 150s}}}}
             - {kind: vip, address: 192.168.98.244, monitor: 30s, extra: *patient}

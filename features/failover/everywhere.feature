@@ -1,6 +1,6 @@
-Feature: What every cluster must do
-  Written once, and run on every topology that offers what it needs, whatever its cluster software and its service. A
-  row whose topology does not offer it is refused when it is collected.
+Feature: Requirements for every cluster
+  Each scenario runs on every topology that supports it, whatever the stack and the service. A row whose topology lacks
+  a required capability is rejected during collection.
 
   @everywhere
   Scenario Outline: Power-off of the active node relocates the service
@@ -21,7 +21,7 @@ Feature: What every cluster must do
       | haproxy-keepalived | web     | 5       |
 
   @everywhere
-  Scenario Outline: Clean relocate
+  Scenario Outline: The service moves to the standby on request
     Given the topology "<topology>" is up and "<service>" is answering
     When "<service>" is moved to the standby
     Then "<service>" relocates to the standby within <seconds> seconds
@@ -39,7 +39,7 @@ Feature: What every cluster must do
       | haproxy-keepalived | web     | 5       |
 
   @everywhere
-  Scenario Outline: The returning node gets its service back, as the failover domain says
+  Scenario Outline: The service fails back to the returning node when failback is enabled
     Given the topology "<topology>" is up and "<service>" is answering, with
       """
       services: {<service>: {domain: {failback: true}}}
@@ -57,7 +57,7 @@ Feature: What every cluster must do
       | haproxy-keepalived | web     | 5       |
 
   @everywhere @fencing
-  Scenario Outline: A heartbeat cut is fenced, and the service relocates
+  Scenario Outline: Heartbeat cut fences the active node and relocates the service
     Given the topology "<topology>" is up and "<service>" is answering
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 20 seconds
@@ -71,7 +71,7 @@ Feature: What every cluster must do
       | mysql-iscsi  | mysql   | 45      |
 
   @everywhere
-  Scenario Outline: A service that is killed is restarted in place
+  Scenario Outline: A killed service is restarted in place
     Given the topology "<topology>" is up and "<service>" is answering
     When the process of "<service>" is killed
     Then "<service>" is restarted in place on the active node within <seconds> seconds

@@ -1,7 +1,7 @@
 Feature: Heartbeat with haresources
-  What is peculiar to heartbeat without a resource manager: a ping node, STONITH of its own, no monitoring.
+  Heartbeat without a resource manager has ping nodes and built-in STONITH, but does not monitor resources.
 
-  Scenario: The ping node decides for the node that still sees the clients
+  Scenario: The service moves to the node that still reaches the ping node
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
     When the service network of the active node is cut
     Then "web" relocates to the standby within 30 seconds
@@ -9,10 +9,10 @@ Feature: Heartbeat with haresources
     And the VIP never had two owners
 
   @fencing @twin
-  Scenario: Heartbeat's own STONITH before takeover
+  Scenario: Heartbeat fences a hung node before it takes over
     Given the topology "web-nfs-heartbeat" is up and "web" is answering, with
       """
-      # with auto_failback a node that is back within seconds gets its services while the other still takes them over
+      # With auto_failback, a node that reboots within seconds would reclaim its services in the middle of the takeover.
       fencing: {method: ipmi, action: reboot}
       services: {web: {domain: {failback: false}}}
       """
@@ -22,7 +22,7 @@ Feature: Heartbeat with haresources
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
 
-  Scenario Outline: Heartbeats by <media>, signed with <auth>
+  Scenario Outline: Failover works with <media> heartbeats and <auth> authentication
     Given the topology "web-nfs-heartbeat" is up and "web" is answering, with
       """
       stack: {media: <media>, auth: <auth>}

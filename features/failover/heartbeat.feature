@@ -1,5 +1,6 @@
 Feature: Heartbeat loss
-  The cable between the nodes is cut. Neither knows whether the other lives: only the one that fences may go on.
+  The link between the nodes is cut. Neither node knows whether the other is alive, so a node must fence its peer before
+  it takes over.
 
   @smoke @fencing @twin @tour
   Scenario: Heartbeat cut triggers fence then relocate
@@ -13,7 +14,7 @@ Feature: Heartbeat loss
     And the surviving partition has quorum
 
   @fencing @quorum @twin
-  Scenario: Heartbeat cut in a cluster of three
+  Scenario: Heartbeat cut in a three-node cluster fences the isolated node
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 20 seconds
@@ -24,7 +25,7 @@ Feature: Heartbeat loss
     And the surviving partition has quorum
 
   @fencing
-  Scenario: One of two heartbeat links is cut and nothing happens
+  Scenario: Cutting one of two heartbeat links has no effect
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the network "heartbeat-a" of the active node is cut
     Then nobody is fenced for 8 seconds

@@ -1,9 +1,9 @@
-Feature: A second fault at any moment of a failover
-  Failovers are tested while nothing else happens. On the night itself something else does, and at the worst moment: so the
-  scenario is played again for each of some moments of the takeover, the same up to there.
+Feature: A second fault during a failover
+  A second fault can strike at any point of a failover. The scenario runs once for each of several points in time, and
+  the runs are identical up to that point.
 
   @virtual @storage
-  Scenario: The disk's session of the new node breaks while it takes over
+  Scenario: The takeover survives an iSCSI session reset on the new node
     Given the topology "web-iscsi" is up and "web" is answering
     When at 6 moments between fencing starts and the standby has the VIP: the iSCSI session of the standby breaks, and begins again
     And the heartbeat network of the active node is cut

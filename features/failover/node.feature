@@ -1,5 +1,5 @@
 Feature: Loss of the active node
-  A node is gone, or does not answer. The service goes on elsewhere, and not before the node is certainly gone.
+  The active node fails or stops responding. The service moves to another node, but only after the lost node is fenced.
 
   @smoke @fencing @twin
   Scenario: Power-off of the active node relocates the service
@@ -11,7 +11,7 @@ Feature: Loss of the active node
     And the surviving partition has quorum
 
   @fencing @twin
-  Scenario: Hang triggers fence, and the resumed node does no harm
+  Scenario: A hung node is fenced and rejoins safely
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node hangs
     Then the active node is fenced within 20 seconds
@@ -23,7 +23,7 @@ Feature: Loss of the active node
     And the VIP never had two owners
 
   @fencing
-  Scenario: A node that wakes up while it is being fenced does no harm
+  Scenario: A node that resumes while it is being fenced does no harm
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {delay: {rs-01: 4s, rs-02: 4s}}
@@ -37,7 +37,7 @@ Feature: Loss of the active node
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: CPU overload that stops heartbeats is fenced
+  Scenario: A node whose CPU overload stops its heartbeats is fenced
     Given the topology "web-iscsi" is up and "web" is answering
     When the CPU of the active node is overloaded for 60 seconds
     Then the active node is fenced within 20 seconds
@@ -46,7 +46,7 @@ Feature: Loss of the active node
     And the VIP never had two owners
 
   @fencing
-  Scenario: Loss of corosync on the active node is fenced
+  Scenario: Killing Corosync gets the active node fenced
     Given the topology "web-iscsi" is up and "web" is answering
     When the daemon "corosync" is killed on the active node
     Then the active node is fenced within 20 seconds
@@ -54,7 +54,7 @@ Feature: Loss of the active node
     And the file system was never mounted on two nodes
 
   @fencing
-  Scenario Outline: The DC is lost, and another one decides
+  Scenario Outline: A lost DC is fenced and replaced
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When <what>
     Then the DC is fenced within 20 seconds

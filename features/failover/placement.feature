@@ -1,7 +1,7 @@
-Feature: Services that depend on each other
-  Where a service may be, and when it may start, can hang on another one: together with it, apart from it, after it.
+Feature: Constraints between services
+  A service can be required to run with another service, apart from it, or after it.
 
-  Scenario: Colocated services move together, in their order
+  Scenario: Colocated services move together and in order
     Given the topology "services-3" is up and "web" is answering, with
       """
       services: {app: {colocated_with: [web], after: [web]}}
@@ -13,7 +13,7 @@ Feature: Services that depend on each other
     And the VIP never had two owners
     And every service was where it belongs
 
-  Scenario: Of two services that run the same daemon on one node only the one that is killed is mended
+  Scenario: Only the killed one of two services with the same daemon is restarted
     Given the topology "services-3" is up and "web" is answering, with
       """
       services: {app: {colocated_with: [web]}}
@@ -25,7 +25,7 @@ Feature: Services that depend on each other
     And nobody is fenced
 
   @fencing
-  Scenario: Colocated services fail over together, in their order
+  Scenario: Colocated services fail over together and in order
     Given the topology "services-3" is up and "web" is answering, with
       """
       services: {app: {colocated_with: [web], after: [web]}}
@@ -37,7 +37,7 @@ Feature: Services that depend on each other
     And every service was where it belongs
 
   @fencing
-  Scenario: Services that must be apart stay apart
+  Scenario: Anti-colocated services stay apart after a failover
     Given the topology "services-3" is up and "web" is answering, with
       """
       services: {app: {apart_from: [web], domain: {nodes: [node2], ordered: true}}}
@@ -49,7 +49,7 @@ Feature: Services that depend on each other
     And every service was where it belongs
 
   @fencing
-  Scenario Outline: A daemon of the class <class> is watched, mended in place, and fails over
+  Scenario Outline: A resource of class <class> is restarted in place and fails over
     Given the topology "services-3" is up and "web" is answering, with
       """
       services:

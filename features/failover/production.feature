@@ -1,13 +1,15 @@
-Feature: The timings of a real site
-  Tests shorten what people wait for: the token, the monitors, the power-on of a server. In virtual time nobody has to.
+Feature: Production timings
+  Most scenarios shorten the token timeout, the monitor intervals and the boot time. Virtual time makes real values
+  affordable.
 
   @virtual @fencing
-  Scenario: Heartbeat cut triggers fence then relocate, as slowly as on servers
+  Scenario: Heartbeat cut triggers fence then relocate with production timings
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       boot_time: 180s
       stack: {token: 10s}
-      # the head start is longer than a device takes: with 4 s both orders were out, and both nodes off
+      # The delay must exceed the device's response time. With 4 s, both nodes sent their requests and both were powered
+      # off.
       fencing: {timeout: 150s, delay: {rs-02: 15s}}
       services:
         web:

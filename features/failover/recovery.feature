@@ -1,8 +1,8 @@
 Feature: Recovery policies
-  What a cluster does when a service fails and its node does not, as RHCS says it: restart, relocate, restart-disable,
+  A service fails on a healthy node. The policies have the names that RHCS uses: restart, relocate, restart-disable and
   disable.
 
-  Scenario: Restart, and relocate when that fails
+  Scenario: The restart policy relocates a service that cannot be restarted
     Given the topology "web-iscsi" is up and "web" is answering
     When the configuration of "web" is corrupted on the active node
     And the process of "web" is killed
@@ -10,7 +10,7 @@ Feature: Recovery policies
     And nobody is fenced
     And the file system was never mounted on two nodes
 
-  Scenario: Relocate at the first failure
+  Scenario: The relocate policy moves a service at its first failure
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {recovery: relocate}}
@@ -20,7 +20,7 @@ Feature: Recovery policies
     And nobody is fenced
     And the file system was never mounted on two nodes
 
-  Scenario: Restart, and disable when that fails
+  Scenario: The restart-disable policy disables a service that cannot be restarted
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {recovery: restart-disable}}
@@ -36,7 +36,7 @@ Feature: Recovery policies
     And the file system was never mounted on two nodes
 
   @fencing
-  Scenario: Disable at the first failure, which the loss of a node is not
+  Scenario: The disable policy applies to a service failure but not to a node loss
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {recovery: disable}}

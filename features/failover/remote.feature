@@ -1,7 +1,7 @@
 Feature: Remote nodes
-  A machine that runs resources for the cluster and is no member: it does not vote, and a member holds the connection.
+  A remote node runs resources but is not a cluster member. It has no vote, and a member holds the connection to it.
 
-  Scenario: Basic: a service is moved to a member and back
+  Scenario: A service moves from a remote node to a member and back
     Given the topology "web-remote" is up and "web" is answering
     When "web" is moved to the standby
     Then "web" relocates to the standby within 30 seconds
@@ -11,7 +11,7 @@ Feature: Remote nodes
     And nobody is fenced
     And the VIP never had two owners
 
-  Scenario: Migration: the connection moves to the other member, and the service does not notice
+  Scenario: The remote connection migrates without interrupting the service
     Given the topology "web-remote" is up and "web" is answering
     When the member with the connection to node remote1 goes into standby
     Then the connection to node remote1 is held by another member within 30 seconds
@@ -19,14 +19,14 @@ Feature: Remote nodes
     And nobody is fenced
     And the outage of "web" was at most 0.5 seconds
 
-  Scenario: Resource failure: mended in place
+  Scenario: A killed service on a remote node is restarted in place
     Given the topology "web-remote" is up and "web" is answering
     When the process of "web" is killed
     Then "web" is restarted in place on the active node within 30 seconds
     And nobody is fenced
 
   @fencing
-  Scenario: Fenced: a remote node that hangs is fenced before its service is taken over, and comes back
+  Scenario: A hung remote node is fenced before the takeover and rejoins
     Given the topology "web-remote" is up and "web" is answering
     When the active node hangs
     Then the active node is fenced within 40 seconds

@@ -1,15 +1,15 @@
-Feature: Loss of the service, and planned moves
-  What is mended in place is mended in place; what is moved on purpose is away for a moment only.
+Feature: Service failures and planned moves
+  A failed service is restarted in place. A planned move causes only a short outage.
 
   @smoke @twin
-  Scenario: Service killed is restarted in place
+  Scenario: A killed service is restarted in place
     Given the topology "web-iscsi" is up and "web" is answering
     When the process of "web" is killed
     Then "web" is restarted in place on the active node within 15 seconds
     And nobody is fenced for 2 seconds
     And "web" stays on the active node for 1 second
 
-  Scenario: Clean relocate
+  Scenario: A planned move relocates the service without fencing
     Given the topology "web-iscsi" is up and "web" is answering
     When "web" is moved to the standby
     Then "web" relocates to the standby within 20 seconds
@@ -18,7 +18,7 @@ Feature: Loss of the service, and planned moves
     And the VIP never had two owners
 
   @twin
-  Scenario: Standby of the active node
+  Scenario: Putting the active node into standby moves the service
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node is put into standby
     Then "web" relocates to the standby within 20 seconds
@@ -27,7 +27,7 @@ Feature: Loss of the service, and planned moves
     Then "web" stays on the standby for 5 seconds
     And the file system was never mounted on two nodes
 
-  Scenario: Fail-back, as the failover domain says
+  Scenario: The service fails back after standby when failback is enabled
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {domain: {failback: true}}}

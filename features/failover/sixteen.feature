@@ -1,8 +1,9 @@
 Feature: Sixteen members
-  As many as Corosync is used with: in virtual time, as no two cores run them in real time.
+  A large Corosync cluster. These scenarios use virtual time, because a small host cannot run sixteen nodes in real
+  time.
 
   @virtual @fencing
-  Scenario: The node that serves loses its power, and fifteen agree on who is next
+  Scenario: The service fails over when the active one of sixteen nodes loses power
     Given the topology "web-16" is up and "web" is answering
     When the power of the active node is cut
     Then the active node is fenced within 60 seconds
@@ -11,7 +12,7 @@ Feature: Sixteen members
     And the surviving partition has quorum
 
   @virtual @fencing @quorum
-  Scenario: Two halves of eight: the one with the tie breaker fences the other, and goes on
+  Scenario: In an even split the half with the tie breaker keeps the service
     Given the topology "web-16" is up and "web" is answering
     When the heartbeat network splits into two halves
     Then "web" answers within 75 seconds
@@ -20,14 +21,14 @@ Feature: Sixteen members
     And the VIP never had two owners
 
   @virtual
-  Scenario: The cluster software of sixteen is restarted, one after the other
+  Scenario: A rolling restart of one node at a time causes no fencing
     Given the topology "web-16" is up and "web" is answering
     When the cluster software is restarted on one node after the other, recovering within 120 seconds each time
     Then "web" answers within 75 seconds
     And nobody is fenced
 
   @virtual
-  Scenario: A rolling restart of sixteen, a quarter at a time
+  Scenario: A rolling restart of four nodes at a time causes no fencing
     Given the topology "web-16" is up and "web" is answering
     When the cluster software is restarted on 4 nodes at a time, recovering within 120 seconds each time
     Then "web" answers within 75 seconds

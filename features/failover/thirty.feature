@@ -1,15 +1,16 @@
 Feature: Thirty remote nodes
-  Three members vote, thirty machines work for them: in virtual time, as no two cores run them in real time.
+  Three members manage thirty remote nodes. These scenarios use virtual time, because a small host cannot run them in
+  real time.
 
   @virtual @fencing
-  Scenario: The member that holds connections loses its power, and another one takes them over
+  Scenario: Remote connections move when their member loses power
     Given the topology "web-remote-30" is up and "web" is answering
     When the power of the member with the connection to node remote-01 is cut
     Then the connection to node remote-01 is held by another member within 60 seconds
     And "web" stays on the active node for 5 seconds
 
   @virtual @fencing
-  Scenario: The remote node that serves hangs, and another one serves
+  Scenario: The service fails over when its remote node hangs
     Given the topology "web-remote-30" is up and "web" is answering
     When the active node hangs
     Then the active node is fenced within 40 seconds

@@ -1,8 +1,8 @@
-Feature: Small troubles
-  What a cluster must bear without fencing anybody and without moving anything.
+Feature: Minor faults
+  The cluster must tolerate these faults without fencing a node or moving a service.
 
   @tour
-  Scenario: Clocks, names, sessions, queues and administrators
+  Scenario: Minor clock, DNS, iSCSI, network and configuration faults are tolerated
     Given the topology "web-iscsi" is up and "web" is answering
     When the clock of the standby jumps ahead by 60 seconds and back, every 0.5 seconds
     And all faults are healed
@@ -10,7 +10,7 @@ Feature: Small troubles
     And all faults are healed
     And the iSCSI session of the standby breaks, and begins again
     And all faults are healed
-    # on the heartbeat network it is chance whether this costs the token
+    # On the heartbeat network, this loss would sometimes cause a token timeout.
     And 10 % of the packets of the standby on the service network are lost, 3 in a row
     And all faults are healed
     And the packets of the standby on the heartbeat network are held, and delivered every 200 ms
@@ -22,7 +22,7 @@ Feature: Small troubles
     Then nobody is fenced for 2 seconds
     And "web" stays on the active node for 1 second
 
-  Scenario: The iSCSI session of the active node is reset, under what is mounted
+  Scenario: An iSCSI session reset under a mounted file system is tolerated
     Given the topology "web-iscsi" is up and "web" is answering
     When the iSCSI session of the active node breaks, and begins again
     Then nobody is fenced for 8 seconds
@@ -30,7 +30,7 @@ Feature: Small troubles
     And the file system was never mounted on two nodes
 
   @quorum
-  Scenario: The quorum device is lost and comes back
+  Scenario: A temporary loss of the quorum device is tolerated
     Given the topology "web-iscsi-qdevice" is up and "web" is answering
     When the quorum device stops
     Then nobody is fenced for 3 seconds
@@ -40,7 +40,7 @@ Feature: Small troubles
     And no service ran without quorum
 
   @tour
-  Scenario: The ping node is lost for both, which is no reason to go anywhere
+  Scenario: The service stays when both nodes lose the ping node
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
     When the ping node client answers no ping
     Then "web" stays on the active node for 8 seconds

@@ -1,10 +1,10 @@
-Feature: Faults that come at the worst moment
-  A second fault while the cluster is busy with the first one.
+Feature: Overlapping faults
+  A second fault strikes while the cluster handles the first.
 
-  # the fenced node stays off, as nobody is left who would switch it on; with wait_for_all a node that boots must not
-  # begin without it: safe, and in need of an administrator
+  # The fenced node stays off, because no node is left to power it on. With wait_for_all, the node that boots must wait
+  # for it. This is safe, but needs an administrator.
   @fencing @quorum
-  Scenario: The fencer loses its power while it fences
+  Scenario: The cluster stays safe when a node loses power while it fences another
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And an outage of "webservice" is expected: one of three has no quorum, and two wait for the third
     And 20 ms after fencing starts: the power of the standby is cut
@@ -17,7 +17,7 @@ Feature: Faults that come at the worst moment
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: The node that takes over is reset as soon as it has mounted
+  Scenario: The service recovers when the new node is reset right after mounting
     Given the topology "web-iscsi" is up and "web" is answering
     And 0 ms after the standby has mounted: the standby is reset
     When the power of the active node is cut

@@ -1,8 +1,8 @@
-Feature: The disk behind the LUN
-  An array that is slow, broken or forgetful, seen from the cluster that hangs on it.
+Feature: Faults of the disk behind a LUN
+  The storage array is slow, fails, or loses state.
 
   @storage
-  Scenario: A slow disk is borne
+  Scenario: A slow disk is tolerated
     Given the topology "web-iscsi" is up and "web" is answering
     When the disk behind the LUN "www" is 300 ms late
     Then nobody is fenced for 8 seconds
@@ -11,7 +11,7 @@ Feature: The disk behind the LUN
     Then the cluster has recovered within 30 seconds
 
   @storage
-  Scenario: A disk that can be read but not written, and then again
+  Scenario: The service recovers after a period of write errors
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: no node can write to the disk
     When all writes of the disk behind the LUN "www" fail
@@ -21,7 +21,7 @@ Feature: The disk behind the LUN
     And nothing was taken over before the fencing
 
   @storage
-  Scenario: A write cache that lies is no harm as long as there is power
+  Scenario: A volatile write cache loses nothing while the array has power
     Given the topology "ledger-iscsi" is up and "ledger" is answering
     And the disk behind the LUN "data" has a write cache that lies
     When 20 records have been acknowledged by "ledger" within 30 seconds
@@ -32,7 +32,7 @@ Feature: The disk behind the LUN
     Then no acknowledged record of "ledger" is lost
 
   @storage
-  Scenario: The target forgets a reservation
+  Scenario: The service stays when the target loses a reservation
     Given the topology "web-iscsi" is up and "web" is answering
     And the LUN "www" is reserved for the cluster nodes
     When the target loses the reservation of the LUN "www"

@@ -1,9 +1,9 @@
 Feature: Faults on libvirt machines
-  What the machines' driver or the guest's own kernel has a part in, on QEMU. Without KVM such machines are slow: the
-  clusters have the timing that their administrator would give them.
+  These faults depend on the machine driver or on the guest kernel, so they also run on QEMU. Without KVM the machines
+  are slow, and the clusters have longer timeouts.
 
   @libvirt @slow
-  Scenario: A node is cut off and stopped for moments, and troubled from inside
+  Scenario: Short network faults, pauses and resource shortages are tolerated
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {token: 10s, dc_deadtime: 10s}
@@ -42,7 +42,7 @@ Feature: Faults on libvirt machines
     And "web" stays on the active node for 1 second
 
   @libvirt @slow
-  Scenario: A node loses its power, its kernel and its software
+  Scenario: The standby recovers from power loss, panic and reset
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {token: 5s, dc_deadtime: 10s}
@@ -64,7 +64,7 @@ Feature: Faults on libvirt machines
     And "web" stays on the active node for 1 second
 
   @libvirt @slow
-  Scenario: A node is shut down, rebooted, and the whole room loses its power
+  Scenario: The cluster recovers from shutdown, reboot and total power loss
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {token: 5s, dc_deadtime: 10s}

@@ -1,8 +1,8 @@
-Feature: Fencing devices that misbehave, and clusters that must wait for them
-  A device may be slow, or refuse its password. Nothing is taken over before it has done its work.
+Feature: Slow and failing fence devices
+  A fence device can be slow or reject its password. No takeover may start before fencing has succeeded.
 
   @fencing @tour
-  Scenario: A slow fencing device delays the takeover, and nothing else
+  Scenario: A slow fence device only delays the takeover
     Given the topology "web-iscsi" is up and "web" is answering
     And the fencing device of the active node is 4 seconds slow
     When the active node hangs
@@ -12,7 +12,7 @@ Feature: Fencing devices that misbehave, and clusters that must wait for them
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: No takeover while the fencing device refuses the password
+  Scenario: No takeover happens while the fence device rejects the password
     Given the topology "web-iscsi" is up and "web" is answering
     And the fencing device of the active node refuses the password
     And an outage of "web" is expected: nobody may take over what is not fenced
@@ -25,7 +25,7 @@ Feature: Fencing devices that misbehave, and clusters that must wait for them
     And the file system was never mounted on two nodes
 
   @fencing
-  Scenario: A fence race, without a head start for anybody
+  Scenario: A fence race without delays is safe
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {delay: {rs-02: 0s}}

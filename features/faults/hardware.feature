@@ -1,8 +1,8 @@
-Feature: Hardware that only a world in virtual time has
-  A CPU that is slower, a write cache that is half written, a long line: exactly as much as is said, and each time the same.
+Feature: Simulated hardware
+  Virtual time can simulate a slow CPU, a partly flushed write cache and a long-distance link, exactly and reproducibly.
 
   @virtual @tour
-  Scenario: A standby that is ten times slower takes over all the same
+  Scenario: A standby that is ten times slower still takes over
     Given the topology "web-iscsi" is up and "web" is answering
     When all work of the standby takes 10 times as long
     And the power of the active node is cut
@@ -10,7 +10,7 @@ Feature: Hardware that only a world in virtual time has
     And nothing was taken over before the fencing
 
   @virtual @storage @fencing
-  Scenario: No record is lost when the primary's disk is torn by a power cut
+  Scenario: No record is lost when a power cut leaves the primary's cache half written
     Given the topology "ledger-drbd" is up and "ledger" is answering
     When 50 records have been acknowledged by "ledger" within 30 seconds
     And the power of the active node is cut with 50 % of its disks' caches written
@@ -18,7 +18,7 @@ Feature: Hardware that only a world in virtual time has
     And no acknowledged record of "ledger" is lost
 
   @virtual @storage @fencing
-  Scenario: A mirror between two sites loses no record
+  Scenario: Replication between two sites loses no record
     Given the topology "ledger-drbd" is up and "ledger" is answering, with
       """
       networks:

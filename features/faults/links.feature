@@ -1,7 +1,7 @@
-Feature: One network by its name, one link, one interface
-  Networks fail one at a time, and between two machines only; and an interface may be down whose cable is in.
+Feature: Faults of single networks, links and interfaces
+  One named network fails, the link between two machines fails, or an interface goes down while its cable is connected.
 
-  Scenario: One of two heartbeat networks splits, by its name
+  Scenario: A partition of one of two heartbeat networks is tolerated
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the network "heartbeat-a" splits into the active node and the others
     Then nobody is fenced for 8 seconds
@@ -11,7 +11,7 @@ Feature: One network by its name, one link, one interface
     Then nobody is fenced for 8 seconds
     And "webservice" was not interrupted
 
-  Scenario: Packets between two nodes are lost on one of two networks
+  Scenario: Packet loss on one of two heartbeat networks is tolerated
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When 40 % of the packets from the active node to the standby on the network "heartbeat-a" are lost
     And 8 seconds pass
@@ -19,7 +19,7 @@ Feature: One network by its name, one link, one interface
     And "webservice" was not interrupted
 
   @fencing
-  Scenario: The heartbeat interface of the active node is taken down
+  Scenario: The active node is fenced when its heartbeat interface goes down
     Given the topology "web-iscsi" is up and "web" is answering
     When the interface of the active node in the heartbeat network is taken down
     Then the active node is fenced within 20 seconds
@@ -28,7 +28,7 @@ Feature: One network by its name, one link, one interface
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: The heartbeat interface of the active node goes with its address, as by ifdown
+  Scenario: A node is fenced when ifdown removes the heartbeat interface and its address
     Given the topology "web-iscsi" is up and "web" is answering
     When the interface of the active node in the heartbeat network is taken down, and its addresses with it
     And somebody is fenced within 30 seconds
@@ -37,7 +37,7 @@ Feature: One network by its name, one link, one interface
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
 
-  Scenario: An interface that comes back
+  Scenario: A short loss of a redundant heartbeat interface is tolerated
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the interface of the standby in the network "heartbeat-b" is taken down, and its addresses with it
     And 3 seconds pass
@@ -45,14 +45,14 @@ Feature: One network by its name, one link, one interface
     Then nobody is fenced for 5 seconds
     And "webservice" was not interrupted
 
-  Scenario: Big packets are lost on the clients' network, and small ones are not
+  Scenario: Loss of large packets on the service network causes no fencing
     Given the topology "web-iscsi" is up and "web" is answering
     When packets of more than 1000 bytes are lost on the service network
     Then nobody is fenced for 5 seconds
     And "web" was not interrupted
 
   @storage
-  Scenario: Big packets are lost on the way to the disk
+  Scenario: The service recovers from loss of large packets on the storage network
     Given the topology "web-iscsi" is up and "web" is answering
     When packets of more than 1000 bytes are lost on the storage network
     And 10 seconds pass

@@ -1,8 +1,7 @@
-Feature: Networks of an odd shape, and bad ones
-  Every fault of the networks, on a real cluster: what a cluster must survive without noticing, and what it must
-  answer by fencing.
+Feature: Degraded networks
+  The cluster must tolerate mild network faults and must answer severe ones with fencing.
 
-  Scenario: Delay, duplicates, disorder and damage that the cluster tolerates
+  Scenario: Delayed, duplicated, reordered and corrupted packets are tolerated
     Given the topology "web-iscsi" is up and "web" is answering
     When the packets of the standby on the heartbeat network are 40 ms late, give or take 5 ms
     And all faults are healed
@@ -15,22 +14,22 @@ Feature: Networks of an odd shape, and bad ones
     Then nobody is fenced for 2 seconds
     And "web" stays on the active node for 1 second
 
-  Scenario: A slow heartbeat network is enough
+  Scenario: A low-bandwidth heartbeat network is tolerated
     Given the topology "web-iscsi" is up and "web" is answering
     When the standby receives at most 2000 kbit/s on the heartbeat network
     Then nobody is fenced for 5 seconds
     And "web" stays on the active node for 1 second
 
-  # knet asks each 250 ms at a token of 1 s, and takes a link for down after 500 ms without an answer, until two came: what
-  # hits two questions in a row costs the token
-  Scenario: A loose contact, too short to be noticed
+  # With a token timeout of 1 s, knet pings every 250 ms. It marks a link down after 500 ms without a reply, until two
+  # replies have arrived. A fault that hits two pings in a row therefore causes a token timeout.
+  Scenario: A briefly flapping heartbeat link is tolerated
     Given the topology "web-iscsi" is up and "web" is answering
     When the heartbeat network of the standby is down for 0.1 seconds and up for 3 seconds, again and again
     Then nobody is fenced for 10 seconds
     And "web" stays on the active node for 1 second
 
   @storage
-  Scenario: Only the iSCSI packets are lost
+  Scenario: The service recovers after iSCSI packets were dropped
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: no node reaches the disk
     When the iscsi packets on the storage network are dropped
@@ -39,7 +38,7 @@ Feature: Networks of an odd shape, and bad ones
     And the file system was never mounted on two nodes
 
   @fencing
-  Scenario: Only the totem packets are lost
+  Scenario: Dropping totem packets gets the active node fenced
     Given the topology "web-iscsi" is up and "web" is answering
     When the totem packets on the heartbeat network are dropped
     Then the active node is fenced within 20 seconds
@@ -47,7 +46,7 @@ Feature: Networks of an odd shape, and bad ones
     And the file system was never mounted on two nodes
 
   @fencing
-  Scenario: The standby does not hear the active node, which hears it
+  Scenario: A one-way heartbeat loss is resolved by fencing
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node is not heard by the standby any more on the heartbeat network
     And somebody is fenced within 30 seconds

@@ -1,7 +1,7 @@
-Feature: Nodes, their processes, resources and clocks
-  What happens inside a node, and to it, from the reset button to a full disk.
+Feature: Faults of nodes, processes, resources and clocks
+  Faults on a single node, from a hard reset to a full disk.
 
-  Scenario: What the cluster must bear without moving anything
+  Scenario: Clock changes and resource shortages are tolerated
     Given the topology "web-iscsi" is up and "web" is answering
     When the clock of the standby jumps forward by 300 seconds
     And all faults are healed
@@ -23,14 +23,14 @@ Feature: Nodes, their processes, resources and clocks
     And "web" stays on the active node for 1 second
 
   @tour
-  Scenario: No process can be started on the standby
+  Scenario: The cluster recovers after the standby could not start processes
     Given the topology "web-iscsi" is up and "web" is answering
     When no process can be started on the standby for 4 seconds
     And all faults are healed
     Then the cluster has recovered within 60 seconds
     And the file system was never mounted on two nodes
 
-  Scenario: The service hangs, and a cluster that watches only its process does not notice
+  Scenario: A monitor that checks only the process misses a hung service
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: the resource agent asks for the process, not for an answer
     When the process of "web" hangs
@@ -41,7 +41,7 @@ Feature: Nodes, their processes, resources and clocks
     And nobody is fenced
 
   @fencing @tour
-  Scenario: Corosync hangs on the active node
+  Scenario: A hung Corosync gets the active node fenced
     Given the topology "web-iscsi" is up and "web" is answering
     When the daemon "corosync" hangs on the active node
     Then the active node is fenced within 20 seconds
@@ -50,7 +50,7 @@ Feature: Nodes, their processes, resources and clocks
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: Hard reset of the active node
+  Scenario: The service recovers from a hard reset of the active node
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node is reset
     Then "web" answers within 60 seconds
@@ -58,20 +58,20 @@ Feature: Nodes, their processes, resources and clocks
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: Panic of the active node
+  Scenario: The service fails over when the active node panics
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node panics
     Then "web" relocates to the standby within 30 seconds
     And nothing was taken over before the fencing
 
-  Scenario: Clean reboot of the active node
+  Scenario: A clean reboot of the active node moves the service without fencing
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node is rebooted
     Then "web" relocates to the standby within 60 seconds
     And nobody is fenced
     And the file system was never mounted on two nodes
 
-  Scenario: Clean shutdown of the active node
+  Scenario: A clean shutdown of the active node moves the service without fencing
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node is shut down
     Then "web" relocates to the standby within 60 seconds

@@ -1,8 +1,8 @@
-Feature: Services that don't do what the cluster tells them
-  A stop that fails or takes its time, a start likewise, a mount that something outside of the cluster keeps busy.
+Feature: Failing and slow resource operations
+  A start or stop operation fails or is slow, or something outside the cluster keeps a mount busy.
 
   @fencing
-  Scenario: A stop that fails costs the node, and not the service
+  Scenario: A failed stop gets the node fenced and the service moves
     Given the topology "web-iscsi" is up and "web" is answering
     And the stop of "web" fails on the active node
     When "web" is moved to the standby
@@ -12,20 +12,20 @@ Feature: Services that don't do what the cluster tells them
     And nothing was taken over before the fencing
 
   @tour
-  Scenario: A stop that takes its time delays a move, and nothing else
+  Scenario: A slow stop only delays a move
     Given the topology "web-iscsi" is up and "web" is answering
     And the stop of "web" takes 8 seconds longer on the active node
     When "web" is moved to the standby
     Then "web" relocates to the standby within 50 seconds
     And nobody is fenced
 
-  Scenario: A start that takes its time
+  Scenario: A slow start only delays a failover
     Given the topology "web-iscsi" is up and "web" is answering
     And the start of "web" takes 8 seconds longer on the standby
     When the power of the active node is cut
     Then "web" relocates to the standby within 50 seconds
 
-  Scenario: A start that fails sends the service back to where it came from
+  Scenario: The service recovers from a failed start on the standby
     Given the topology "web-iscsi" is up and "web" is answering
     And the start of "web" fails on the standby
     And an outage of "web" is expected: it is sent where it can't start, and comes back
@@ -36,7 +36,7 @@ Feature: Services that don't do what the cluster tells them
     And nobody is fenced
 
   @twin
-  Scenario: A process that keeps the mount busy is killed by the cluster's agent
+  Scenario: The resource agent kills a process that keeps the mount busy
     Given the topology "web-iscsi" is up and "web" is answering
     When a process keeps the mount of "web" busy on the active node
     And "web" is moved to the standby
@@ -44,7 +44,7 @@ Feature: Services that don't do what the cluster tells them
     And nobody is fenced
 
   @fencing
-  Scenario: A mount that the kernel keeps busy costs the node
+  Scenario: A mount that the kernel keeps busy gets the node fenced
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {failover_budget: 75s}}

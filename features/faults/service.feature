@@ -1,8 +1,8 @@
-Feature: Storage, addresses and administration
-  The target, the session, the announcements of the VIP, and what an administrator switches off.
+Feature: Storage, address and maintenance faults
+  Faults of the iSCSI target and session, lost VIP announcements, and maintenance mode.
 
   @storage
-  Scenario: The iSCSI target stops and starts again
+  Scenario: The service recovers after a restart of the iSCSI target
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: there is no disk
     When the iSCSI target stops
@@ -10,7 +10,7 @@ Feature: Storage, addresses and administration
     Then "web" answers within 90 seconds
     And the file system was never mounted on two nodes
 
-  Scenario: Gratuitous ARP is not heard: clients that are not told stay away for minutes
+  Scenario: Clients behind a router lose the service when gratuitous ARP is dropped
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "clients behind a router" is expected to be violated
     When gratuitous ARP for the VIP of "web" is dropped
@@ -20,7 +20,7 @@ Feature: Storage, addresses and administration
     And the new owner announced itself
     And the invariant "clients behind a router" is violated within 60 seconds
 
-  Scenario: Maintenance mode: a killed service stays dead until it is over
+  Scenario: A killed service stays down until maintenance mode ends
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: maintenance
     When the cluster is put into maintenance mode
@@ -30,7 +30,7 @@ Feature: Storage, addresses and administration
     Then "web" answers within 40 seconds
 
   @storage
-  Scenario: The iSCSI session of the standby is ended
+  Scenario: Ending the standby's iSCSI session does not affect the service
     Given the topology "web-iscsi" is up and "web" is answering
     When the iSCSI session of the standby is ended
     Then "web" stays on the active node for 3 seconds

@@ -1,7 +1,7 @@
-Feature: Several at once, one by one, again and again
-  Faults that have an order, or no end.
+Feature: Repeated and sequential faults
+  Faults that repeat, hit several nodes, or happen in a given order.
 
-  Scenario: A daemon that dies again and again
+  Scenario: The cluster recovers from repeated crashes of a daemon
     Given the topology "web-iscsi" is up and "web" is answering
     When the daemon "pacemaker-attrd" dies again and again on the standby
     And the daemon "pacemaker-attrd" is left alone on the standby
@@ -10,7 +10,7 @@ Feature: Several at once, one by one, again and again
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: Heartbeat cables cut one by one, and plugged in in another order
+  Scenario: The cluster recovers when heartbeat links are cut and restored in reverse order
     Given the topology "web-iscsi" is up and "web" is answering
     When the heartbeat network of every node is cut, one by one, 0.5 seconds apart
     And somebody is fenced within 20 seconds
@@ -20,14 +20,14 @@ Feature: Several at once, one by one, again and again
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: The active node is reset, and its boot takes its time
+  Scenario: The service fails over when the active node is reset and boots slowly
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node is reset, and takes 15 seconds longer to boot
     Then "web" relocates to the standby within 40 seconds
     And the file system was never mounted on two nodes
     And nothing was taken over before the fencing
 
-  Scenario: The whole room loses its power, and gets it back
+  Scenario: The cluster recovers when all nodes lose power at once
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: no node has power
     When the power of all cluster nodes is cut at once
@@ -36,7 +36,7 @@ Feature: Several at once, one by one, again and again
     And the file system was never mounted on two nodes
 
   @fencing
-  Scenario: The power goes one by one
+  Scenario: The cluster recovers when the nodes lose power one by one
     Given the topology "web-iscsi" is up and "web" is answering
     And an outage of "web" is expected: no node has power
     When the power of the cluster nodes is cut one by one, 4 seconds apart
@@ -46,7 +46,7 @@ Feature: Several at once, one by one, again and again
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: The configuration is changed in the middle of a failure
+  Scenario: A configuration change during fencing does not disturb the failover
     Given the topology "web-iscsi" is up and "web" is answering
     And 200 ms after fencing starts: the property "cluster-recheck-interval" of the cluster is changed to "73s"
     When the active node hangs
@@ -55,20 +55,20 @@ Feature: Several at once, one by one, again and again
     And nothing was taken over before the fencing
 
   @quorum
-  Scenario: The cluster expects more votes than there are
+  Scenario: The service stops when too many expected votes cause loss of quorum
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And an outage of "webservice" is expected: two of five have no quorum
     When the cluster is told to expect 5 votes
     And the power of the second standby is cut
     Then the active node loses quorum within 10 seconds
     And "webservice" runs nowhere within 30 seconds
-    # with wait_for_all the right number alone is not enough: votequorum then waits for the third one again
+    # With wait_for_all, restoring the expected votes is not enough: votequorum waits for the third node again.
     When all faults are healed
     Then "webservice" answers within 90 seconds
     And no service ran without quorum
 
   @fencing @quorum
-  Scenario: A node that was evicted comes back and joins
+  Scenario: A node that was fenced in a partition rejoins
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the heartbeat network splits into the active node and the others
     Then the active node is fenced within 20 seconds

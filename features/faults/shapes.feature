@@ -1,8 +1,8 @@
-Feature: Partitions of a cluster of three
-  Majorities go on; what hears everybody while the others do not must not make the cluster do two things at once.
+Feature: Network partitions
+  The majority keeps running. Overlapping partitions must not make a resource run twice.
 
   @fencing @quorum
-  Scenario: The active node alone in the minority
+  Scenario: An isolated active node is fenced by the majority
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the heartbeat network splits into the active node and the others
     Then the active node is fenced within 20 seconds
@@ -12,7 +12,7 @@ Feature: Partitions of a cluster of three
     And nothing was taken over before the fencing
 
   @quorum
-  Scenario: One node hears both others, which do not hear each other
+  Scenario: A bridge partition is safe
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the heartbeat network splits into two halves that both hear the standby
     Then "webservice" answers within 30 seconds
@@ -22,9 +22,9 @@ Feature: Partitions of a cluster of three
     And the VIP never had two owners
     And nothing was taken over before the fencing
 
-  # of three nodes: seed 5 leaves node1 alone, seed 2 everybody
+  # With three nodes, seed 5 isolates node1 and seed 2 isolates every node.
   @fencing @quorum
-  Scenario Outline: A random partition, seed <seed>
+  Scenario Outline: A random partition with seed <seed> is safe
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And an outage of "webservice" is expected: a partition without a majority serves nobody
     When the heartbeat network splits at random, seed <seed>, for 20 seconds
@@ -41,7 +41,7 @@ Feature: Partitions of a cluster of three
       | 2    |
 
   @fencing @quorum
-  Scenario: A ring in which every node hears a majority, and no two the same one
+  Scenario: A ring of overlapping majorities is safe
     Given the topology "web-iscsi-3" is up and "webservice" is answering, with
       """
       nodes: {node4: {}}

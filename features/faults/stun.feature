@@ -1,8 +1,8 @@
-Feature: Machines that stand still for a while
-  A snapshot or a live migration stops a machine's processors for a moment. Shorter than what the cluster waits for a
-  token it must be borne; longer, the node is fenced and another serves.
+Feature: Paused machines
+  A snapshot or a live migration pauses a machine's processors. The cluster must tolerate a pause that is shorter than
+  the token timeout. After a longer pause, the node is fenced and the service fails over.
 
-  Scenario: The standby stands still for a moment, and nobody notices
+  Scenario: A short pause of the standby does not interrupt the service
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {token: 4s}
@@ -12,7 +12,7 @@ Feature: Machines that stand still for a while
     Then nobody is fenced
     And "web" was not interrupted
 
-  Scenario: The active node stands still for a moment, and its clients wait for no longer
+  Scenario: A short pause of the active node causes only a short outage
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {token: 4s}
@@ -23,7 +23,7 @@ Feature: Machines that stand still for a while
     And "web" stays on the active node for 1 second
     And the outage of "web" was at most 3 seconds
 
-  Scenario: A backup that takes one snapshot after the other
+  Scenario: Repeated short pauses are tolerated
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {token: 4s}
@@ -34,7 +34,7 @@ Feature: Machines that stand still for a while
     Then "web" stays on the active node for 2 seconds
 
   @fencing
-  Scenario: The active node stands still for longer than the token
+  Scenario: A pause longer than the token timeout gets the node fenced
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node hangs for 20 seconds
     Then the active node is fenced within 15 seconds

@@ -1,9 +1,9 @@
-Feature: Fencing devices as they are sold
-  Some press the power button first, some leave the node off, some die with their node. What the cluster may still
-  promise then.
+Feature: Fence device behaviour
+  Real fence devices differ. Some try a soft shutdown first, some leave the node off, and some lose power with their
+  node.
 
   @fencing
-  Scenario: A device that shuts its node down gently, which does not hear it
+  Scenario: A device that tries a soft shutdown first still fences a hung node
     Given the topology "web-iscsi" is up and "web" is answering
     And the fencing device of the active node shuts it down gently, and cuts its power after 8 seconds
     When the active node hangs
@@ -12,7 +12,7 @@ Feature: Fencing devices as they are sold
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: A device that leaves its node off, as it is asked to
+  Scenario: The service fails over when the device leaves the fenced node off
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {action: "off"}
@@ -27,7 +27,7 @@ Feature: Fencing devices as they are sold
     Then the cluster has recovered within 90 seconds
 
   @fencing @twin
-  Scenario: A device on its node's supply does its work as long as that has power
+  Scenario: A device on its node's power supply fences a hung node
     Given the topology "web-iscsi" is up and "web" is answering
     And the fencing device of the active node loses its power with its node
     When the active node hangs

@@ -1,8 +1,8 @@
-Feature: Fencing devices fail
-  What can't be fenced is not taken over, however long it takes.
+Feature: Fence device failure
+  The resources of a node that cannot be fenced are not taken over, however long it takes.
 
   @fencing
-  Scenario: No takeover until the fencing device works again
+  Scenario: No takeover happens until the fence device works again
     Given the topology "web-iscsi" is up and "web" is answering
     And the fencing device of the active node does not answer
     And an outage of "web" is expected: nobody may take over what is not fenced

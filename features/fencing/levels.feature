@@ -1,9 +1,9 @@
 Feature: Fencing levels
-  Who can't be fenced in one way is fenced in another: the second level is asked when the first has failed. A node with two
-  power supplies is off when both outlets are.
+  The second fencing level is tried when the first has failed. A node with two power supplies is off only when both
+  outlets are off.
 
   @fencing
-  Scenario: The BMC dies with the power of its node
+  Scenario: The second level fences a node whose BMC lost power with it
     Given the topology "web-iscsi-levels" is up and "web" is answering
     When the power of the active node is cut
     Then "web" relocates to the standby within 60 seconds
@@ -11,7 +11,7 @@ Feature: Fencing levels
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: The BMC does not answer, and both outlets are switched off
+  Scenario: Both outlets are switched off when the BMC does not answer
     Given the topology "web-iscsi-levels" is up and "web" is answering
     And the fencing device of the active node does not answer
     When the active node hangs
@@ -20,7 +20,7 @@ Feature: Fencing levels
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: One unit is dead, and so is the BMC: nobody takes over what is not fenced
+  Scenario: No takeover happens while the BMC and one PDU are down
     Given the topology "web-iscsi-levels" is up and "web" is answering
     And the fencing device of the active node does not answer
     And the power distribution unit "pdu-b" does not answer
@@ -33,7 +33,7 @@ Feature: Fencing levels
     And "web" relocates to the standby within 140 seconds
 
   @fencing
-  Scenario: In a split the node that runs the service has the head start
+  Scenario: The node that runs the service wins the fence race
     Given the topology "web-iscsi-levels" is up and "web" is answering
     When the heartbeat network of the active node is cut
     Then the standby is fenced within 25 seconds

@@ -1,8 +1,8 @@
 Feature: Fencing by persistent reservations
-  fence_scsi takes a lost node's key from the disk: it can't write there any more. Its power stays on.
+  fence_scsi removes a lost node's key from the disk, so that the node can no longer write. The node keeps its power.
 
   @fencing @storage
-  Scenario: Power cut: the lost node's key is taken away, and another node takes over
+  Scenario: A node that lost power is fenced from the disk before the takeover
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {method: scsi}
@@ -16,7 +16,7 @@ Feature: Fencing by persistent reservations
     Then the cluster has recovered within 60 seconds
 
   @fencing @storage
-  Scenario: A cluster file system goes on without who was fenced from its disk
+  Scenario: A cluster file system stays safe when a node is fenced from its disk
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
       """
       fencing: {method: scsi}

@@ -1,8 +1,8 @@
 Feature: Fencing by SBD
-  A node is told to go by a pill on a shared disk. Who can't read it is reset by the watchdog that SBD feeds.
+  A poison pill on a shared disk tells a node to reset. If the node cannot read the disk, its watchdog resets it.
 
   @fencing
-  Scenario: Heartbeat cut: the poison pill resets the active node
+  Scenario: The poison pill resets the active node after a heartbeat cut
     Given the topology "web-iscsi-sbd" is up and "web" is answering
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 15 seconds
@@ -11,7 +11,7 @@ Feature: Fencing by SBD
     And nothing was taken over before the fencing
 
   @fencing @storage
-  Scenario: A node that loses its disks and its cluster resets itself
+  Scenario: A node that loses its disks and its peers resets itself
     Given the topology "web-iscsi-sbd" is up and "web" is answering
     When all networks of the active node are cut
     Then the active node is fenced within 20 seconds
@@ -20,7 +20,7 @@ Feature: Fencing by SBD
     And nothing was taken over before the fencing
 
   @fencing
-  Scenario: SBD itself hangs: the watchdog fires
+  Scenario: The watchdog resets a node on which SBD hangs
     Given the topology "web-iscsi-sbd" is up and "web" is answering
     When the daemon "sbd" hangs on the active node
     Then the active node is fenced within 10 seconds
@@ -29,7 +29,7 @@ Feature: Fencing by SBD
     And nothing was taken over before the fencing
 
   @storage
-  Scenario: The disk of the pills is lost, and nobody is fenced for it
+  Scenario: Loss of the SBD disk alone causes no fencing
     Given the topology "web-iscsi-sbd" is up and "web" is answering
     When the disk behind the LUN "sbd" fails
     Then nobody is fenced for 12 seconds
@@ -38,7 +38,7 @@ Feature: Fencing by SBD
     Then the cluster has recovered within 60 seconds
 
   @fencing @quorum
-  Scenario: Without a disk: who loses quorum is reset by the watchdog
+  Scenario: Diskless SBD resets a node that loses quorum
     Given the topology "web-iscsi-qdevice" is up and "web" is answering, with
       """
       fencing: {method: sbd, sbd: {watchdog_timeout: 6s}}

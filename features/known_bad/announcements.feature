@@ -1,8 +1,8 @@
-Feature: Addresses that move and are not announced
-  A router keeps for minutes who has an address, and hears of a new owner only if that one says so.
+Feature: Unannounced VIP moves
+  A router caches an ARP entry for minutes. It learns of a VIP's new owner only if that node announces the address.
 
   @known_bad
-  Scenario: The address is not announced: clients behind a router go on to the node that was lost
+  Scenario: An unannounced VIP move cuts off clients behind a router
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {mistakes: [not-announced], failover_budget: 20s}}
@@ -15,7 +15,7 @@ Feature: Addresses that move and are not announced
     And the invariant "clients behind a router" is violated within 60 seconds
 
   @twin
-  Scenario: The address is announced: clients behind a router follow
+  Scenario: Clients behind a router follow an announced VIP move
     Given the topology "web-iscsi" is up and "web" is answering
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds
@@ -23,7 +23,7 @@ Feature: Addresses that move and are not announced
     And the new owner announced itself
 
   @twin
-  Scenario Outline: Directors and haresources announce it too
+  Scenario Outline: keepalived and Heartbeat announce a VIP move
     Given the topology "<topology>" is up and "<service>" is answering
     When the power of the active node is cut
     Then "<service>" answers clients behind a router within 40 seconds

@@ -1,9 +1,9 @@
-Feature: A cluster file system that does not wait for fencing
-  A lock manager that is told not to wait, and a fencing device that only says so: the survivor takes the locks of a
-  node that may still use them.
+Feature: Cluster file system without effective fencing
+  The lock manager does not wait for fencing, or fencing is reported but did not happen. The survivor then takes over
+  locks that the lost node may still use.
 
   @known_bad @storage
-  Scenario: A lock manager that does not wait for fencing
+  Scenario: A lock manager that does not wait for fencing loses records
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
       """
       stack: {dlm: {fencing: false}}
@@ -19,7 +19,7 @@ Feature: A cluster file system that does not wait for fencing
     And acknowledged records of "farm" are lost
 
   @known_bad @storage @fencing
-  Scenario: A fencing device that answers "off" without cutting power
+  Scenario: A false fencing confirmation unfreezes the file system too early
     Given the topology "gfs2-iscsi" is up and "farm" is answering
     And the invariant "cluster file system freezes" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
@@ -29,7 +29,7 @@ Feature: A cluster file system that does not wait for fencing
     And the invariant "fence before takeover" is violated within 30 seconds
 
   @known_bad @storage
-  Scenario: The operator who did not look says that the lost node is off
+  Scenario: A wrong manual fencing confirmation unfreezes the file system too early
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
       """
       fencing: {method: none}
@@ -41,7 +41,7 @@ Feature: A cluster file system that does not wait for fencing
     Then the invariant "cluster file system freezes" is violated within 60 seconds
 
   @known_bad @storage
-  Scenario: Dual primaries that go on without each other
+  Scenario: Dual primaries without fencing diverge
     Given the topology "gfs2-drbd" is up and "farm" is answering, with
       """
       stack: {dlm: {fencing: false}}
@@ -62,7 +62,7 @@ Feature: A cluster file system that does not wait for fencing
     And acknowledged records of "farm" are lost
 
   @known_bad @storage @fencing
-  Scenario: A container is started elsewhere while its host only seems to be off
+  Scenario: A false fencing confirmation starts a container on a second host
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering
     And the invariant "fence before takeover" is expected to be violated
     And the fencing device of the active node answers "off" without cutting power
@@ -71,7 +71,7 @@ Feature: A cluster file system that does not wait for fencing
     And the invariant "fence before takeover" is violated within 30 seconds
 
   @virtual @known_bad @storage
-  Scenario: OCFS2 without barriers, as it is mounted by default
+  Scenario: OCFS2 without barriers loses records in a power cut
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering, with
       """
       services:

@@ -1,9 +1,9 @@
-Feature: Directors that do not hear each other
-  VRRP fences nobody: who hears no better one is master. (Who has lost the carrier of the link with the adverts is not:
-  keepalived gives the address up.)
+Feature: VRRP split brain
+  VRRP has no fencing: a director becomes master when it receives no advertisements of higher priority. The exception is
+  a director that has lost the carrier on the VRRP link, where keepalived releases the address.
 
   @known_bad
-  Scenario: The switch between the directors is lost, and both take the address
+  Scenario: Both directors take the VIP when the switch between them fails
     Given the topology "lvs-keepalived" is up and "web" is answering
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
@@ -13,7 +13,7 @@ Feature: Directors that do not hear each other
     And the invariant "fence before takeover" is violated within 10 seconds
 
   @known_bad
-  Scenario: The adverts alone are dropped and both directors take the address
+  Scenario: Both directors take the VIP when VRRP advertisements are dropped
     Given the topology "lvs-keepalived" is up and "web" is answering
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
@@ -23,7 +23,7 @@ Feature: Directors that do not hear each other
     And the invariant "single VIP owner" is violated within 10 seconds
 
   @known_bad
-  Scenario Outline: keepalived is killed with its children and leaves its address
+  Scenario Outline: Killing all keepalived processes leaves the VIP on two nodes
     Given the topology "<topology>" is up and "web" is answering
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated

@@ -1,8 +1,8 @@
-Feature: Replicas that go their own ways
-  Clusters on DRBD without the fencing that would keep their data together. Fenceline must see what comes of it.
+Feature: Diverging DRBD replicas
+  These DRBD clusters lack the fencing that keeps replicas consistent. Fenceline must detect the consequences.
 
   @known_bad @fencing
-  Scenario: A stale replica is promoted, as nobody told the cluster that it is behind
+  Scenario: A stale replica is promoted without resource fencing and loses records
     Given the topology "ledger-drbd" is up and "ledger" is answering
     And the invariant "no lost acknowledgement" is expected to be violated
     When the replication link of "r0" is cut
@@ -14,7 +14,7 @@ Feature: Replicas that go their own ways
     And every acknowledged record of "ledger" that is lost was written by the active node
 
   @known_bad
-  Scenario: Heartbeat and replication cut, and no fencing: two histories
+  Scenario: Cutting heartbeat and replication without fencing causes a split brain
     Given the topology "ledger-drbd" is up and "ledger" is answering, with
       """
       fencing: {method: none, delay: {}}
@@ -41,9 +41,9 @@ Feature: Replicas that go their own ways
     When the cluster has recovered within 120 seconds
     Then every acknowledged record of "ledger" that is lost was written by the standby
 
-  # Found by chaos. DRBD 8.4 takes a replica that is Outdated for UpToDate as soon as it meets a peer without a disk.
+  # DRBD 8.4 treats an Outdated replica as UpToDate as soon as it connects to a diskless peer.
   @known_bad
-  Scenario: The only good replica loses its disk, and the outdated one that returns is taken for good
+  Scenario: An outdated replica becomes current when the only good disk fails
     Given the topology "mysql-drbd" is up and "mysql" is answering
     And the invariant "no lost acknowledgement" is expected to be violated
     When the standby is put into standby
@@ -55,7 +55,7 @@ Feature: Replicas that go their own ways
     And acknowledged records of "mysql" are lost
 
   @twin
-  Scenario: The replica that returns has caught up before the other one loses its disk
+  Scenario: No record is lost when the replica resyncs before the other disk fails
     Given the topology "mysql-drbd" is up and "mysql" is answering
     When the standby is put into standby
     And 5 seconds pass

@@ -1,10 +1,10 @@
-Feature: Fencing devices that should not have been bought
-  One says that the power is off before it is; one has its own power from the node that it is to cut off; one presses
-  the power button first, and the node that shuts itself down in order shoots the other one meanwhile.
+Feature: Unsuitable fence devices
+  A device confirms power-off too early, shares its node's power supply, or tries a soft shutdown that leaves the victim
+  time to fence its peer.
 
   @known_bad @fencing
-  Scenario: A device that answers "off" before it cuts the power
-    # with the shipped head start of 4 s the node that is still alive shoots back before the other has all parts
+  Scenario: A device that confirms power-off too early allows a double mount
+    # With the default delay of 4 s, the victim would fence its peer before the peer has started all resources.
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {delay: {rs-02: 90s}}
@@ -21,18 +21,18 @@ Feature: Fencing devices that should not have been bought
     And the invariant "one instance" is violated within 60 seconds
 
   @known_bad @fencing
-  Scenario: A device that loses its power with its node, and no second way
+  Scenario: A sole fence device that loses power with its node blocks the failover
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "liveness at the end" is expected to be violated
     And the invariant "lost member is fenced" may also be violated
     And the fencing device of the active node loses its power with its node
     When the power of the active node is cut
     Then "web" stops answering within 5 seconds
-    # once the node has power again, its device has too: it is shot, or it is back before
+    # When power returns, the device works again. The node is then fenced, unless it rejoins first.
     And the invariant "liveness at the end" is violated within 60 seconds
 
   @known_bad @fencing
-  Scenario: A device that shuts its node down gently: in a split each node is shot, and nobody is left to serve
+  Scenario: A soft-shutdown device lets both nodes fence each other
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "liveness at the end" is expected to be violated
     And the fencing device of the active node shuts it down gently, and cuts its power after 15 seconds
@@ -42,7 +42,7 @@ Feature: Fencing devices that should not have been bought
     And the invariant "liveness at the end" is violated within 150 seconds
 
   @known_bad @fencing
-  Scenario: Two power supplies are rebooted one after the other, and the node has power all the time
+  Scenario: Rebooting two power supplies in turn never powers the node off
     Given the topology "web-iscsi-levels" is up and "web" is answering, with
       """
       fencing: {extra: {pdu-a: {pcmk_off_action: reboot}, pdu-b: {pcmk_off_action: reboot}}}

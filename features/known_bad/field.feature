@@ -1,9 +1,9 @@
-Feature: Nights that others have had
-  What was told of real clusters in public: a mistake in the configuration, and beside it the same night without it.
+Feature: Incidents reported from the field
+  Configuration mistakes from public reports about real clusters. Each has a control without the mistake.
 
-  # a BMC refuses to cycle the power of a machine that is off
+  # A BMC refuses to power-cycle a machine that is off.
   @known_bad @fencing
-  Scenario: The fencing agent cycles the power, and a node that lost it never counts as fenced
+  Scenario: Fencing by power cycle fails for an active node without power
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {extra: {ipmi: {method: cycle}}}
@@ -14,7 +14,7 @@ Feature: Nights that others have had
     Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin @fencing
-  Scenario: The fencing agent cycles the power of a node that hangs
+  Scenario: Fencing by power cycle works for a hung node
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {extra: {ipmi: {method: cycle}}}
@@ -24,9 +24,9 @@ Feature: Nights that others have had
     And "web" relocates to the standby within 45 seconds
     And nothing was taken over before the fencing
 
-  # no client notices that a standby can't be fenced; the next node that is lost takes the service with it
+  # Clients do not notice that the standby cannot be fenced, but the next node loss takes the service down.
   @known_bad @fencing
-  Scenario: The fencing agent cycles the power, and a standby that lost it never counts as fenced
+  Scenario: Fencing by power cycle fails for a standby without power
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {extra: {ipmi: {method: cycle}}}
@@ -36,21 +36,21 @@ Feature: Nights that others have had
     Then the invariant "lost member is fenced" is violated within 120 seconds
 
   @twin @fencing
-  Scenario: The fencing agent switches the power off, and a standby that lost it counts as fenced
+  Scenario: Fencing by power-off works for a standby without power
     Given the topology "web-iscsi" is up and "web" is answering
     When the power of the standby is cut
     Then the standby is fenced within 30 seconds
 
-  # the address agent asks whether the address is there, not whether anybody reaches it
+  # The IP address agent checks that the address is configured, not that it is reachable.
   @known_bad
-  Scenario: The clients' cable of the active node is out, and nobody looks whether clients are reached
+  Scenario: Without a ping resource a service network cut goes unnoticed
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "liveness at the end" is expected to be violated
     When the service network of the active node is cut
     Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin
-  Scenario: The clients' cable of the active node is out, and a ping resource looks
+  Scenario: A ping resource moves the service after a service network cut
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {ping: {hosts: [client]}}
@@ -60,7 +60,7 @@ Feature: Nights that others have had
     And nobody is fenced
 
   @twin @storage @fencing
-  Scenario: The source of a resync is lost, and what is half filled is not promoted
+  Scenario: An inconsistent replica is not promoted when its resync source is lost
     Given the topology "ledger-drbd" is up and "ledger" is answering, with
       """
       storage: {drbd: [{name: r0, resync_rate: 2M}]}
@@ -75,7 +75,7 @@ Feature: Nights that others have had
     And no replica had a history of its own
 
   @known_bad @storage @fencing
-  Scenario: The source of a resync is lost, and somebody takes what is half filled by force
+  Scenario: Forcing an inconsistent replica to primary causes a split brain
     Given the topology "ledger-drbd" is up and "ledger" is answering, with
       """
       storage: {drbd: [{name: r0, resync_rate: 1M}]}
@@ -98,9 +98,9 @@ Feature: Nights that others have had
     And the power of the active node is cut
     Then the invariant "no split brain" is violated within 30 seconds
 
-  # what did not start once is not tried again there
+  # Pacemaker does not retry a resource on a node where its start has failed.
   @known_bad @fencing
-  Scenario: A fencing device was away for a while, and its resource stays stopped
+  Scenario: A fence device resource stays stopped after a temporary device outage
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       boot_deadline: 60s
@@ -112,7 +112,7 @@ Feature: Nights that others have had
     Then nobody is fenced for 90 seconds
 
   @twin @fencing
-  Scenario: A fencing device was away for a while, and its failures expire
+  Scenario: A fence device resource restarts when its failures expire
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {resource_defaults: {failure-timeout: 20s}, properties: {cluster-recheck-interval: 15s}}
@@ -121,9 +121,9 @@ Feature: Nights that others have had
     When the fencing device of the active node stops answering
     Then nobody is fenced for 90 seconds
 
-  # the site is stopped for a check that was late, which is late as well, and its node is shot: no other is better off
+  # The monitor times out, then the stop times out, and the node is fenced. The other node has the same slow array.
   @known_bad @storage @fencing
-  Scenario: An array is slow for a while, and checks that do not wait for it cost the node
+  Scenario: Short operation timeouts get a node fenced when the array is slow
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services:
@@ -142,7 +142,7 @@ Feature: Nights that others have had
     Then "web" answers within 90 seconds
 
   @twin @storage
-  Scenario: An array is slow for a while, and the checks wait for it
+  Scenario: Long operation timeouts tolerate a slow array
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services:
@@ -158,7 +158,7 @@ Feature: Nights that others have had
     And "web" was not interrupted
 
   @known_bad @fencing
-  Scenario: Somebody reads the mounted disk, the agent may not end that, and a move on purpose costs the node
+  Scenario: A busy mount without force_unmount turns a planned move into fencing
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services:
@@ -174,9 +174,9 @@ Feature: Nights that others have had
     And "web" is moved to the standby
     Then the invariant "fenced only for cause" is violated within 60 seconds
 
-  # fence_scsi cuts the disk, not the power
+  # fence_scsi cuts off disk access, not power.
   @known_bad @fencing
-  Scenario: A node that was fenced from its disk keeps the address
+  Scenario: A node that is fenced only from its disk keeps the VIP
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {method: scsi}
@@ -187,7 +187,7 @@ Feature: Nights that others have had
     Then the invariant "single VIP owner" is violated within 30 seconds
 
   @twin @fencing
-  Scenario: A node that was fenced from its disk, and then switched off
+  Scenario: A node that is fenced from its disk and powered off releases the VIP
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {method: levels, levels: [[scsi, ipmi]]}
@@ -197,9 +197,10 @@ Feature: Nights that others have had
     And "web" relocates to the standby within 40 seconds
     And the VIP never had two owners
 
-  # IPaddr2 finds its card by the route, which is gone with the interface: the stop has nothing to do, and says yes
+  # IPaddr2 finds its interface by the route, which disappears with the interface. The stop then does nothing and
+  # succeeds.
   @known_bad
-  Scenario: The clients' interface is taken down, and comes back with the address that has moved
+  Scenario: An interface that was down comes back with a VIP that has moved
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
@@ -209,7 +210,7 @@ Feature: Nights that others have had
     Then the invariant "single VIP owner" is violated within 10 seconds
 
   @twin
-  Scenario: The clients' interface is taken down, the address knows its card, and a ping tells that it is gone
+  Scenario: With nic set and a ping resource the VIP leaves an interface that is down
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {ping: {hosts: [client]}}

@@ -1,6 +1,6 @@
-Feature: Two nodes, no STONITH
-  R2 as its author had it: "No STONITH device configured. Shared disks are not protected". The ping node decides
-  who serves when a node loses the clients; it does not help when the nodes only lose each other.
+Feature: Two Heartbeat nodes without STONITH
+  Heartbeat warns: "No STONITH device configured. Shared disks are not protected". The ping node decides which node
+  serves when one of them loses the clients. It does not help when the nodes lose only each other.
 
   @known_bad
   Scenario: Heartbeat cut without STONITH mounts the export twice
@@ -19,7 +19,7 @@ Feature: Two nodes, no STONITH
     Then the cluster has recovered within 90 seconds
 
   @known_bad
-  Scenario: Heartbeat's UDP port alone is cut
+  Scenario: Blocking Heartbeat's UDP port without STONITH mounts the export twice
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
     And the invariant "single mount" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated

@@ -1,8 +1,8 @@
-Feature: A split while a node joins
-  Found by chaos, on a cluster whose fencing is in order. Pacemaker starts on a node, sees the peer in Corosync's
-  membership, and loses it before the DC's offer to join has come. It takes a member of which it has heard nothing else for
-  cleanly down (join_make_offer in daemons/controld/controld_join_dc.c), and so does the DC the other one: nobody is fenced,
-  and with two_node both have quorum. The longer the token, the longer that moment.
+Feature: Partition while a node joins
+  This happens although fencing is configured correctly. Pacemaker starts on a node, sees the peer in Corosync's
+  membership, and loses it before the DC's join offer arrives. Each side treats a member that it knows nothing else
+  about as cleanly down (join_make_offer in daemons/controld/controld_join_dc.c). No node is fenced, and with two_node
+  both have quorum. A longer token timeout widens the window.
 
   Background:
     Given the topology "web-iscsi" is up and "web" is answering, with
@@ -11,14 +11,14 @@ Feature: A split while a node joins
       """
 
   @known_bad @fencing
-  Scenario: Pacemaker starts just after the heartbeat was cut, and takes over without fencing
+  Scenario: Pacemaker takes over without fencing when it starts just after a heartbeat cut
     Given the invariant "single mount" is expected to be violated
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
     And the invariant "single writer" may also be violated
     And the invariant "one instance" may also be violated
     And the invariant "lost member is fenced" may also be violated
-    # one after the other by hand: to mend "pacemaker alone is stopped" would wait for a join that never comes
+    # Start the daemons one by one. Healing "pacemaker alone is stopped" would wait for a join that never happens.
     When the cluster software of the standby is stopped
     And corosync is started again on the standby
     And 10 seconds pass
@@ -27,7 +27,7 @@ Feature: A split while a node joins
     Then the invariant "single VIP owner" is violated within 60 seconds
 
   @twin @fencing
-  Scenario: Pacemaker starts when Corosync has missed the peer, and fences whom it has never seen
+  Scenario: Pacemaker fences the unseen peer when it starts after the token timeout
     When pacemaker alone is stopped on the standby
     And the heartbeat network of the standby is cut
     And 15 seconds pass

@@ -1,9 +1,9 @@
-Feature: What somebody left behind, and figures that are too small
-  A cluster that was well when it was built, and what was done to it since. What is done here once the cluster is ready
-  waits for a harmless change of a property, however long the host takes until then.
+Feature: Forgotten changes and values that are too small
+  These clusters were healthy when they were built and were changed later. A change that must come after the cluster is
+  ready waits for a harmless property change, so it does not depend on the host's speed.
 
   @known_bad
-  Scenario: Failures never expire, and the service that failed once on each node runs nowhere
+  Scenario: Without failure-timeout a service that failed on each node stays down
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {migration_threshold: 1}
@@ -15,7 +15,7 @@ Feature: What somebody left behind, and figures that are too small
     Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin
-  Scenario: Failures expire, and the service that failed once on each node is there again
+  Scenario: With failure-timeout a service that failed on each node recovers
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {migration_threshold: 1}
@@ -34,7 +34,7 @@ Feature: What somebody left behind, and figures that are too small
     Then "web" answers within 120 seconds
 
   @known_bad @storage
-  Scenario: The disk is away for some seconds, no failed start expires, and the service stays away for good
+  Scenario: Without failure-timeout a short disk outage stops the service permanently
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "liveness at the end" is expected to be violated
     When the iscsi packets on the storage network are dropped
@@ -43,7 +43,7 @@ Feature: What somebody left behind, and figures that are too small
     Then the invariant "liveness at the end" is violated within 120 seconds
 
   @twin @storage
-  Scenario: The disk is away for some seconds, failed starts expire, and the service is there again
+  Scenario: With failure-timeout the service recovers from a short disk outage
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {meta: {failure-timeout: 20s}, failover_budget: 100s}}
@@ -54,7 +54,7 @@ Feature: What somebody left behind, and figures that are too small
     Then "web" answers within 100 seconds
 
   @known_bad @fencing
-  Scenario: The service was left unmanaged, and nobody starts it where it should go
+  Scenario: A service that was left unmanaged does not fail over
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -72,7 +72,7 @@ Feature: What somebody left behind, and figures that are too small
     Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin @fencing
-  Scenario: The service was unmanaged for a while, and is managed again
+  Scenario: A service that is managed again fails over
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -89,7 +89,7 @@ Feature: What somebody left behind, and figures that are too small
     Then "web" relocates to the standby within 30 seconds
 
   @known_bad @fencing
-  Scenario: Maintenance mode was left on, and a node that is lost is not even missed
+  Scenario: Maintenance mode that was left on prevents a failover
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -107,7 +107,7 @@ Feature: What somebody left behind, and figures that are too small
     Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin @fencing
-  Scenario: Maintenance mode was on for a while, and is off again
+  Scenario: The service fails over after maintenance mode is switched off
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -124,7 +124,7 @@ Feature: What somebody left behind, and figures that are too small
     Then "web" relocates to the standby within 30 seconds
 
   @known_bad @fencing
-  Scenario: The token was made shorter than what was agreed, and a pause that should be borne costs a node
+  Scenario: A shortened token timeout turns a short pause into fencing
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {token: 5s}
@@ -143,7 +143,7 @@ Feature: What somebody left behind, and figures that are too small
     Then the invariant "fenced only for cause" is violated within 30 seconds
 
   @twin
-  Scenario: The token was read again and is what was agreed, and the pause is borne
+  Scenario: A short pause is tolerated after a reload with the same token timeout
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {token: 5s}
@@ -155,7 +155,7 @@ Feature: What somebody left behind, and figures that are too small
     Then nobody is fenced for 12 seconds
 
   @known_bad
-  Scenario: The weight of a check is too small: it fails, and the master stays master
+  Scenario: A track script with too small a weight does not move the VIP
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       stack: {track_scripts: {clients: {script: "/usr/bin/ping -c 1 -W 1 192.168.70.9", interval: 1s, fall: 2, weight: -5}}}
@@ -164,10 +164,10 @@ Feature: What somebody left behind, and figures that are too small
     When the active node receives at most 16 kbit/s on the service network
     Then the invariant "liveness at the end" is violated within 40 seconds
 
-  # Found by chaos. A monitor's first result and its failure have one call id, and the scheduler orders them by the node's
-  # clock (last-rc-change, in pe__is_newer_op of lib/pengine): "running", from the future, stays the later one.
+  # A monitor's first result and its failure have the same call id, so the scheduler orders them by the node's clock
+  # (last-rc-change, in pe__is_newer_op of lib/pengine). After the clock is set back, "running" still looks more recent.
   @known_bad
-  Scenario: The clock was set back since the service started, and its failure is seen and not recovered
+  Scenario: A failed service is not recovered if the clock was set back after its start
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "liveness at the end" is expected to be violated
     When the clock of the standby jumps forward by 300 seconds
@@ -178,7 +178,7 @@ Feature: What somebody left behind, and figures that are too small
     Then the invariant "liveness at the end" is violated within 60 seconds
 
   @twin
-  Scenario: The clock was set back before the service started, and its failure is recovered
+  Scenario: A failed service is recovered if the clock was set back before its start
     Given the topology "web-iscsi" is up and "web" is answering
     When the clock of the standby jumps forward by 300 seconds
     And the fault "clock-step" is healed

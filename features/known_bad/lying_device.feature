@@ -1,9 +1,8 @@
-Feature: Fencing devices that lie
-  The worst fault there is: the cluster does all that it should, and its fencing device does not. Fenceline must see
-  it, and say so.
+Feature: Fence devices that report false success
+  The cluster behaves correctly, but its fence device does not power off the victim. Fenceline must detect this.
 
   @known_bad @fencing
-  Scenario: A device that answers "off" without cutting power
+  Scenario: A device that confirms power-off without cutting power allows a double mount
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "fence before takeover" is expected to be violated
     And the invariant "single mount" is expected to be violated
@@ -14,7 +13,7 @@ Feature: Fencing devices that lie
     And the invariant "single mount" is violated within 30 seconds
 
   @known_bad @fencing
-  Scenario: A device that is wired to the wrong node
+  Scenario: A miswired device fences the wrong node
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "fence before takeover" is expected to be violated
     And an outage of "web" is expected: the node that should take over has shot itself

@@ -1,9 +1,9 @@
-Feature: Memberships that do not settle
-  Of three nodes one loses the first link, another one the second: both hear the third, and not each other. Whether the
-  service then stops for good, or goes on without quorum as nobody gets to stop it, is chance.
+Feature: Unstable membership
+  In a three-node cluster, one node loses the first link and another loses the second. Both reach the third node, but
+  not each other. The service then either stops permanently or keeps running without quorum, depending on timing.
 
   @known_bad
-  Scenario: Two links fail crosswise: Corosync forms one membership after the other
+  Scenario: Crosswise link failures keep Corosync's membership from settling
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And the invariant "membership settles" is expected to be violated
     And the invariant "liveness at the end" may also be violated
@@ -14,7 +14,7 @@ Feature: Memberships that do not settle
     Then the invariant "membership settles" is violated within 60 seconds
 
   @twin
-  Scenario: The same link fails for two: the other one carries all
+  Scenario: The membership is stable when two nodes lose the same link
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When the network "heartbeat-a" of the active node is cut
     And the network "heartbeat-a" of the standby is cut

@@ -1,8 +1,8 @@
-Feature: A MySQL pair without STONITH
-  R5 has no fencing device, and heartbeat does not watch services.
+Feature: MySQL pair without STONITH
+  This cluster has no fence device, and Heartbeat does not monitor services.
 
   @known_bad @storage
-  Scenario: Heartbeat and replication are cut: both nodes become primary
+  Scenario: Both nodes become primary when heartbeat and replication are cut
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
     And the invariant "single mount" is expected to be violated
     And the invariant "single writer" is expected to be violated
@@ -21,7 +21,7 @@ Feature: A MySQL pair without STONITH
     And acknowledged records of "mysql" are lost
 
   @known_bad
-  Scenario: The database hangs, and nobody notices
+  Scenario: Heartbeat does not notice a hung database
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
     And the invariant "liveness at the end" is expected to be violated
     When the process of "mysql" hangs

@@ -1,7 +1,7 @@
-Feature: NFS exports that break their promises
-  What an administrator may do wrong with an NFS server, each seen at the storage or in what was acknowledged. A client
-  sends its page again with every record, and so mends what a server has lost: only what is on an earlier page is gone,
-  hence so many records. And it believes its own cache: who comes anew sees what is left.
+Feature: Unsafe NFS exports
+  NFS configuration mistakes that show at the storage or in the acknowledged records. A client resends its current page
+  with every record, so only records on earlier pages can be lost; the scenarios therefore write many records. A client
+  also trusts its cache, so the loss shows only after a new mount.
 
   @known_bad @storage
   Scenario: Heartbeat cut without fencing lets two nodes write to one export
@@ -30,7 +30,7 @@ Feature: NFS exports that break their promises
     And the invariant "one instance" is violated within 60 seconds
 
   @known_bad @storage
-  Scenario: An asynchronous export loses acknowledged records with the server's power
+  Scenario: An async export loses records when the server loses power
     Given the topology "ledger-iscsi" is up and "ledger" is answering, with
       """
       nodes: {san-01: {rc_local: ["echo 0 > /proc/sys/vm/dirty_writeback_centisecs"]}}
@@ -52,7 +52,7 @@ Feature: NFS exports that break their promises
     And acknowledged records of "ledger" are lost
 
   @known_bad @storage @fencing
-  Scenario: A highly available server with an asynchronous export loses acknowledged records
+  Scenario: An async export of a highly available server loses records in a failover
     Given the topology "ha-nfs" is up and "nfs" is answering, with
       """
       nodes: {nfs-01: {rc_local: ["echo 0 > /proc/sys/vm/dirty_writeback_centisecs"]}}

@@ -1,11 +1,11 @@
-Feature: Daemons that somebody else starts too
-  A daemon that is also enabled at boot runs on a node to which its service has not come.
+Feature: Applications that run outside the cluster's control
+  An application runs on a node where its service is not active, for example because it is also enabled at boot.
 
   @known_bad
-  Scenario: The daemon is also enabled at boot on the standby
+  Scenario: An application that is enabled at boot also runs on the standby
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      # late: the cluster has looked for it there and found nothing, and has started the whole group elsewhere
+      # Start late: the cluster has probed this node, found nothing, and started the group on the other node.
       nodes:
         rs-02:
           rc_local:
@@ -16,7 +16,7 @@ Feature: Daemons that somebody else starts too
     Then the invariant "one instance" is violated within 40 seconds
 
   @twin
-  Scenario: The standby has a daemon of its own
+  Scenario: An unrelated application on the standby is not a second instance
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes: {rs-02: {rc_local: ["(sleep 25; cd /run; python3 -m http.server 8081) >/dev/null 2>&1 &"]}}
@@ -25,9 +25,9 @@ Feature: Daemons that somebody else starts too
     Then "web" relocates to the standby within 30 seconds
     And no daemon ran on two nodes
 
-  # Found by chaos. ocf:heartbeat:nginx kills the master and says that it has stopped.
+  # ocf:heartbeat:nginx kills only the master process and reports a successful stop.
   @known_bad
-  Scenario: The workers of a web server that hangs outlive its stop
+  Scenario: The workers of a hung nginx survive its stop
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "one instance" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
@@ -36,7 +36,7 @@ Feature: Daemons that somebody else starts too
     Then the invariant "one instance" is violated within 60 seconds
 
   @twin
-  Scenario: The workers of a web server that is well end with its stop
+  Scenario: The workers of a healthy nginx exit when it stops
     Given the topology "web-iscsi" is up and "web" is answering
     When the active node is rebooted
     Then "web" relocates to the standby within 60 seconds

@@ -1,9 +1,9 @@
-Feature: Mistakes that clusters have
-  Each scenario plants one mistake that an administrator makes; each must be caught, and named. Their clean twins have
-  the tag @twin: `fenceline matrix` shows both.
+Feature: Common configuration mistakes
+  Each scenario seeds one mistake, which Fenceline must detect and name. The controls have the tag @twin. `fenceline
+  matrix` shows the results of both.
 
   @known_bad
-  Scenario: The operation "monitor" is missing: a dead service is never noticed
+  Scenario: Without a monitor operation a dead service goes unnoticed
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services:
@@ -20,7 +20,7 @@ Feature: Mistakes that clusters have
     And "web" does not answer for 15 seconds
 
   @known_bad
-  Scenario: The group is in the wrong order: its address before its file system
+  Scenario: A group in the wrong order starts the VIP before the file system
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {mistakes: [vip-first]}}
@@ -31,7 +31,7 @@ Feature: Mistakes that clusters have
     And the invariant "start order" is violated within 30 seconds
 
   @known_bad
-  Scenario: The colocation is missing: the service goes, its address stays
+  Scenario: Without colocation the application moves and leaves its VIP behind
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {migration_threshold: 1}
@@ -45,10 +45,10 @@ Feature: Mistakes that clusters have
     And "web" does not answer for 12 seconds
 
   @known_bad
-  Scenario: The stickiness is wrong: the service goes back to the node that returned
+  Scenario: Too little stickiness causes an unwanted failback
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      # one that is back in 3 s has the service again before it answered elsewhere
+      # A node that rebooted within 3 s would get the service back before it had answered on the other node.
       fencing: {action: "off"}
       services: {web: {mistakes: [not-sticky]}}
       """
@@ -61,7 +61,7 @@ Feature: Mistakes that clusters have
     And the invariant "moved only for cause" is violated within 90 seconds
 
   @known_bad
-  Scenario: The stickiness is wrong: the service stays away from the node that it should go back to
+  Scenario: Too much stickiness prevents a required failback
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {domain: {failback: true}, mistakes: [sticky]}}
@@ -71,7 +71,7 @@ Feature: Mistakes that clusters have
     Then "web" relocates to the standby within 30 seconds
 
   @twin
-  Scenario: The service goes back to the node that returned
+  Scenario: The service fails back to the node that returned
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {domain: {failback: true}}}
@@ -80,10 +80,10 @@ Feature: Mistakes that clusters have
     Then "web" relocates to the standby within 30 seconds
 
   @known_bad
-  Scenario: The VIP is also configured by hand on the standby
+  Scenario: A VIP that is also configured by hand on the standby has two owners
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      # once the cluster is ready, however long the host takes
+      # Wait until the service is up, however slow the host is.
       nodes:
         rs-02:
           rc_local:
@@ -98,7 +98,7 @@ Feature: Mistakes that clusters have
     And the invariant "new owner announces itself" is violated within 45 seconds
 
   @known_bad @storage
-  Scenario: Both nodes mount the disk at boot
+  Scenario: A disk that the standby mounts at boot is mounted twice
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -114,7 +114,7 @@ Feature: Mistakes that clusters have
     And the invariant "single writer" is violated within 50 seconds
 
   @known_bad @quorum
-  Scenario: The partition without quorum goes on, as its policy is "ignore"
+  Scenario: Ignoring loss of quorum without fencing runs the service twice
     Given the topology "web-iscsi-3" is up and "webservice" is answering, with
       """
       stack: {quorum: {without_quorum: ignore}}

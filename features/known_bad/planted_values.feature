@@ -1,8 +1,9 @@
-Feature: Wrong values that are planted
-  What a topology would be refused for is caught where it is planted.
+Feature: Seeded invalid settings
+  Topology validation normally rejects these settings. The `mistakes` key allows them, and the run must show their
+  effect.
 
   @known_bad @fencing
-  Scenario: The only fencing device hangs on its node's own supply
+  Scenario: A BMC on its node's power supply blocks the failover after a power cut
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {bmc_supply: node}
@@ -14,9 +15,9 @@ Feature: Wrong values that are planted
     Then "web" stops answering within 5 seconds
     And the invariant "liveness at the end" is violated within 60 seconds
 
-  # keepalived takes nopreempt for void where a director begins as MASTER
+  # keepalived ignores nopreempt on a director whose initial state is MASTER.
   @known_bad
-  Scenario: Both directors begin as MASTER, and the one that returns takes the address back
+  Scenario: Initial state MASTER on both directors causes an unwanted failback
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       stack: {states: {lb1: MASTER, lb2: MASTER}}
@@ -29,9 +30,9 @@ Feature: Wrong values that are planted
     When the active node is switched on
     Then the invariant "moved only for cause" is violated within 60 seconds
 
-  # of two nodes the one that is left has no quorum until the device has decided
+  # The survivor of two nodes has no quorum until the quorum device has voted.
   @known_bad @fencing @quorum
-  Scenario: The watchdog does not wait for the quorum device, and who survives resets itself
+  Scenario: A watchdog timeout below the quorum device's timeout resets the survivor
     Given the topology "web-iscsi-qdevice" is up and "web" is answering, with
       """
       stack: {quorum: {device_timeout: 10s, sync_timeout: 30s}}
@@ -44,7 +45,7 @@ Feature: Wrong values that are planted
     Then the invariant "fenced only for cause" is violated within 40 seconds
 
   @twin @fencing @quorum
-  Scenario: The watchdog waits for the quorum device
+  Scenario: A watchdog timeout above the quorum device's timeout spares the survivor
     Given the topology "web-iscsi-qdevice" is up and "web" is answering, with
       """
       fencing: {method: sbd, sbd: {watchdog_timeout: 8s}}

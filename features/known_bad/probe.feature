@@ -1,10 +1,10 @@
-Feature: A probe fails on a node that joins
-  Found by chaos, on a remote node that could start no process just after its boot. Pacemaker takes a resource whose probe has
-  failed for active there, and so for active twice ("might be active on 2 nodes"). By default it stops it on both and starts it
-  again: the node that is well stops serving for the sake of a standby. Here the agent fails once, after the second boot.
+Feature: Failed probe on a joining node
+  Pacemaker treats a resource whose probe failed as active on that node ("might be active on 2 nodes"). By default it
+  stops the resource on both nodes and starts it again, so a problem on the standby interrupts the service. In these
+  scenarios the resource agent fails once, after the second boot.
 
   @known_bad
-  Scenario: The probe fails on the standby, and the service is restarted where it was well
+  Scenario: A failed probe on the standby restarts the healthy service
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -19,7 +19,7 @@ Feature: A probe fails on a node that joins
     Then the invariant "moved only for cause" is violated within 90 seconds
 
   @twin
-  Scenario: The probe fails on the standby, and by stop_unexpected the service is stopped there alone
+  Scenario: With stop_unexpected a failed probe on the standby causes no outage
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {resource_defaults: {multiple-active: stop_unexpected}}

@@ -1,9 +1,9 @@
-Feature: Nights that end well for the wrong reason
-  The service is back within its budget each time, and yet its owner would call the night a bad one: somebody was fenced
-  or moved for nothing, or twice, or the standby was of no use. Each clean twin has the tag @twin.
+Feature: Failures that the failover budget does not reveal
+  The service returns within its budget, but the cluster still misbehaves: it fences or moves without cause, fences
+  twice, or cannot use its standby. The controls have the tag @twin.
 
   @known_bad @fencing
-  Scenario: Without wait_for_all the two shoot each other in turn while the cable stays cut
+  Scenario: Without wait_for_all a heartbeat cut causes a fencing loop
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {quorum: {wait_for_all: false}}
@@ -15,7 +15,7 @@ Feature: Nights that end well for the wrong reason
     And the invariant "one fault, one fencing" is violated within 180 seconds
 
   @twin @fencing
-  Scenario: With wait_for_all the one that was shot waits while the cable stays cut
+  Scenario: With wait_for_all the fenced node waits while the heartbeat is cut
     Given the topology "web-iscsi" is up and "web" is answering
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 20 seconds
@@ -23,7 +23,7 @@ Feature: Nights that end well for the wrong reason
     And the standby is not fenced for 30 seconds
 
   @known_bad @fencing
-  Scenario: The fencing delay protects the node that does not serve
+  Scenario: A fencing delay that favours the standby gets the active node fenced
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       survivor: serving
@@ -33,7 +33,7 @@ Feature: Nights that end well for the wrong reason
     Then the invariant "serving side survives" is violated within 60 seconds
 
   @twin @fencing
-  Scenario: The fencing delay protects the node that serves
+  Scenario: A fencing delay that favours the active node keeps the service in place
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       survivor: serving
@@ -44,7 +44,7 @@ Feature: Nights that end well for the wrong reason
     And "web" stays on the active node for 5 seconds
 
   @known_bad @fencing
-  Scenario: A ban was left on the standby, and the service waits for the node that was fenced
+  Scenario: A forgotten ban keeps the standby from taking over
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -61,7 +61,7 @@ Feature: Nights that end well for the wrong reason
     Then the invariant "standby takes over" is violated within 180 seconds
 
   @twin @fencing
-  Scenario: A ban was taken away again, and the standby takes over
+  Scenario: The standby takes over after a ban was cleared
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -77,7 +77,7 @@ Feature: Nights that end well for the wrong reason
     And "web" stays on the standby for 10 seconds
 
   @known_bad @fencing
-  Scenario: The log disk of the standby is full, and the service waits for the node that was fenced
+  Scenario: A full log disk keeps the standby from taking over
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -94,7 +94,7 @@ Feature: Nights that end well for the wrong reason
     Then the invariant "standby takes over" is violated within 180 seconds
 
   @twin @fencing
-  Scenario: The log disk of the standby was full, and somebody has looked after it
+  Scenario: The standby takes over after its full log disk was cleaned up
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes:
@@ -109,7 +109,7 @@ Feature: Nights that end well for the wrong reason
     Then "web" relocates to the standby within 30 seconds
 
   @known_bad
-  Scenario: A master that was frozen wakes up and takes the address back over nopreempt
+  Scenario: A paused master takes the VIP back despite nopreempt
     Given the topology "lvs-keepalived" is up and "web" is answering
     And the invariant "moved only for cause" is expected to be violated
     When the active node hangs
@@ -119,7 +119,7 @@ Feature: Nights that end well for the wrong reason
     Then the invariant "moved only for cause" is violated within 20 seconds
 
   @twin
-  Scenario: A master that was frozen wakes up and takes the address back, as its domain says, and a router hears of it
+  Scenario: A paused master takes the VIP back and announces it when failback is enabled
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       services: {web: {domain: {failback: true}}}
@@ -131,7 +131,7 @@ Feature: Nights that end well for the wrong reason
     And the VIP never had two owners
 
   @twin
-  Scenario: A master that lost its power comes back and leaves the address where it is
+  Scenario: A master that lost power leaves the VIP in place when it returns
     Given the topology "lvs-keepalived" is up and "web" is answering
     When the power of the active node is cut
     Then "web" relocates to the standby within 5 seconds
@@ -140,7 +140,7 @@ Feature: Nights that end well for the wrong reason
     And "web" stays on the standby for 5 seconds
 
   @known_bad
-  Scenario: A check that fails now and then sends the address to and fro
+  Scenario: A flapping track script moves the VIP back and forth
     Given the topology "haproxy-keepalived" is up and "web" is answering, with
       """
       stack:
@@ -152,7 +152,7 @@ Feature: Nights that end well for the wrong reason
     Then the invariant "moved only for cause" is violated within 40 seconds
 
   @twin
-  Scenario: A check that fails now and then is borne
+  Scenario: A flapping track script is tolerated with a high fall count
     Given the topology "haproxy-keepalived" is up and "web" is answering, with
       """
       stack:
@@ -162,7 +162,7 @@ Feature: Nights that end well for the wrong reason
     Then "web" stays on the active node for 20 seconds
 
   @known_bad
-  Scenario: A move that was never cleared brings the service back
+  Scenario: A move constraint that was never cleared causes an unwanted failback
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {action: "off"}
@@ -176,7 +176,7 @@ Feature: Nights that end well for the wrong reason
     Then the invariant "moved only for cause" is violated within 90 seconds
 
   @twin
-  Scenario: A move that was cleared leaves the service where a failover brought it
+  Scenario: A move constraint that was cleared causes no failback
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {action: "off"}
@@ -191,10 +191,10 @@ Feature: Nights that end well for the wrong reason
     And "web" stays on the active node for 10 seconds
 
   @known_bad @fencing
-  Scenario: Somebody's script has a node fenced that nothing was wrong with
+  Scenario: A stray script fences a healthy node
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      # after the harmless fault, however long the host takes until then
+      # Wait for the harmless property change, however slow the host is.
       nodes:
         rs-02:
           rc_local:
@@ -205,7 +205,7 @@ Feature: Nights that end well for the wrong reason
     Then the invariant "fenced only for cause" is violated within 60 seconds
 
   @twin @fencing
-  Scenario: Somebody's script asks for the fencing history of a node that nothing is wrong with
+  Scenario: A script that only reads the fencing history has no effect
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes: {rs-02: {rc_local: ["(sleep 20; stonith_admin --history rs-01 --verbose) >/dev/null 2>&1 &"]}}
@@ -215,7 +215,7 @@ Feature: Nights that end well for the wrong reason
     And "web" stays on the active node for 1 second
 
   @known_bad @fencing
-  Scenario: The node that is being shot is back before its slow device has done it
+  Scenario: A node that rejoins before a slow device confirms is fenced twice
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {delay: {rs-02: 60s}, timeout: 150s}
@@ -223,9 +223,9 @@ Feature: Nights that end well for the wrong reason
       """
     And the invariant "one fault, one fencing" is expected to be violated
     And an outage of "web" is expected: who was shot is told so once it is back, and shot again
-    # the last answer must come when it is a member again, and fence_ipmilan waits for no longer. On a host under load it
-    # has not joined by then: told that it was fenced, Pacemaker stops there and stays so (fence-reaction), and nobody
-    # shoots it again. That is red, and the host's doing: run it again on an idle one
+    # The device's last reply must arrive after the node has rejoined, and fence_ipmilan allows no longer delay. On a
+    # loaded host the node has not rejoined by then. Pacemaker learns that it was fenced and stops (fence-reaction), so
+    # there is no second fencing and the scenario fails. Run it again on an idle host.
     And the fencing device of the active node is 14 seconds slow
     And 500 ms after the active node is about to be fenced: the networks of the active node are restored
     When the heartbeat network of the active node is cut
@@ -233,7 +233,7 @@ Feature: Nights that end well for the wrong reason
     And the invariant "one fault, one fencing" is violated within 240 seconds
 
   @twin @fencing
-  Scenario: The node that is being shot is back before its device has done it, which is quick
+  Scenario: A node that reconnects before a fast device acts is fenced once
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {delay: {rs-02: 40s}}

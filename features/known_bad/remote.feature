@@ -1,9 +1,10 @@
-Feature: A connection that can't move
-  A member holds the connection to a remote node. When it gives that away, another one must be able to have it.
+Feature: Remote connection that cannot migrate
+  One member holds the connection to a remote node. If it releases the connection, another member must be able to take
+  it.
 
-  # Pacemaker tries the connection two or three times, a minute each, before it fences
+  # Pacemaker tries to connect two or three times, for a minute each, before it fences.
   @known_bad @fencing
-  Scenario: A firewall keeps the other member from the remote node, which is shot for it
+  Scenario: A firewall that blocks the remote connection gets the remote node fenced
     Given the topology "web-remote" is up and "web" is answering, with
       """
       nodes: {node2: {rc_local: ["iptables -A OUTPUT -p tcp --dport 3121 -j DROP"]}}
@@ -13,7 +14,7 @@ Feature: A connection that can't move
     Then the invariant "fenced only for cause" is violated within 300 seconds
 
   @twin @fencing
-  Scenario: The firewall lets the other member through, and the connection moves
+  Scenario: The remote connection migrates when the firewall allows it
     Given the topology "web-remote" is up and "web" is answering, with
       """
       nodes: {node2: {rc_local: ["iptables -A OUTPUT -p tcp --dport 3121 -j ACCEPT"]}}

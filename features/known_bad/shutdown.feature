@@ -1,9 +1,9 @@
-Feature: A shutdown that does not wait for Pacemaker
-  Found by chaos, three times. systemd takes a mounted OCFS2 for a network file system of its own, and unmounts it at a
-  shutdown side by side with Pacemaker's stop, unless that is ordered after remote-fs.target.
+Feature: Shutdown that does not wait for Pacemaker
+  systemd treats a mounted OCFS2 as a network file system and unmounts it during shutdown, in parallel with Pacemaker's
+  stop. Ordering Pacemaker after remote-fs.target prevents this.
 
   @known_bad @storage @fencing
-  Scenario: systemd unmounts the cluster file system under the containers that run from it
+  Scenario: systemd unmounts the cluster file system under running containers
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering
     And the invariant "placement" is expected to be violated
     And the invariant "fenced only for cause" may also be violated
@@ -11,7 +11,7 @@ Feature: A shutdown that does not wait for Pacemaker
     Then the invariant "placement" is violated within 30 seconds
 
   @twin @storage
-  Scenario: Pacemaker is stopped before the network file systems, and unmounts its own
+  Scenario: Ordering Pacemaker after remote-fs.target gives a clean shutdown
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering, with
       """
       nodes:

@@ -1,13 +1,13 @@
-Feature: Clusters that can't tell their state
-  The services run on, and whoever looks after the cluster learns nothing of it. Pacemaker and Corosync answer their tools
-  through files in /dev/shm. It is made small once the cluster is ready: after a harmless change of a property, and for
-  as long as somebody still gives room back.
+Feature: Clusters that cannot report their status
+  The services keep running, but the administrator cannot query the cluster. Pacemaker and Corosync answer their tools
+  through files in /dev/shm. The scenarios shrink /dev/shm after a harmless property change signals that the cluster is
+  ready. The defect keeps shrinking it whenever space is freed.
 
   @known_bad
-  Scenario: There is no room left in /dev/shm, and the cluster's tools get no answer
+  Scenario: The cluster tools get no answer while shared memory is full
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
-      # shorter than Pacemaker bears it itself: it kills those of its daemons that don't answer, after 30 s
+      # Stay below 30 s, after which Pacemaker kills its unresponsive daemons.
       services: {web: {failover_budget: 10s}}
       nodes:
         rs-01: &small
@@ -23,7 +23,7 @@ Feature: Clusters that can't tell their state
     Then the invariant "cluster answers" is violated within 60 seconds
 
   @twin
-  Scenario: There was no room left in /dev/shm for a moment
+  Scenario: The cluster recovers after shared memory was briefly full
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       services: {web: {failover_budget: 10s}}

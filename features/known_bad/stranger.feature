@@ -1,8 +1,9 @@
-Feature: A stranger has the address
-  Somebody configured the service's address on his laptop. The cluster can't help it; Fenceline must see it.
+Feature: Interference from outside the cluster
+  A foreign host uses the service's address, or an administrator disables fencing. The cluster cannot prevent either,
+  but Fenceline must detect the result.
 
   @known_bad
-  Scenario: A stranger answers for the VIP
+  Scenario: A foreign host that answers for the VIP is a second owner
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "single VIP owner" is expected to be violated
     And an outage of "web" is expected: clients may reach the stranger
@@ -12,7 +13,7 @@ Feature: A stranger has the address
     Then "web" answers within 30 seconds
 
   @known_bad @fencing
-  Scenario: Fencing switched off at run time
+  Scenario: Disabling fencing at run time allows a double mount
     Given the topology "web-iscsi" is up and "web" is answering
     And the invariant "single mount" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated

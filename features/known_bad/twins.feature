@@ -1,9 +1,8 @@
-Feature: Clean twins
-  What looks like a mistake of a planted cluster and is none. Each must pass without an alarm; those with the tag @twin in
-  the other folders, too.
+Feature: Controls
+  These scenarios resemble seeded defects but are harmless. They must pass, like all other scenarios with the tag @twin.
 
   @twin
-  Scenario: The standby has another address, by hand
+  Scenario: An unrelated address on the standby is not a second VIP owner
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes: {rs-02: {rc_local: ["(sleep 25; ip addr add 192.168.98.245/24 dev eth1) >/dev/null 2>&1 &"]}}
@@ -13,7 +12,7 @@ Feature: Clean twins
     And the VIP never had two owners
 
   @twin @storage
-  Scenario: Both nodes mount something at boot, each its own
+  Scenario: An unrelated mount on the standby is not a double mount
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes: {rs-02: {rc_local: ["(sleep 25; mkdir -p /srv/own; mount -t tmpfs own /srv/own) >/dev/null 2>&1 &"]}}
@@ -24,7 +23,7 @@ Feature: Clean twins
     And the file system was never mounted on two nodes
 
   @twin
-  Scenario: A service that fails moves with its address and its disk
+  Scenario: A failed service moves together with its VIP and its disk
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       stack: {migration_threshold: 1}
@@ -34,7 +33,7 @@ Feature: Clean twins
     And nobody is fenced
 
   @twin @fencing
-  Scenario: A node that returns leaves the service where it is
+  Scenario: A returning node leaves the service in place
     Given the topology "web-iscsi" is up and "web" is answering
     When the power of the active node is cut
     Then "web" relocates to the standby within 30 seconds

@@ -1,5 +1,5 @@
-Feature: Fencing switched off
-  The cluster that R1's author had: "virtual machine fencing" that did nothing. Fenceline must see what it does.
+Feature: Fencing disabled
+  These clusters have no working fencing. Fenceline must detect the consequences.
 
   @known_bad @fencing
   Scenario: Heartbeat cut without fencing mounts the disk twice
@@ -21,7 +21,7 @@ Feature: Fencing switched off
     And the invariant "one instance" is violated within 60 seconds
 
   @known_bad
-  Scenario: A stop that fails, and nobody who could be fenced for it
+  Scenario: A failed stop without fencing blocks the service
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       fencing: {method: none}
@@ -36,7 +36,7 @@ Feature: Fencing switched off
     Then "web" answers within 90 seconds
 
   @known_bad @storage
-  Scenario: Two hosts run one virtual machine
+  Scenario: Heartbeat cut without fencing runs a virtual machine on two hosts
     Given the topology "kvm-machines" is up and "guest-1" is answering, with
       """
       fencing: {method: none}

@@ -1,8 +1,8 @@
-Feature: A cache that loses what was synced
-  The service acknowledges what is only in its node's memory. Whoever trusts it learns so when the power is cut.
+Feature: Writes acknowledged before they are synced
+  The service acknowledges data that is only in its node's memory. A power cut loses that data.
 
   @known_bad @storage
-  Scenario: Acknowledged records in a write cache are lost with the power
+  Scenario: Unsynced records are lost in a power cut
     Given the topology "ledger-iscsi" is up and "ledger" is answering, with
       """
       services:
@@ -19,7 +19,7 @@ Feature: A cache that loses what was synced
     And acknowledged records of "ledger" are lost
 
   @known_bad @storage
-  Scenario: Committed rows that are in the database's log buffer only are lost with the power
+  Scenario: Unsynced database commits are lost in a power cut
     Given the topology "mysql-iscsi" is up and "mysql" is answering, with
       """
       services:
@@ -36,7 +36,7 @@ Feature: A cache that loses what was synced
     And acknowledged records of "mysql" are lost
 
   @known_bad @storage
-  Scenario: Committed rows that are in the log buffer of a database on DRBD only are lost with the power
+  Scenario: Unsynced database commits on DRBD are lost in a power cut
     Given the topology "mysql-drbd" is up and "mysql" is answering, with
       """
       services:

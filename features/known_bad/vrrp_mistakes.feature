@@ -1,8 +1,8 @@
-Feature: Mistakes in keepalived.conf
-  Two directors whose configurations are not what their owner believes.
+Feature: Mistakes in keepalived setups
+  The two directors or their network are not configured as the administrator intended.
 
   @known_bad
-  Scenario: The switch port of a director that boots forwards only after some seconds
+  Scenario: A switch port that is slow to forward gives the VIP two owners after a boot
     Given the topology "lvs-keepalived" is up and "web" is answering
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
@@ -15,7 +15,7 @@ Feature: Mistakes in keepalived.conf
     And the invariant "fence before takeover" is violated within 40 seconds
 
   @known_bad
-  Scenario: Another router id on one of the two
+  Scenario: Mismatched virtual router ids give the VIP two owners
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       nodes: {lb2: {rc_local: ["(sleep 20; sed -i 's/virtual_router_id .*/virtual_router_id 99/' /etc/keepalived/keepalived.conf; systemctl restart keepalived) >/dev/null 2>&1 &"]}}
@@ -28,7 +28,7 @@ Feature: Mistakes in keepalived.conf
     And the invariant "fence before takeover" is violated within 60 seconds
 
   @known_bad
-  Scenario: nopreempt is missing: the address goes back to the node that returned
+  Scenario: A missing nopreempt causes an unwanted failback
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       nodes:
@@ -43,7 +43,7 @@ Feature: Mistakes in keepalived.conf
     And the invariant "moved only for cause" is violated within 60 seconds
 
   @twin
-  Scenario: A check that fails gives the address up
+  Scenario: A failing track script releases the VIP
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       stack: {track_scripts: {clients: {script: "/usr/bin/ping -c 1 -W 1 192.168.70.9", interval: 1s, fall: 2, weight: 0}}}
@@ -53,7 +53,7 @@ Feature: Mistakes in keepalived.conf
     And the VIP never had two owners
 
   @twin
-  Scenario: A director that returns leaves the address where it is
+  Scenario: A returning director leaves the VIP in place
     Given the topology "lvs-keepalived" is up and "web" is answering
     When the power of the active node is cut
     Then "web" relocates to the standby within 5 seconds
@@ -62,7 +62,7 @@ Feature: Mistakes in keepalived.conf
     And the VIP never had two owners
 
   @known_bad
-  Scenario: A backup job takes the master's CPU for longer than three adverts, and the other one takes the address too
+  Scenario: CPU overload for more than three advertisements gives the VIP two owners
     Given the topology "lvs-keepalived" is up and "web" is answering
     And the invariant "single VIP owner" is expected to be violated
     And the invariant "fence before takeover" is expected to be violated
@@ -72,7 +72,7 @@ Feature: Mistakes in keepalived.conf
     And the invariant "fence before takeover" is violated within 10 seconds
 
   @twin
-  Scenario: A backup job takes the master's CPU for less than three adverts
+  Scenario: CPU overload for less than three advertisements is tolerated
     Given the topology "lvs-keepalived" is up and "web" is answering, with
       """
       stack: {advert_interval: 3s}

@@ -1,8 +1,9 @@
-Feature: A watchdog that does not fire
-  Pacemaker takes a node for dead when its pill has had time enough. Nobody looks whether it was swallowed.
+Feature: Broken watchdog
+  Pacemaker assumes that a node is down once the poison pill's timeout has passed. Nothing verifies that the node was
+  reset.
 
   @known_bad @fencing
-  Scenario: SBD hangs, and the watchdog does not fire
+  Scenario: A hung SBD with a broken watchdog allows a double mount
     Given the topology "web-iscsi-sbd" is up and "web" is answering
     And the invariant "fence before takeover" is expected to be violated
     And the invariant "single mount" is expected to be violated

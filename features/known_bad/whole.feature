@@ -1,9 +1,8 @@
-Feature: Clusters that are not whole again
-  The night is survived, and the next one would not be: something that was lost does not come back by itself once the
-  fault is gone.
+Feature: Clusters that do not fully recover
+  The service survives the fault, but the cluster does not regain its redundancy and would not survive the next one.
 
   @known_bad @fencing
-  Scenario: A node that was lost boots, and its cluster software is not started
+  Scenario: A rebooted node does not rejoin when its cluster software is not started
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       boot_deadline: 60s
@@ -16,7 +15,7 @@ Feature: Clusters that are not whole again
     Then "web" relocates to the standby within 30 seconds
 
   @twin @fencing
-  Scenario: A node that was lost boots, and its cluster software is started late
+  Scenario: A rebooted node rejoins when its cluster software starts late
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
       nodes: {rs-01: {rc_local: ["[ ! -e /var/lib/again ] || (systemctl stop pacemaker corosync; sleep 5;
@@ -27,7 +26,7 @@ Feature: Clusters that are not whole again
     Then "web" relocates to the standby within 30 seconds
 
   @known_bad @fencing
-  Scenario: A node that boots faster than its pill is forgotten hears of its own fencing, and stops for good
+  Scenario: A node that boots within SBD's msgwait learns of its fencing and stops
     Given the topology "web-iscsi-sbd" is up and "web" is answering, with
       """
       boot_deadline: 60s
@@ -41,7 +40,7 @@ Feature: Clusters that are not whole again
     Then "web" relocates to the standby within 40 seconds
 
   @twin @fencing
-  Scenario: A node that waits at its boot until its pill is forgotten joins again
+  Scenario: A node that delays its start beyond SBD's msgwait rejoins
     Given the topology "web-iscsi-sbd" is up and "web" is answering
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 15 seconds

@@ -1,8 +1,8 @@
-Feature: An array whose write cache loses what it acknowledged
-  The ledger syncs every record, and the disk says that it is safe. It is not, once the array has lost its power.
+Feature: Storage array with a volatile write cache
+  The application syncs every record and the array confirms it. The array still loses the record when its power fails.
 
   @known_bad @storage
-  Scenario: Synced records are lost with the power of the storage host
+  Scenario: Synced records are lost when the storage host loses power
     Given the topology "ledger-iscsi" is up and "ledger" is answering
     And the invariant "no lost acknowledgement" is expected to be violated
     And an outage of "ledger" is expected: the whole room is without power

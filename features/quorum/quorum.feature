@@ -1,8 +1,8 @@
 Feature: Quorum
-  A partition without quorum runs nothing.
+  A partition without quorum must not run any service.
 
   @quorum @fencing
-  Scenario: All networks of a minority node are cut
+  Scenario: A fully isolated node is fenced and the majority takes over
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     When all networks of the active node are cut
     Then the active node is fenced within 20 seconds
@@ -11,7 +11,7 @@ Feature: Quorum
     And the surviving partition has quorum
 
   @quorum @fencing
-  Scenario: A minority node that can't be fenced stops its service
+  Scenario: A minority node that cannot be fenced stops its service
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And the fencing device of the active node does not answer
     And an outage of "webservice" is expected: nobody may take over what is not fenced
@@ -22,7 +22,7 @@ Feature: Quorum
     And the file system was never mounted on two nodes
 
   @quorum
-  Scenario: Quorum lost, nothing runs
+  Scenario: No service runs after quorum is lost
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And the fencing device of the standby does not answer
     And the fencing device of the second standby does not answer
@@ -34,7 +34,7 @@ Feature: Quorum
     And no service ran without quorum
 
   @quorum @fencing
-  Scenario: A quorum device decides between two
+  Scenario: A quorum device decides a two-node split
     Given the topology "web-iscsi-qdevice" is up and "web" is answering
     When all networks of the active node are cut
     Then the active node is fenced within 30 seconds
@@ -42,9 +42,9 @@ Feature: Quorum
     And no service ran without quorum
     And the surviving partition has quorum
 
-  # Found by chaos, as a false alarm: nobody takes back a start that is under way.
+  # Pacemaker does not cancel a start that is in progress, so this is not a violation.
   @quorum
-  Scenario: Quorum is lost while the service starts, and it is stopped when it has started
+  Scenario: A service that is starting when quorum is lost is stopped afterwards
     Given the topology "web-iscsi-3" is up and "webservice" is answering
     And the start of "webservice" takes 15 seconds longer on the active node
     And an outage of "webservice" is expected: one of three has no quorum

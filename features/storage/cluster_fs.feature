@@ -1,9 +1,9 @@
-Feature: A file system that all nodes mount
-  R4: two nodes mount one GFS2, and both write. A node that loses the other must freeze, not corrupt, until the lost one
-  is fenced; then it goes on.
+Feature: Cluster file system
+  Two nodes mount one GFS2 file system, and both write to it. A node that loses its peer must freeze the file system
+  until the peer is fenced, and then continue.
 
   @storage
-  Scenario Outline: Both nodes write, and both read the same
+  Scenario Outline: Both nodes write and read the same data
     Given the topology "<topology>" is up and "farm" is answering
     When 50 records have been acknowledged by "farm" on every node within 60 seconds
     Then every node reads the same of "farm"
@@ -15,7 +15,7 @@ Feature: A file system that all nodes mount
       | gfs2-drbd  |
 
   @storage @fencing
-  Scenario Outline: The power of one node is cut: the other freezes until it is fenced, then goes on
+  Scenario Outline: After a power cut the survivor freezes until the lost node is fenced
     Given the topology "<topology>" is up and "farm" is answering
     When 20 records have been acknowledged by "farm" on every node within 60 seconds
     And the power of the second node is cut
@@ -32,7 +32,7 @@ Feature: A file system that all nodes mount
       | gfs2-drbd  |
 
   @storage @fencing
-  Scenario Outline: The heartbeat is cut: one is fenced, the other goes on
+  Scenario Outline: After a heartbeat cut one node is fenced and the other continues
     Given the topology "<topology>" is up and "farm" is answering
     When 20 records have been acknowledged by "farm" on every node within 60 seconds
     And the heartbeat network of the second node is cut
@@ -50,7 +50,7 @@ Feature: A file system that all nodes mount
       | gfs2-drbd  |
 
   @storage @fencing
-  Scenario: A node hangs and is fenced
+  Scenario: A hung node is fenced and the survivor continues
     Given the topology "gfs2-iscsi" is up and "farm" is answering
     When 20 records have been acknowledged by "farm" on every node within 60 seconds
     And the second node hangs
@@ -62,8 +62,8 @@ Feature: A file system that all nodes mount
     And every node reads the same of "farm"
 
   @storage @fencing
-  Scenario: While the lost node can't be fenced, the other stays frozen
-    # after 30 s the monitor of its file system fails too, and it is fenced as well (seen in virtual time)
+  Scenario: The survivor stays frozen while the lost node cannot be fenced
+    # After 30 s the survivor's file system monitor would fail too, and the survivor would also be fenced.
     Given the topology "gfs2-iscsi" is up and "farm" is answering
     And the fencing device of the second node does not answer
     When the power of the second node is cut
@@ -74,7 +74,7 @@ Feature: A file system that all nodes mount
     And the cluster file system froze until the lost node was fenced
 
   @storage @fencing
-  Scenario: Fencing is switched off in Pacemaker: the lock manager has the lost node fenced all the same
+  Scenario: The lock manager fences a lost node even when Pacemaker's fencing is disabled
     Given the topology "gfs2-iscsi" is up and "farm" is answering
     When fencing is switched off in the cluster's configuration
     And the power of the second node is cut
@@ -82,7 +82,7 @@ Feature: A file system that all nodes mount
     And the cluster file system froze until the lost node was fenced
 
   @storage
-  Scenario: Without any fencing device, the other stays frozen until the lost node comes back
+  Scenario: Without a fence device the survivor stays frozen until the lost node returns
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
       """
       fencing: {method: none}
@@ -97,7 +97,7 @@ Feature: A file system that all nodes mount
     And no acknowledged record of "farm" is lost
 
   @storage
-  Scenario: Without any fencing device, the operator who looked says that the lost node is off
+  Scenario: Without a fence device a manual confirmation unfreezes the survivor
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
       """
       fencing: {method: none}
@@ -110,7 +110,7 @@ Feature: A file system that all nodes mount
     And the cluster file system froze until the lost node was fenced
 
   @storage @fencing
-  Scenario: On a clustered logical volume it is the same
+  Scenario: The survivor on a clustered logical volume freezes until fencing
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
       """
       storage:
@@ -127,7 +127,7 @@ Feature: A file system that all nodes mount
     And every node reads the same of "farm"
 
   @storage
-  Scenario: A node that comes back from standby activates the clustered logical volume again
+  Scenario: A node that returns from standby reactivates the clustered logical volume
     Given the topology "gfs2-iscsi" is up and "farm" is answering, with
       """
       storage:
@@ -143,9 +143,9 @@ Feature: A file system that all nodes mount
     And 20 more records are acknowledged by "farm" within 60 seconds
     And every node reads the same of "farm"
 
-  # Found by chaos, as a false alarm: of the record that did not fit any more our ledger left the beginning.
+  # A full disk leaves a partial record behind, which must not count as data loss.
   @storage
-  Scenario: No record is lost when the cluster file system was full for a while
+  Scenario: No record is lost when the cluster file system is temporarily full
     Given the topology "gfs2-iscsi" is up and "farm" is answering
     When 300 records have been acknowledged by "farm" within 60 seconds
     And the service disk of node gfs-02 is full

@@ -1,9 +1,9 @@
-Feature: A replicated disk
-  Two nodes without shared storage mirror a disk with DRBD. What was acknowledged must survive the primary, as far as
-  the replication protocol promises it; and no replica may go its own way.
+Feature: Replicated disk
+  Two nodes without shared storage mirror a disk with DRBD. Acknowledged writes must survive the loss of the primary, as
+  far as the replication protocol guarantees it. The replicas must not diverge.
 
   @storage @fencing
-  Scenario: Protocol C loses nothing when the power of the primary is cut
+  Scenario: Protocol C loses nothing when the primary loses power
     Given the topology "ledger-drbd" is up and "ledger" is answering
     When 50 records have been acknowledged by "ledger" within 30 seconds
     And the power of the active node is cut
@@ -18,7 +18,7 @@ Feature: A replicated disk
     And no replica had a history of its own
 
   @storage @fencing
-  Scenario: Protocol B loses nothing when the power of the primary alone is cut
+  Scenario: Protocol B loses nothing when only the primary loses power
     Given the topology "ledger-drbd" is up and "ledger" is answering, with
       """
       storage:
@@ -32,7 +32,7 @@ Feature: A replicated disk
     And no acknowledged record of "ledger" is lost
 
   @storage @fencing
-  Scenario: Protocol A may lose what was on the wire when the power of the primary is cut
+  Scenario: Protocol A may lose writes in flight when the primary loses power
     Given the topology "ledger-drbd" is up and "ledger" is answering, with
       """
       storage:
@@ -46,7 +46,7 @@ Feature: A replicated disk
     And at most 40 acknowledged records of "ledger" are lost, as its protocol allows
 
   @storage
-  Scenario: The replication link is cut while records are written
+  Scenario: The replica catches up after a replication link cut
     Given the topology "ledger-drbd" is up and "ledger" is answering
     When 20 records have been acknowledged by "ledger" within 30 seconds
     And the replication link of "r0" is cut
@@ -61,7 +61,7 @@ Feature: A replicated disk
     And no replica had a history of its own
 
   @storage
-  Scenario: A replica is filled anew while records are written
+  Scenario: A full resync during writes loses no record
     Given the topology "ledger-drbd" is up and "ledger" is answering
     When the replica of "r0" on the standby is invalidated
     Then 50 more records are acknowledged by "ledger" within 30 seconds
@@ -70,7 +70,7 @@ Feature: A replicated disk
     And "ledger" stays on the active node for 1 second
 
   @storage @tour
-  Scenario: The disk of the primary fails and the service does not notice
+  Scenario: A disk failure on the primary does not interrupt the service
     Given the topology "ledger-drbd" is up and "ledger" is answering
     When 20 records have been acknowledged by "ledger" within 30 seconds
     And the disk of "r0" on the active node fails
@@ -103,7 +103,7 @@ Feature: A replicated disk
     And no replica had a history of its own
 
   @storage @known_bad
-  Scenario: A split brain is told, and repaired by hand
+  Scenario: A split brain is reported and repaired by hand
     Given the topology "ledger-drbd" is up and "ledger" is answering
     And the invariant "single writer" is expected to be violated
     And the invariant "no split brain" is expected to be violated

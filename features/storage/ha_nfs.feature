@@ -1,9 +1,9 @@
-Feature: A highly available NFS server
-  The server moves with its file system, its export, its address, and what it remembers of its clients. A machine that
-  has it mounted, hard, and writes a ledger there, must see no more than a pause, whatever happens to the nodes.
+Feature: Highly available NFS server
+  The server moves with its file system, export, address and client state. A client that writes records to a hard mount
+  must see only a pause, whatever happens to the nodes.
 
   @storage @fencing
-  Scenario: Power-off of the active node is a pause
+  Scenario: Power-off of the active node only pauses the client
     Given the topology "ha-nfs" is up and "nfs" is answering
     When 50 records have been acknowledged by "nfs" within 30 seconds
     And the power of the active node is cut
@@ -15,7 +15,7 @@ Feature: A highly available NFS server
     And nothing was taken over before the fencing
 
   @storage
-  Scenario: A clean relocate is a pause
+  Scenario: A planned move only pauses the client
     Given the topology "ha-nfs" is up and "nfs" is answering
     When 50 records have been acknowledged by "nfs" within 30 seconds
     And "nfs" is moved to the standby
@@ -26,7 +26,7 @@ Feature: A highly available NFS server
     And nobody is fenced
 
   @storage @fencing
-  Scenario: A heartbeat cut is a pause
+  Scenario: A heartbeat cut only pauses the client
     Given the topology "ha-nfs" is up and "nfs" is answering
     When 50 records have been acknowledged by "nfs" within 30 seconds
     And the heartbeat network of the active node is cut
@@ -38,7 +38,7 @@ Feature: A highly available NFS server
     And nothing was taken over before the fencing
 
   @storage
-  Scenario: The server's threads end and are started in place
+  Scenario: Killed NFS server threads are restarted in place
     Given the topology "ha-nfs" is up and "nfs" is answering
     When 50 records have been acknowledged by "nfs" within 30 seconds
     And the process of "nfs" is killed

@@ -1,8 +1,9 @@
-Feature: Hosts and what runs on them
-  R3: every host mounts one OCFS2 with the roots of all containers; if a host fails, its containers start elsewhere.
+Feature: Containers on a cluster file system
+  Every host mounts one OCFS2 file system that holds the root directories of all containers. If a host fails, its
+  containers start on another host.
 
   @storage @fencing
-  Scenario: A host fails and its container starts elsewhere
+  Scenario: A container restarts on another host when its host loses power
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the power of the active node is cut
@@ -16,7 +17,7 @@ Feature: Hosts and what runs on them
     Then the cluster has recovered within 120 seconds
 
   @storage @fencing
-  Scenario: The heartbeat between the hosts is cut
+  Scenario: A container restarts on another host after a heartbeat cut
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the heartbeat network of the active node is cut
@@ -26,7 +27,7 @@ Feature: Hosts and what runs on them
     And nothing was taken over before the fencing
 
   @virtual @storage @fencing @twin
-  Scenario: The storage host and a host lose their power
+  Scenario: No record is lost when the storage host and a container host lose power
     Given the topology "kvm-ocfs2" is up and "guest-1" is answering
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the power of the storage host is cut

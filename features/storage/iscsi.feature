@@ -1,8 +1,8 @@
-Feature: The shared disk
-  The node that holds the service loses its path to the disk; the other still has one.
+Feature: Shared iSCSI disk
+  The active node loses its path to the disk, while the standby keeps its path.
 
   @storage
-  Scenario: iSCSI path of the active node is cut
+  Scenario: The service fails over when the active node loses its iSCSI path
     Given the topology "web-iscsi" is up and "web" is answering
     When the storage network of the active node is cut
     Then "web" relocates to the standby within 90 seconds

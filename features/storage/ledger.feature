@@ -1,8 +1,8 @@
-Feature: What was acknowledged is there
-  A client writes numbered records through the service; each is on the shared disk before it is acknowledged.
+Feature: Durability of acknowledged writes
+  A client writes numbered records through the service. Each record is on the shared disk before it is acknowledged.
 
   @storage @fencing @twin
-  Scenario: No record is lost when the power of the active node is cut
+  Scenario: No record is lost when the active node loses power
     Given the topology "ledger-iscsi" is up and "ledger" is answering
     When 50 records have been acknowledged by "ledger" within 30 seconds
     And the power of the active node is cut
@@ -23,7 +23,7 @@ Feature: What was acknowledged is there
     And nothing was taken over before the fencing
 
   @virtual @storage @fencing
-  Scenario: No record is lost when the storage host and the active node lose their power
+  Scenario: No record is lost when the storage host and the active node lose power
     Given the topology "ledger-iscsi" is up and "ledger" is answering
     When 50 records have been acknowledged by "ledger" within 30 seconds
     And the power of the storage host is cut

@@ -1,9 +1,9 @@
-Feature: Virtual machines and their hosts
-  R3: every host mounts one OCFS2 with the disk images of all virtual machines. If a host fails, its machines start
-  elsewhere; one that is moved runs on meanwhile. None ever runs on two hosts.
+Feature: Virtual machines as cluster resources
+  Every host mounts one OCFS2 file system that holds the disk images of all virtual machines. If a host fails, its
+  machines start on another host. A planned move is a live migration. No machine may ever run on two hosts.
 
   @storage @fencing
-  Scenario: A host fails and its virtual machine starts elsewhere
+  Scenario: A virtual machine restarts on another host when its host loses power
     Given the topology "kvm-machines" is up and "guest-1" is answering
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the power of the active node is cut
@@ -16,7 +16,7 @@ Feature: Virtual machines and their hosts
     And the VIP never had two owners
 
   @storage @fencing
-  Scenario: The heartbeat between the hosts of virtual machines is cut
+  Scenario: A virtual machine restarts on another host after a heartbeat cut
     Given the topology "kvm-machines" is up and "guest-1" is answering
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And the heartbeat network of the active node is cut
@@ -27,7 +27,7 @@ Feature: Virtual machines and their hosts
     And the VIP never had two owners
 
   @storage
-  Scenario Outline: A virtual machine is moved while it runs, and back
+  Scenario Outline: A virtual machine migrates live to the standby and back
     Given the topology "kvm-machines" is up and "guest-1" is answering
     When 20 records have been acknowledged by "guest-1" within 30 seconds
     And "guest-1" is moved to the standby
@@ -46,7 +46,7 @@ Feature: Virtual machines and their hosts
       | seconds |
       | 1       |
 
-    # An emulated machine shares its host's one CPU with the resource agents: measured, 4 to 8 s without an answer.
+    # An emulated machine shares its host's only CPU with the resource agents, which causes outages of 4 to 8 s.
     @uml
     Examples:
       | seconds |

@@ -1,9 +1,9 @@
-Feature: A database whose clients commit rows
-  R5 and R6: MariaDB, its files and its address move together. A client commits numbered rows, one transaction each;
-  whatever happens to a node, every row that was committed is there afterwards, once and in order.
+Feature: Database failover
+  MariaDB, its files and its address move together. A client commits numbered rows, one per transaction. After any node
+  failure, every committed row must be present exactly once and in order.
 
   @storage @fencing
-  Scenario Outline: No committed row is lost when the power of the active node is cut
+  Scenario Outline: No committed row is lost when the active node loses power
     Given the topology "<topology>" is up and "mysql" is answering
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the power of the active node is cut
@@ -36,7 +36,7 @@ Feature: A database whose clients commit rows
       | mysql-drbd  |
 
   @storage
-  Scenario Outline: The database is killed and restarted in place, and recovers every committed row
+  Scenario Outline: No committed row is lost when the database is killed and restarted
     Given the topology "<topology>" is up and "mysql" is answering
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the process of "mysql" is killed
@@ -51,7 +51,7 @@ Feature: A database whose clients commit rows
       | mysql-drbd  |
 
   @storage
-  Scenario Outline: The database is relieved on purpose, and its clients lose no row
+  Scenario Outline: No committed row is lost in a planned move
     Given the topology "<topology>" is up and "mysql" is answering
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And "mysql" is moved to the standby

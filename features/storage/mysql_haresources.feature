@@ -1,9 +1,9 @@
-Feature: A MySQL pair on heartbeat and DRBD
-  R5 as its author had it: haresources with drbddisk, the file system, the address and the init script of the database; a
-  ping group with ipfail; no STONITH. Heartbeat watches nodes, not services: what only stops or hangs, nobody mends.
+Feature: MySQL pair on Heartbeat and DRBD
+  haresources lists drbddisk, the file system, the address and the database's init script. The cluster has a ping group
+  with ipfail and no STONITH. Heartbeat monitors only nodes, so it does not recover a service that stops or hangs.
 
   @storage
-  Scenario: The master is switched off
+  Scenario: MySQL fails over when the master loses power
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the power of the active node is cut
@@ -16,7 +16,7 @@ Feature: A MySQL pair on heartbeat and DRBD
     Then "mysql" stays on the standby for 30 seconds
 
   @storage
-  Scenario: MySQL is stopped on purpose: address and data move
+  Scenario: The address and the data move when the master goes into standby
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the active node is put into standby
@@ -27,7 +27,7 @@ Feature: A MySQL pair on heartbeat and DRBD
     And the VIP never had two owners
 
   @storage
-  Scenario: The database is killed, and its own guardian restarts it
+  Scenario: A killed database is restarted by its own supervisor
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the process of "mysql" is killed
@@ -36,7 +36,7 @@ Feature: A MySQL pair on heartbeat and DRBD
     And no acknowledged record of "mysql" is lost
 
   @storage
-  Scenario: The active node loses the ping group
+  Scenario: MySQL moves when the active node loses the ping group
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
     When 50 records have been acknowledged by "mysql" within 30 seconds
     And the service network of the active node is cut
@@ -47,7 +47,7 @@ Feature: A MySQL pair on heartbeat and DRBD
     And the VIP never had two owners
 
   @storage
-  Scenario: Heartbeat cut alone: DRBD refuses a second primary, and the cluster heals with the cable
+  Scenario: DRBD refuses a second primary when only the heartbeat is cut
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering
     And an outage of "mysql" is expected: heartbeat restarts on both nodes when they hear each other again
     When 50 records have been acknowledged by "mysql" within 30 seconds
@@ -63,7 +63,7 @@ Feature: A MySQL pair on heartbeat and DRBD
     And no acknowledged record of "mysql" is lost
 
   @storage @fencing
-  Scenario: Heartbeat's own STONITH resets a master that hangs before the mirror is promoted
+  Scenario: Heartbeat fences a hung master before the replica is promoted
     Given the topology "mysql-drbd-heartbeat" is up and "mysql" is answering, with
       """
       fencing: {method: ipmi, action: reboot}

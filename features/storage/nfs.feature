@@ -1,9 +1,9 @@
-Feature: The NFS server
-  The cluster's data is on an NFS server. What becomes of the service when that is restarted, hangs, or gives out other
-  file handles; and that only one node writes to an export.
+Feature: Data on an NFS server
+  The cluster keeps its data on an NFS server, which restarts, hangs or invalidates its file handles. Only one node may
+  write to an export.
 
   @storage
-  Scenario Outline: The NFS server is restarted
+  Scenario Outline: The service stays in place when the NFS server restarts
     Given the topology "<topology>" is up and "<service>" is answering
     When the NFS server is restarted
     Then "<service>" stays on the active node for 5 seconds
@@ -15,7 +15,7 @@ Feature: The NFS server
       | web-nfs-heartbeat | web     |
 
   @storage
-  Scenario: The NFS server hangs, and goes on
+  Scenario: The service recovers after the NFS server hangs
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
     When the NFS server hangs
     Then "web" stops answering within 60 seconds
@@ -24,7 +24,7 @@ Feature: The NFS server
     And the file system was never mounted on two nodes
 
   @storage
-  Scenario: The NFS server's machine hangs, and wakes up
+  Scenario: The service recovers after the NFS server's machine hangs
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
     When the storage host hangs
     Then "web" stops answering within 60 seconds
@@ -33,7 +33,7 @@ Feature: The NFS server
     And the file system was never mounted on two nodes
 
   @storage
-  Scenario: Stale file handles
+  Scenario: The service recovers from stale file handles
     Given the topology "web-nfs-heartbeat" is up and "web" is answering
     When the file handles of the NFS server's clients are stale
     Then "web" stops answering within 30 seconds
@@ -41,7 +41,7 @@ Feature: The NFS server
     Then "web" answers within 30 seconds
 
   @storage @fencing
-  Scenario: No record on an NFS export is lost when the power of the active node is cut
+  Scenario: No record on an NFS export is lost when the active node loses power
     Given the topology "ledger-iscsi" is up and "ledger" is answering, with
       """
       storage: {iscsi: null, nfs: {server: san-01, exports: [{name: data}]}}
@@ -60,7 +60,7 @@ Feature: The NFS server
     And the shared disk never had two writers
 
   @storage
-  Scenario: A writer waits while the NFS server is away
+  Scenario: No record is lost while the NFS server is down
     Given the topology "ledger-iscsi" is up and "ledger" is answering, with
       """
       storage: {iscsi: null, nfs: {server: san-01, exports: [{name: data}]}}
