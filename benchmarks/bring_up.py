@@ -1,9 +1,9 @@
-"""Where the seconds go until ``web-iscsi`` stands on the driver ``uml``, and until it is ready for the next scenario.
+"""Break down the time that ``web-iscsi`` takes on ``uml`` to come up, and to be ready for the next scenario.
 
     .venv/bin/python -m benchmarks.bring_up [debian own] [--runs 3] [--also-without-sandbox]
 
-The kernels (``FENCELINE_UML_KERNEL``) take turns, so that a machine whose speed drifts favours none. Each line is the
-median of the seconds since the line before it. It wants a host that has nothing else to do.
+The kernels (``FENCELINE_UML_KERNEL``) alternate, so that drift in the host's speed affects all of them. Each row is the
+median of the seconds since the previous row. Run it on an idle host.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ from fenceline.machines.uml.kernel import KERNEL_VARIABLE
 from fenceline.model.load import load_topology
 from fenceline.scenario.pool import ClusterPool
 
-#: What is over with the first event of a kind that has these data, on the node that is to serve.
-PARTS = (
-    ("disks are made, the machine boots", "agent.start", {}),
+#: (phase, event kind, event data). A phase ends with the first matching event on the preferred node.
+PHASES = (
+    ("disks are created, the machine boots", "agent.start", {}),
     ("Corosync finds its peer", "quorum", {"quorate": True}),
     ("Pacemaker starts, probes, starts the fencing devices", "bmc.request", {}),
     ("the file system is mounted", "mount", {"mounted": True}),
@@ -35,10 +35,10 @@ PARTS = (
 
 
 def relocate(cluster: Cluster, node: str) -> None:
-    """Moves "web" to ``node``, and waits until the cluster is whole without a constraint for that.
+    """Move "web" to ``node``, clear the move constraint, and wait until the cluster is healthy.
 
     Raises:
-        FencelineError: it does not get there.
+        FencelineError: If the service does not arrive.
     """
     cluster.stack.move("web", node)
     cluster.services.wait_for_reply_from("web", node)
@@ -47,9 +47,9 @@ def relocate(cluster: Cluster, node: str) -> None:
 
 
 def measure() -> dict[str, float]:
-    """Seconds, of one cluster."""
-    topology, found = load_topology("web-iscsi"), {}
-    home, other = topology.preferred_nodes("web")
+    """Return the seconds of each phase for one new cluster."""
+    topology, durations_ns = load_topology("web-iscsi"), {}
+    preferred, standby = topology.preferred_nodes("web")
     pool = ClusterPool(ClusterOptions("uml"), Progress())
     with tempfile.TemporaryDirectory() as scratch:
         def acquire():
@@ -57,26 +57,26 @@ def measure() -> dict[str, float]:
                                 Path(scratch) / f"consoles-{pool.built}")
         try:
             clock = pool.log.clock
-            begun = before = clock.now_ns()
+            start_ns = before = clock.now_ns()
             cluster = acquire()
-            whole = clock.now_ns()
-            for name, kind, data in PARTS:
+            healthy_ns = clock.now_ns()
+            for name, kind, data in PHASES:
                 at = next(event.t_ns for event in pool.log.events()
-                          if (event.kind, event.node) == (kind, home) and data.items() <= event.data.items())
-                found[name], before = at - before, at
-            found["the cluster says that it is whole"], found["bring-up, in all"] = whole - before, whole - begun
-            relocate(cluster, other)
+                          if (event.kind, event.node) == (kind, preferred) and data.items() <= event.data.items())
+                durations_ns[name], before = at - before, at
+            durations_ns["the cluster reports that it is healthy"], durations_ns["bring-up, total"] = healthy_ns - before, healthy_ns - start_ns
+            relocate(cluster, standby)
             pool.mark_healthy(cluster)
-            begun = clock.now_ns()
+            start_ns = clock.now_ns()
             acquire()
-            found["made ready again, with the walk home"] = clock.now_ns() - begun
+            durations_ns["reuse, including the move back"] = clock.now_ns() - start_ns
         finally:
             pool.close()
-    return {name: ns / SECOND for name, ns in found.items()}
+    return {name: ns / SECOND for name, ns in durations_ns.items()}
 
 
 def main() -> int:
-    """Runs the benchmark."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kernels", nargs="*", metavar="KERNEL", default=["debian", "own"])
     parser.add_argument("--runs", type=int, default=3, metavar="N")
@@ -87,13 +87,13 @@ def main() -> int:
         settings |= {f"{kernel}, no sandbox": {KERNEL_VARIABLE: kernel, NO_SANDBOX.variable: "1"} for kernel in options.kernels}
     runs: dict[str, list[dict[str, float]]] = {column: [] for column in settings}
     for _ in range(options.runs):
-        for column, found in runs.items():
+        for column, results in runs.items():
             os.environ.update(settings[column])
-            found.append(measure())
+            results.append(measure())
     print(f"| s, median of {options.runs} | {' | '.join(runs)} |\n|---|{'---|' * len(runs)}")
     for name in runs[options.kernels[0]][0]:
-        print(f"| {name} | " + " | ".join(f"{statistics.median(one[name] for one in found):.2f}"
-                                           for found in runs.values()) + " |")
+        print(f"| {name} | " + " | ".join(f"{statistics.median(result[name] for result in results):.2f}"
+                                           for results in runs.values()) + " |")
     return 0
 
 

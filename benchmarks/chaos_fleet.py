@@ -1,10 +1,10 @@
-"""What a fleet costs beside the episodes: 100 workers, 10,000 episodes that are fakes and take no time.
+"""Measure the overhead of a fleet with 100 workers and 10,000 fake episodes that take no time.
 
     python benchmarks/chaos_fleet.py [WORKERS [EPISODES]]
 
-Workers are threads of this process: what is measured is the campaign's side and dask's scheduler, not the network. Each
-worker of dask looks at its process' memory ten times a second, and at the system twice, in the event loop. A hundred
-in one process share that loop, which then comes to nothing else: so here they look seldom. Hypervisors have one each.
+The workers are threads of this process, so the result covers the campaign and dask's scheduler, but not the network. By
+default each dask worker polls its memory ten times a second and the system twice. A hundred workers that share one
+event loop would saturate it, so the benchmark polls less often. In a real fleet, each worker has its own loop.
 """
 
 from __future__ import annotations
@@ -27,42 +27,41 @@ from fenceline.chaos.plan import Plan
 from fenceline.model.verdict import Verdict
 
 IDENTITY = {"code": "x"}
-#: What a worker does beside its tasks, seldom.
+#: Reduces the workers' background activity.
 QUIET = {"distributed.admin.system-monitor.interval": "60s", "distributed.worker.profile.enabled": False}
 
 
-def fake(order: dict[str, Any]) -> dict[str, str]:
-    """An episode that takes no time, with a folder of 4 KiB."""
+def fake_episode(job: dict[str, Any]) -> dict[str, str]:
+    """Return the result of an episode that takes no time and has a run folder of 4 KiB."""
     with tempfile.TemporaryDirectory() as base:
         (Path(base) / "events.jsonl").write_text("x" * 4096)
         return {"outcome": outcome_to_json(Outcome(Verdict.PASS, "kept")), "folder": fleet.packed(Path(base))}
 
 
 def main(arguments: list[str]) -> int:
-    """Prints seconds and episodes per second."""
-    workers, episodes = (int(word) for word in (*arguments, "100", "10000")[:2]) if len(arguments) != 1 else (
+    """Print the total time and the time per episode."""
+    workers, episodes = (int(argument) for argument in (*arguments, "100", "10000")[:2]) if len(arguments) != 1 else (
         int(arguments[0]), 10000)
     fleet._WORKER["identity"] = IDENTITY
     with tempfile.TemporaryDirectory() as base, dask.config.set(QUIET), distributed.LocalCluster(
             n_workers=workers, threads_per_worker=1, processes=False, protocol="tcp", host="127.0.0.1",
             dashboard_address=None, memory_limit=0,
             resources={fleet.CLUSTER: 1}, silence_logs=logging.ERROR) as cluster:
-        ledger = CampaignStore(Path(base), Plan(topologies=("x",)))
-        crew = fleet.Fleet(cluster.scheduler_address, IDENTITY, print, fake)
-        begun, cpu, given, done = time.monotonic(), time.process_time(), 0, 0
+        store = CampaignStore(Path(base), Plan(topologies=("x",)))
+        pool = fleet.Fleet(cluster.scheduler_address, IDENTITY, print, fake_episode)
+        start, cpu, submitted, done = time.monotonic(), time.process_time(), 0, 0
         while done < episodes:
-            for _ in crew.free:
-                if given < episodes:
-                    ledger.begin(given, "x", "now")
-                    crew.submit(0, Job(given, "x", "x", Path(base) / "episodes" / str(given), "x", 60.0))
-                    given += 1
-            news = crew.next_message(5.0)
-            if news is not None and news.outcome:
-                done += ledger.end(news.number, outcome_from_json(news.outcome), 0.0)
-        seconds = time.monotonic() - begun
-        print(f"{done} episodes by {workers} workers in {seconds:.0f} s: {1000 * seconds / done:.1f} ms each, "
-              f"{1000 * (time.process_time() - cpu) / done:.1f} ms of CPU; none lost, none twice")
-        crew.close()
+            for _ in pool.free:
+                if submitted < episodes:
+                    store.begin(submitted, "x", "now")
+                    pool.submit(0, Job(submitted, "x", "x", Path(base) / "episodes" / str(submitted), "x", 60.0))
+                    submitted += 1
+            message = pool.next_message(5.0)
+            if message is not None and message.outcome:
+                done += store.end(message.number, outcome_from_json(message.outcome), 0.0)
+        seconds = time.monotonic() - start
+        print(f"{done} episodes by {workers} workers in {seconds:.0f} s: {1000 * seconds / done:.1f} ms each, {1000 * (time.process_time() - cpu) / done:.1f} ms of CPU; none lost or duplicated")
+        pool.close()
     return 0
 
 

@@ -1,12 +1,10 @@
-"""Blind, pairs or guided: how many episodes each way of drawing needs until it hits what only two faults, or one at the
-right moment, show.
-
-A model, no cluster: of ``web-iscsi`` it knows how a fail-over goes (detecting, fencing, taking over, degraded, and
-back) and in what state each action of a schedule hits. Its times are those of the shipped cluster on an idle host. What
-is planted is a rule over what was hit. So it says whether guidance leads to rare combinations; what real defects need,
-only real clusters say: ``chaos_planted``.
+"""Compare the blind, pairs and guided strategies by the episodes they need to hit rare fault combinations.
 
     python benchmarks/chaos_guidance.py [REPEATS [EPISODES]]
+
+This benchmark uses a model of ``web-iscsi`` instead of a cluster. The model knows the phases of a failover, with the
+times measured on an idle host, and so the state in which each action strikes. Each seeded defect is a predicate over
+those hits. ``chaos_planted`` makes the same comparison on real clusters.
 """
 
 from __future__ import annotations
@@ -24,40 +22,40 @@ from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Schedule
 from fenceline.model.load import load_topology
 from fenceline.report.stats import bootstrap
 
-#: What a fail-over looks like: (state, s since the loss at which it begins).
+#: The phases of a failover: (state, seconds from the node loss to the start of the state).
 PHASES = (("detecting", 0.0), ("fencing", 1.2), ("taking over: filesystem", 2.2), ("taking over: vip", 3.6),
           ("taking over: daemon", 4.2), ("degraded", 5.2))
 BOOTS_S = 20.0
 LENGTH_S = 60.0
 NODES = ("rs-01", "rs-02")
-WAYS = ("blind", "pairs", "guided")
+STRATEGIES = ("blind", "pairs", "guided")
 
 
 @dataclass(frozen=True)
 class Hit:
-    """What the model says of one action: when, in what state, on whom, and what was in force."""
+    """One action in the model: its time, the cluster's state, the target's role and the other active faults."""
 
     at: float
     fault: str
     state: str
     role: str
-    in_force: frozenset[str]
+    active_faults: frozenset[str]
 
 
 class Model:
-    """The cluster: who serves, who is out, and since when a fail-over goes on."""
+    """A model of a two-node cluster that tracks the active node, the lost node and the failover's progress."""
 
-    def __init__(self, repertoire: ScheduleGenerator) -> None:
-        self._repertoire = repertoire
+    def __init__(self, generator: ScheduleGenerator) -> None:
+        self._generator = generator
 
     def play(self, schedule: Schedule) -> tuple[list[Hit], list[str]]:
-        """The hits of ``schedule``, and the course."""
-        serves, lost_at, back_at, out = "rs-01", None, 0.0, None
+        """Return the hits of ``schedule`` and the sequence of cluster states."""
+        active_node, lost_at, back_at, lost_node = "rs-01", None, 0.0, None
         hits: list[Hit] = []
-        course = ["steady"]
-        in_force: list[tuple[float, str]] = []
+        states = ["steady"]
+        active_faults: list[tuple[float, str]] = []
         waiting = [action for action in schedule.actions if action.at is None]
-        timed = sorted((action for action in schedule.actions if action.at is not None), key=lambda one: one.at)
+        timed = sorted((action for action in schedule.actions if action.at is not None), key=lambda action: action.at)
         queue = [(action.at, action) for action in timed]
         while queue:
             queue.sort(key=lambda pair: pair[0])
@@ -65,49 +63,49 @@ class Model:
             state = "steady"
             if lost_at is not None:
                 if at >= back_at:
-                    lost_at = out = None
+                    lost_at = lost_node = None
                 else:
                     state = next(name for name, since in reversed(PHASES) if at - lost_at >= since)
-            target = self._target(action, serves)
-            if target in NODES and target == out:
-                continue  # it is off
-            running = frozenset(fault for until, fault in in_force if until > at)
-            role = "serves" if target == serves else "stands by" if target in NODES else "other"
+            target = self._target(action, active_node)
+            if target in NODES and target == lost_node:
+                continue  # the node is off
+            running = frozenset(fault for until, fault in active_faults if until > at)
+            role = "serves" if target == active_node else "stands by" if target in NODES else "other"
             hits.append(Hit(at, action.fault, state, role, running))
-            course.append(state)
-            taken = self._repertoire.footprint(action, schedule.length)
-            in_force.append((taken.end_s if action.at is not None else at + (action.lasts or 3.0), action.fault))
-            loses = target in NODES and any(target in cost.lost | cost.victims for cost in taken.impacts)
+            states.append(state)
+            footprint = self._generator.footprint(action, schedule.length)
+            active_faults.append((footprint.end_s if action.at is not None else at + (action.lasts or 3.0), action.fault))
+            loses = target in NODES and any(target in impact.lost | impact.victims for impact in footprint.impacts)
             if loses and lost_at is None:
-                lost_at, out = at, target
+                lost_at, lost_node = at, target
                 back_at = at + max(action.lasts or 0.0, PHASES[-1][1]) + BOOTS_S
-                if target == serves:
-                    serves = NODES[1 - NODES.index(target)]
-                    course += [name for name, _ in PHASES]
-                    queue += [(at + self._since(one.after) + one.delay, one) for one in waiting
-                              if self._since(one.after) is not None]
+                if target == active_node:
+                    active_node = NODES[1 - NODES.index(target)]
+                    states += [name for name, _ in PHASES]
+                    queue += [(at + self._anchor_offset_s(anchored.after) + anchored.delay, anchored) for anchored in waiting
+                              if self._anchor_offset_s(anchored.after) is not None]
                     waiting = []
-        return hits, course
+        return hits, states
 
     @staticmethod
-    def _since(words: str) -> float | None:
-        return {"fencing starts": 1.2}.get(words, 2.2 if "mount" in words else 3.6 if "VIP" in words else
-                                           1.9 if "fenced" in words else 8.0 if "boots" in words else None)
+    def _anchor_offset_s(anchor: str) -> float | None:
+        return {"fencing starts": 1.2}.get(anchor, 2.2 if "mount" in anchor else 3.6 if "VIP" in anchor else
+                                           1.9 if "fenced" in anchor else 8.0 if "boots" in anchor else None)
 
     @staticmethod
-    def _target(action, serves: str) -> str:
+    def _target(action, active_node: str) -> str:
         node = action.parameters.get("node") or next(iter(action.parameters.get("nodes", ())), "")
-        return serves if node == ACTIVE_NODE_NOW else str(node)
+        return active_node if node == ACTIVE_NODE_NOW else str(node)
 
 
 def _hit(fault: str | None = None, state: str = "", role: str = "", beside: str = "") -> Callable[[list[Hit]], bool]:
     def rule(hits: list[Hit]) -> bool:
-        return any((fault is None or one.fault == fault) and one.state.startswith(state)
-                   and (not role or one.role == role) and (not beside or beside in one.in_force) for one in hits)
+        return any((fault is None or hit.fault == fault) and hit.state.startswith(state)
+                   and (not role or hit.role == role) and (not beside or beside in hit.active_faults) for hit in hits)
     return rule
 
 
-#: What is planted: none shows by a single fault in a cluster at rest.
+#: The seeded defects. A single fault in a steady cluster exposes none of them.
 DEFECTS: dict[str, Callable[[list[Hit]], bool]] = {
     "stop of the service hangs only under load": _hit("service-kill", role="serves", beside="cpu-overload"),
     "fencing device slow while a node is lost": _hit("power-off", beside="fence-device-slow"),
@@ -124,58 +122,57 @@ DEFECTS: dict[str, Callable[[list[Hit]], bool]] = {
 }
 
 
-def needed(how: str, seed: int, episodes: int, repertoire: ScheduleGenerator, alone: dict[str, ScheduleGenerator]) -> dict[str, int]:
-    """For each defect the episode that showed it first; ``episodes`` + 1 where none did."""
-    model, guide = Model(repertoire), Guide() if how == "guided" else None
-    chance, found = RandomStream(seed, how), {}
-    pairs = [(one, other) for one in repertoire.names for other in repertoire.names]
-    pairs = chance.shuffled(pairs) if how == "pairs" else pairs
+def episodes_needed(strategy: str, seed: int, episodes: int, generator: ScheduleGenerator, single_fault_generators: dict[str, ScheduleGenerator]) -> dict[str, int]:
+    """Return the first episode that exposed each defect, or ``episodes`` + 1 if none did."""
+    model, guide = Model(generator), Guide() if strategy == "guided" else None
+    rng, first_episodes = RandomStream(seed, strategy), {}
+    pairs = [(first, second) for first in generator.names for second in generator.names]
+    pairs = rng.shuffled(pairs) if strategy == "pairs" else pairs
     for number in range(1, episodes + 1):
-        drawn = chance.below(2**32)
-        schedule = guide.schedule(repertoire, drawn, LENGTH_S) if guide else repertoire.generate(drawn, LENGTH_S)
-        if how == "pairs":
-            schedule = pair_of([alone[name] for name in pairs[(number - 1) % len(pairs)]], repertoire, drawn, LENGTH_S)
-        hits, course = model.play(schedule)
+        episode_seed = rng.below(2**32)
+        schedule = guide.schedule(generator, episode_seed, LENGTH_S) if guide else generator.generate(episode_seed, LENGTH_S)
+        if strategy == "pairs":
+            schedule = pair_schedule([single_fault_generators[name] for name in pairs[(number - 1) % len(pairs)]], generator, episode_seed, LENGTH_S)
+        hits, states = model.play(schedule)
         if guide:
-            guide.learn(schedule, [(one.state.partition(":")[0], one.fault, one.role, "+".join(sorted(one.in_force)))
-                                       for one in hits], course)
+            guide.learn(schedule, [(hit.state.partition(":")[0], hit.fault, hit.role, "+".join(sorted(hit.active_faults)))
+                                       for hit in hits], states)
         for name, rule in DEFECTS.items():
-            if name not in found and rule(hits):
-                found[name] = number
-    return {name: found.get(name, episodes + 1) for name in DEFECTS}
+            if name not in first_episodes and rule(hits):
+                first_episodes[name] = number
+    return {name: first_episodes.get(name, episodes + 1) for name in DEFECTS}
 
 
-def pair_of(pair: Sequence[ScheduleGenerator], whole: ScheduleGenerator, seed: int, length: float) -> Schedule:
-    """A schedule of ``length`` s as those of ``whole``, with a fault of each of ``pair``, one shortly after the
-    other."""
-    chance, at, actions = RandomStream(seed, "pair"), 5.0, []
-    for alone in pair:
-        drawn = [action for action in alone.generate(chance.below(2**32), length).actions if action.at is not None]
-        actions += [action.model_copy(update={"at": round(at, 1)}) for action in drawn[:1]]
-        at += chance.between(0.5, 10.0)
-    return whole.generate(seed, length).with_actions(actions)
+def pair_schedule(pair: Sequence[ScheduleGenerator], base_generator: ScheduleGenerator, seed: int, length: float) -> Schedule:
+    """Return a schedule of ``length`` seconds with one fault from each generator in ``pair``, in quick succession."""
+    rng, at, actions = RandomStream(seed, "pair"), 5.0, []
+    for single_fault_generator in pair:
+        timed_actions = [action for action in single_fault_generator.generate(rng.below(2**32), length).actions if action.at is not None]
+        actions += [action.model_copy(update={"at": round(at, 1)}) for action in timed_actions[:1]]
+        at += rng.between(0.5, 10.0)
+    return base_generator.generate(seed, length).with_actions(actions)
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Prints the table."""
+    """Print the table."""
     repeats, episodes = (int(arguments[0]) if arguments else 10), (int(arguments[1]) if len(arguments) > 1 else 300)
-    repertoire = ScheduleGenerator(load_topology("web-iscsi"), load_profile("everything"), title="everything")
-    alone = {name: ScheduleGenerator(repertoire.topology, Profile(ground="any", faults={name: 1}))
-             for name in repertoire.names}
-    found = {how: [needed(how, seed, episodes, repertoire, alone) for seed in range(repeats)] for how in WAYS}
-    print(f"episodes until first shown, median (95 % interval) of {repeats}; > {episodes}: not shown\n")
-    print(f"| defect | {' | '.join(WAYS)} |\n|---|{'---|' * len(WAYS)}")
+    generator = ScheduleGenerator(load_topology("web-iscsi"), load_profile("everything"), title="everything")
+    single_fault_generators = {name: ScheduleGenerator(generator.topology, Profile(ground="any", faults={name: 1}))
+             for name in generator.names}
+    first_episodes = {strategy: [episodes_needed(strategy, seed, episodes, generator, single_fault_generators) for seed in range(repeats)] for strategy in STRATEGIES}
+    print(f"episodes until first exposed, median (95 % interval) of {repeats}; > {episodes}: not exposed\n")
+    print(f"| defect | {' | '.join(STRATEGIES)} |\n|---|{'---|' * len(STRATEGIES)}")
 
-    def told(values: list[int]) -> str:
+    def format_median(values: list[int]) -> str:
         low, high = bootstrap(values)
         middle = statistics.median(values)
         return f"> {episodes}" if middle > episodes else f"{middle:.0f} ({low:.0f} to {high:.0f})"
     for name in DEFECTS:
-        print(f"| {name} | {' | '.join(told([one[name] for one in found[how]]) for how in WAYS)} |")
-    print(f"| all of them | {' | '.join(told([max(one.values()) for one in found[how]]) for how in WAYS)} |")
+        print(f"| {name} | {' | '.join(format_median([trial[name] for trial in first_episodes[strategy]]) for strategy in STRATEGIES)} |")
+    print(f"| all of them | {' | '.join(format_median([max(trial.values()) for trial in first_episodes[strategy]]) for strategy in STRATEGIES)} |")
     print(f"| of {len(DEFECTS)}, shown within {episodes} | " + " | ".join(
-        f"{statistics.mean(sum(value <= episodes for value in one.values()) for one in found[how]):.1f}"
-        for how in WAYS) + " |")
+        f"{statistics.mean(sum(value <= episodes for value in trial.values()) for trial in first_episodes[strategy]):.1f}"
+        for strategy in STRATEGIES) + " |")
     return 0
 
 

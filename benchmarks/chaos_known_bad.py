@@ -1,14 +1,13 @@
-"""Which mistakes of ``features/known_bad`` a night of the profile "everything" finds, and which it can't.
+"""Report which seeded defects of ``features/known_bad`` a campaign with the profile "everything" finds.
 
     .venv/bin/pytest --driver=virtual features/known_bad --fenceline-runs-dir RUNS
     .venv/bin/python -m benchmarks.chaos_known_bad RUNS [-j 2] [--most 3] [--only WORD] [-o DIR]
 
-Each run there tells of a cluster, of the faults that show its mistake, and of the promises that break. A night on that
-cluster is drawn whole: 1000 schedules, which two cores play in eight hours. Each episode in virtual time is by itself,
-and the same again, so what one of them finds the night does, and not all need be played: only those that are most like
-the scenario, ``--most`` more of them, until one breaks such a promise. A mistake that needs a fault which is never
-drawn (a device that lies, a stranger with the address) is out of reach. Run folders stay in DIR; named again, it goes
-on.
+Each run in RUNS gives a cluster, the faults that expose its defect, and the invariants that are violated. The benchmark
+generates a campaign of 1000 schedules for that cluster, which would take eight hours on two cores. Episodes in virtual
+time are independent and deterministic, so it runs only those most similar to the scenario: up to ``--most`` more, until
+one violates an expected invariant. A defect is out of reach if it needs a fault that chaos never generates, such as a
+false fencing confirmation. Run folders stay in DIR. Pass the same DIR to resume.
 """
 
 from __future__ import annotations
@@ -45,139 +44,147 @@ from fenceline.model.impact import Impact
 from fenceline.model.documents import parse_yaml
 
 _DRIVER, _PROFILE = "virtual", "everything"
-_NIGHT, _LENGTH_S = 1000, 45.0
+_CAMPAIGN_EPISODES, _LENGTH_S = 1000, 45.0
 _PLAN = ConfirmPlan(_DRIVER, _LENGTH_S, disk=10 * 2**30, hang=900.0)
-#: The seeds of a night's episodes, in their order.
-_SEEDS = [seed for _, _, seed in map(Plan(topologies=("any",)).episode_settings, range(_NIGHT))]
+#: The seeds of a campaign's episodes, in order.
+_SEEDS = [seed for _, _, seed in map(Plan(topologies=("any",)).episode_settings, range(_CAMPAIGN_EPISODES))]
 
 
 @dataclass
-class Mistake:
-    """A scenario (``title``) that breaks ``promises``, as a schedule (``shown``); the ``outcomes`` of the episodes of
-    its night that were played, by their numbers."""
+class SeededDefect:
+    """A known-bad scenario, and the results of the search for its defect.
+
+    Attributes:
+        title: The scenario's title.
+        scenario_schedule: The scenario's faults as a schedule.
+        invariants: The invariants that the scenario violates.
+        outcomes: The outcomes of the episodes that have run, by episode number.
+    """
 
     title: str
-    shown: Schedule
-    promises: frozenset[str]
+    scenario_schedule: Schedule
+    invariants: frozenset[str]
     outcomes: dict[int, Outcome] = field(default_factory=dict)
 
     @property
-    def found(self) -> int | None:
-        """The episode that broke what the mistake breaks. A cluster as it is shipped has several such weaknesses: there
-        it must have had the scenario's faults."""
-        return next((number for number, one in sorted(self.outcomes.items()) if self.promises & set(one.broken) and (
-            self.shown.changes or all(self._matches(self._episode(number))))), None)
+    def detecting_episode(self) -> int | None:
+        """The number of the first episode that violated one of the invariants, or None.
+
+        An unmodified topology has several weaknesses, so there the episode must also contain the scenario's faults.
+        """
+        return next((number for number, outcome in sorted(self.outcomes.items()) if self.invariants & set(outcome.broken) and (
+            self.scenario_schedule.changes or all(self._matches(self._episode(number))))), None)
 
     @property
-    def never_drawn(self) -> list[str]:
-        """The faults that it needs, and no night has."""
-        return [action.fault for action in self.shown.actions if not chaos_samples(FAULTS[action.fault])]
+    def never_generated(self) -> list[str]:
+        """The faults that the scenario needs and that chaos never generates."""
+        return [action.fault for action in self.scenario_schedule.actions if not chaos_samples(FAULTS[action.fault])]
 
-    def take(self, schedule: Schedule, outcome: Outcome) -> None:
-        """Notes the ``outcome`` of ``schedule``, if that is of its night."""
-        if (schedule.topology, schedule.changes) == (self.shown.topology, self.shown.changes) and (
+    def record(self, schedule: Schedule, outcome: Outcome) -> None:
+        """Record ``outcome`` if ``schedule`` belongs to this defect's campaign."""
+        if (schedule.topology, schedule.changes) == (self.scenario_schedule.topology, self.scenario_schedule.changes) and (
                 schedule == self._episode(number := _SEEDS.index(schedule.seed))):
             self.outcomes[number] = outcome
 
     def next_episode(self) -> Schedule:
-        """Of those that were not played, the one that is most like the scenario."""
-        return self._episode(next(number for number in self._by_likeness if number not in self.outcomes))
+        """Return the episode most similar to the scenario among those that have not run."""
+        return self._episode(next(number for number in self._by_similarity if number not in self.outcomes))
 
     @cached_property
-    def _repertoire(self) -> ScheduleGenerator:
-        return ScheduleGenerator(topology_of(self.shown, current_project().topologies), load_profile(_PROFILE),
-                          self.shown.service, _PROFILE, self.shown.changes)
+    def _generator(self) -> ScheduleGenerator:
+        return ScheduleGenerator(topology_of(self.scenario_schedule, current_project().topologies), load_profile(_PROFILE),
+                          self.scenario_schedule.service, _PROFILE, self.scenario_schedule.changes)
 
     def _episode(self, number: int) -> Schedule:
-        return self._repertoire.generate(_SEEDS[number], _LENGTH_S, _DRIVER)
+        return self._generator.generate(_SEEDS[number], _LENGTH_S, _DRIVER)
 
     @cached_property
-    def _by_likeness(self) -> list[int]:
-        log_progress(f"drawing a night: {self.title}")
-        return sorted(range(_NIGHT), key=lambda number: -self._likeness(self._episode(number)))
+    def _by_similarity(self) -> list[int]:
+        log_progress(f"generating a campaign: {self.title}")
+        return sorted(range(_CAMPAIGN_EPISODES), key=lambda number: -self._schedule_similarity(self._episode(number)))
 
     def _matches(self, schedule: Schedule) -> list[dict[int, float]]:
-        """For each fault of the scenario: which actions of ``schedule`` are like it, and how much."""
-        return [{place: alike for place, action in enumerate(schedule.actions)
-                 if action.at is not None and (alike := self._alike(wanted, action))} for wanted in self.shown.actions]
+        """Return, for each fault of the scenario, the similar actions of ``schedule`` as {index: similarity}."""
+        return [{index: similarity for index, action in enumerate(schedule.actions)
+                 if action.at is not None and (similarity := self._action_similarity(wanted, action))} for wanted in self.scenario_schedule.actions]
 
-    def _likeness(self, schedule: Schedule) -> float:
-        """The more of the scenario's faults it has, one while the other is in force, and the less else, the higher."""
-        taken = [self._repertoire.footprint(action, _LENGTH_S) for action in schedule.actions]
+    def _schedule_similarity(self, schedule: Schedule) -> float:
+        """Score ``schedule``: higher for more of the scenario's faults, for overlap, and for fewer other faults."""
+        footprints = [self._generator.footprint(action, _LENGTH_S) for action in schedule.actions]
 
-        def worth(chosen: Sequence[tuple[int, float]]) -> float:
-            places = [place for place, alike in chosen if alike]
-            if places != sorted(set(places)):
+        def score(chosen: Sequence[tuple[int, float]]) -> float:
+            indexes = [index for index, similarity in chosen if similarity]
+            if indexes != sorted(set(indexes)):
                 return -math.inf
-            together = sum(taken[one].end_s > taken[other].begin_s for one, other in pairwise(places))
-            # what takes something away besides may hide it, the more so if it comes before
-            besides = sum(3 if one.at is not None and place < max(places, default=0) else 1
-                          for place, one in enumerate(schedule.actions)
-                          if place not in places and taken[place].impacts[0] != Impact())
-            return sum(alike for _, alike in chosen) + 8 * together - besides
-        return max(map(worth, product(*([(-1, 0.0), *one.items()] for one in self._matches(schedule)))))
+            overlaps = sum(footprints[earlier].end_s > footprints[later].begin_s for earlier, later in pairwise(indexes))
+            # Another fault with an impact may hide the defect, especially if it comes earlier.
+            penalty = sum(3 if action.at is not None and index < max(indexes, default=0) else 1
+                          for index, action in enumerate(schedule.actions)
+                          if index not in indexes and footprints[index].impacts[0] != Impact())
+            return sum(similarity for _, similarity in chosen) + 8 * overlaps - penalty
+        return max(map(score, product(*([(-1, 0.0), *matches.items()] for matches in self._matches(schedule)))))
 
-    def _alike(self, wanted: Action, action: Action) -> float:
-        """0 for another fault that takes something else away; of the administrator's, which all stop a service, 1."""
-        needed, costs = (self._repertoire.footprint(one, _LENGTH_S).impacts[0] for one in (wanted, action))
+    def _action_similarity(self, wanted: Action, action: Action) -> float:
+        """Score two actions. A different fault with a different impact scores 0, or 1 if both are administrative."""
+        needed, impact = (self._generator.footprint(candidate, _LENGTH_S).impacts[0] for candidate in (wanted, action))
         is_named = action.fault == wanted.fault
         if needed == Impact():
             return 4.0 * is_named
-        if needed != costs and not is_named:
+        if needed != impact and not is_named:
             return float(family(action.fault) == family(wanted.fault) == "administration")
         lasts = math.inf if action.lasts is None else action.lasts
-        words = [value for value in wanted.parameters.values() if isinstance(value, str)]
-        said = sum(word in action.parameters.values() for word in words) / max(1, len(words))
-        return is_named * (4 + 3 * said) + 6 * (needed == costs) + 3 * min(1.0, lasts / max(1.0, wanted.lasts or 60.0))
+        values = [value for value in wanted.parameters.values() if isinstance(value, str)]
+        shared = sum(value in action.parameters.values() for value in values) / max(1, len(values))
+        return is_named * (4 + 3 * shared) + 6 * (needed == impact) + 3 * min(1.0, lasts / max(1.0, wanted.lasts or 60.0))
 
 
-def mistakes(runs: Path) -> Iterator[Mistake]:
-    """Of the runs below ``runs`` those in which a promise was expected to break."""
+def seeded_defects(runs: Path) -> Iterator[SeededDefect]:
+    """Yield a defect for each run under ``runs`` that expected a violation."""
     for path in sorted(runs.rglob("run.json")):
         facts, (events, _) = json.loads(path.read_text()), load_run(path.parent)
-        promises = frozenset(one.data["break"] for one in events if one.kind == "expect" and "break" in one.data)
-        if not promises:
+        invariants = frozenset(event.data["break"] for event in events if event.kind == "expect" and "break" in event.data)
+        if not invariants:
             continue
         try:
-            shown = schedule_of_run(path.parent)
-        except ScheduleError:  # it shows without any fault
-            shown = Schedule(**facts["given"])
-        yield Mistake(facts["scenario"], shown, promises)
+            schedule = schedule_of_run(path.parent)
+        except ScheduleError:  # the defect shows without any fault
+            schedule = Schedule(**facts["given"])
+        yield SeededDefect(facts["scenario"], schedule, invariants)
 
 
-def play(cases: list[Mistake], folder: Path, jobs: int) -> None:
-    """Plays one more episode of each of ``cases``, as a campaign of its own below ``folder``."""
-    schedules = list({dump_schedule(one): one for one in (case.next_episode() for case in cases)}.values())
+def run_next_episodes(cases: list[SeededDefect], folder: Path, jobs: int) -> None:
+    """Run one more episode for each of ``cases``, as a new campaign under ``folder``."""
+    schedules = list({dump_schedule(schedule): schedule for schedule in (case.next_episode() for case in cases)}.values())
     plan = replace(_PLAN, episodes=len(schedules))
-    own = folder / str(len(list(folder.glob(f"*/{NAME}"))))
-    with closing(CampaignStore(own, plan)) as ledger:
-        Confirmation(own, plan, ledger, WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), jobs), lambda *_: None,
+    campaign_folder = folder / str(len(list(folder.glob(f"*/{NAME}"))))
+    with closing(CampaignStore(campaign_folder, plan)) as store:
+        Confirmation(campaign_folder, plan, store, WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), jobs), lambda *_: None,
                      None, reap_dead, log_progress, origin="benchmarks.chaos_known_bad", schedules=schedules).run()
 
 
-def look_up(cases: list[Mistake], folder: Path) -> None:
-    """Tells ``cases`` of all that was played below ``folder``."""
+def load_outcomes(cases: list[SeededDefect], folder: Path) -> None:
+    """Record in ``cases`` the outcomes of all episodes under ``folder``."""
     for path in folder.glob(f"*/{NAME}"):
-        with closing(CampaignStore(path.parent, _PLAN)) as ledger:
-            played = [(parse_schedule(parse_yaml(entry.schedule), str(path)), entry.outcome)
-                      for entry in ledger.episodes() if entry.outcome is not None]
-        for case, (schedule, outcome) in product(cases, played):
-            case.take(schedule, outcome)
+        with closing(CampaignStore(path.parent, _PLAN)) as store:
+            results = [(parse_schedule(parse_yaml(entry.schedule), str(path)), entry.outcome)
+                      for entry in store.episodes() if entry.outcome is not None]
+        for case, (schedule, outcome) in product(cases, results):
+            case.record(schedule, outcome)
 
 
-def _told(case: Mistake) -> tuple[str, str]:
-    """What came of it in a word, and in more."""
-    if case.never_drawn:
-        return "out of reach", f"never drawn: {', '.join(case.never_drawn)}"
-    if case.found is not None:
-        broken = case.promises & set(case.outcomes[case.found].broken)
-        return "found", f"episode {case.found}: {', '.join(sorted(broken))}"
-    others = sorted({name for one in case.outcomes.values() for name in one.broken})
-    return "not found", f"{len(case.outcomes)} played" + (f"; they broke: {', '.join(others)}" if others else "")
+def _result(case: SeededDefect) -> tuple[str, str]:
+    """Return the result for ``case`` and its details."""
+    if case.never_generated:
+        return "out of reach", f"never generated: {', '.join(case.never_generated)}"
+    if case.detecting_episode is not None:
+        broken = case.invariants & set(case.outcomes[case.detecting_episode].broken)
+        return "found", f"episode {case.detecting_episode}: {', '.join(sorted(broken))}"
+    others = sorted({name for outcome in case.outcomes.values() for name in outcome.broken})
+    return "not found", f"{len(case.outcomes)} run" + (f"; they violated: {', '.join(others)}" if others else "")
 
 
 def main() -> int:
-    """Runs the benchmark."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("runs", type=Path, metavar="RUNS")
     parser.add_argument("-j", "--jobs", type=int, default=2)
@@ -185,21 +192,21 @@ def main() -> int:
     parser.add_argument("--only", default="", metavar="WORD")
     parser.add_argument("-o", "--output", type=Path, default=Path("reports/chaos/known-bad"), metavar="DIR")
     options = parser.parse_args()
-    cases = [case for case in mistakes(options.runs) if options.only in case.title]
+    cases = [case for case in seeded_defects(options.runs) if options.only in case.title]
     if not cases:
-        parser.error(f"no run of a known-bad scenario is below {options.runs}")
+        parser.error(f"{options.runs} contains no run of a known-bad scenario")
     try:
         for _ in range(options.most):
-            look_up(cases, options.output)
-            if left := [case for case in cases if case.found is None and not case.never_drawn]:
-                play(left, options.output.absolute(), options.jobs)
+            load_outcomes(cases, options.output)
+            if remaining := [case for case in cases if case.detecting_episode is None and not case.never_generated]:
+                run_next_episodes(remaining, options.output.absolute(), options.jobs)
     except KeyboardInterrupt:
-        log_progress("interrupted: what was found so far")
-    look_up(cases, options.output)
-    print("| mistake | topology | | |\n|---|---|---|---|")
+        log_progress("interrupted; these are the results so far")
+    load_outcomes(cases, options.output)
+    print("| defect | topology | result | details |\n|---|---|---|---|")
     for case in cases:
-        print(f"| {case.title} | {case.shown.topology} | {' | '.join(_told(case))} |")
-    print("\n" + ", ".join(f"{count} {word}" for word, count in Counter(_told(case)[0] for case in cases).items()))
+        print(f"| {case.title} | {case.scenario_schedule.topology} | {' | '.join(_result(case))} |")
+    print("\n" + ", ".join(f"{count} {value}" for value, count in Counter(_result(case)[0] for case in cases).items()))
     return 0
 
 

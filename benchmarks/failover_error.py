@@ -1,11 +1,11 @@
-"""How far the failover time that the judge reports is off.
+"""Measure the error of the failover time that the judge reports.
 
     .venv/bin/python -m benchmarks.failover_error [--count 100] [--seed 1] [--cluster TOPOLOGY]
 
-Injects outages of exactly known length (the client's packets are dropped in the fabric, both ends stamped) and
-compares: count, median, p95 and largest error, and whether each was within its own reported bound. Against a plain
-HTTP server in a throwaway fabric, or with --cluster against the service of a real cluster. Exit status 1 if p95 is
-above 20 ms or an error was outside of its bound.
+The benchmark injects outages of known length by dropping the client's packets in the fabric. It prints the median, p95
+and maximum error, and whether each error is within its reported bound. The target is a plain HTTP server in a temporary
+fabric, or with --cluster the service of a real cluster. The exit status is 1 if p95 is above 20 ms, an error exceeds
+its bound, or an outage was missed.
 """
 
 from __future__ import annotations
@@ -26,35 +26,35 @@ from fenceline.observe.client import ClientObserver
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 
-AIM = 0.020  # s
+TARGET_P95_S = 0.020
 
 
 def main() -> int:
-    """Runs the benchmark."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--count", type=int, default=100)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--cluster", metavar="TOPOLOGY", help="against its first service, on real machines (UML)")
+    parser.add_argument("--cluster", metavar="TOPOLOGY", help="measure this topology's first service on UML machines")
     options = parser.parse_args()
     compared = measure(options.count, options.seed, options.cluster)
-    found = calibration.summary(compared)
+    summary = calibration.summary(compared)
     print(f"{'known (s)':>10} {'reported (s)':>12} {'error (ms)':>10} {'bound (ms)':>10}")
-    for one in compared:
-        told = (f"{one.reported.seconds:12.4f} {one.error * 1e3:10.2f} {one.reported.plus_minus * 1e3:10.2f}"
-                if one.reported else "      missed")
-        print(f"{one.known.seconds:10.4f} {told}{'' if one.within_bound else '  OUTSIDE'}")
-    where = f"service of {options.cluster}" if options.cluster else "plain HTTP server"
-    print(f"{where}: n={found['n']:.0f} missed={found['missed']:.0f} error: median {found['median'] * 1e3:.1f} ms, "
-          f"p95 {found['p95'] * 1e3:.1f} ms, max {found['max'] * 1e3:.1f} ms, bias {found['bias'] * 1e3:+.1f} ms; "
-          f"without the service's own time to answer: median {found['own_median'] * 1e3:.1f} ms, "
-          f"p95 {found['own_p95'] * 1e3:.1f} ms, max {found['own_max'] * 1e3:.1f} ms; "
-          f"outside of the reported bound (median {found['bound'] * 1e3:.1f} ms): {found['outside_bound']:.0f}; "
-          f"truth known to {found['truth_plus_minus'] * 1e3:.2f} ms")
-    return int(found["p95"] > AIM or found["outside_bound"] > 0 or found["missed"] > 0)
+    for comparison in compared:
+        cells = (f"{comparison.reported.seconds:12.4f} {comparison.error * 1e3:10.2f} {comparison.reported.plus_minus * 1e3:10.2f}"
+                if comparison.reported else "      missed")
+        print(f"{comparison.known.seconds:10.4f} {cells}{'' if comparison.within_bound else '  OUTSIDE'}")
+    target = f"service of {options.cluster}" if options.cluster else "plain HTTP server"
+    print(f"{target}: n={summary['n']:.0f} missed={summary['missed']:.0f} error: median {summary['median'] * 1e3:.1f} ms, "
+          f"p95 {summary['p95'] * 1e3:.1f} ms, max {summary['max'] * 1e3:.1f} ms, bias {summary['bias'] * 1e3:+.1f} ms; "
+          f"without the service's own time to answer: median {summary['own_median'] * 1e3:.1f} ms, "
+          f"p95 {summary['own_p95'] * 1e3:.1f} ms, max {summary['own_max'] * 1e3:.1f} ms; "
+          f"outside of the reported bound (median {summary['bound'] * 1e3:.1f} ms): {summary['outside_bound']:.0f}; "
+          f"truth known to {summary['truth_plus_minus'] * 1e3:.2f} ms")
+    return int(summary["p95"] > TARGET_P95_S or summary["outside_bound"] > 0 or summary["missed"] > 0)
 
 
 def measure(count: int, seed: int, cluster: str | None = None) -> list[calibration.Comparison]:
-    """``count`` known outages and what was reported of each."""
+    """Inject ``count`` outages of known length and compare each with the reported one."""
     with contextlib.ExitStack() as stack:
         log, fabric, topology = stack.enter_context(_cluster(cluster) if cluster else _plain())
         service = next(service for service in topology.services.values() if service.vip)

@@ -1,9 +1,9 @@
-"""How long the headline scenario takes, and what the harness itself costs.
+"""Measure the duration of the headline scenario and the harness's own resource use.
 
     .venv/bin/python -m benchmarks.headline [--runs 3] [--driver uml --driver libvirt]
 
-Each run is a pytest of its own on a cluster of its own, with the guest image cached; drivers take turns, so that a
-machine whose speed drifts favours none. Prints a row per driver and figure: minimum, median, maximum.
+Each run is a separate pytest process with a new cluster and a cached guest image. Drivers alternate, so that drift in
+the host's speed affects all of them. Each row shows the minimum, median and maximum.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ FIGURES = ("start to answering (s)", "start to verdict (s)", "whole command (s)"
 
 
 def main() -> int:
-    """Runs the benchmark; the exit status is 1 if a run did not pass."""
+    """Run the benchmark. The exit status is 1 if a run did not pass."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--runs", type=int, default=3, help="runs per driver (default: 3)")
     parser.add_argument("--driver", action="append", choices=("uml", "libvirt"), help="default: uml")
@@ -50,18 +50,18 @@ def main() -> int:
 
 
 def measure(driver: str) -> dict[str, float] | None:
-    """The figures of one run on ``driver``; None where it did not pass (its output is printed)."""
+    """Return the figures of one run on ``driver``. If the run fails, print its output and return None."""
     with tempfile.TemporaryDirectory(prefix="fl-bench-") as scratch:
         usage = Path(scratch) / "usage.json"
-        begun_ns = time.monotonic_ns()
-        done = subprocess.run(
+        start_ns = time.monotonic_ns()
+        process = subprocess.run(
             [sys.executable, "-m", "pytest", "-p", "benchmarks.headline", "-q", f"--fenceline-driver={driver}",
              f"--fenceline-runs-dir={scratch}/runs", *SCENARIO[driver]],
             cwd=ROOT, env={**os.environ, "FENCELINE_BENCH_USAGE": str(usage)}, capture_output=True, text=True,
             check=False)
-        whole = (time.monotonic_ns() - begun_ns) / 1e9
-        if done.returncode:
-            print(done.stdout[-5000:], done.stderr[-5000:], sep="\n", file=sys.stderr)
+        total_s = (time.monotonic_ns() - start_ns) / 1e9
+        if process.returncode:
+            print(process.stdout[-5000:], process.stderr[-5000:], sep="\n", file=sys.stderr)
             return None
         folder = next(Path(scratch, "runs").iterdir())
         events = [json.loads(line) for line in (folder / "events.jsonl").read_text().splitlines()]
@@ -70,20 +70,20 @@ def measure(driver: str) -> dict[str, float] | None:
         def first(kind: str, **data: object) -> int:
             return next(event["t_ns"] for event in events if event["kind"] == kind
                         and all(event["data"].get(key) == value for key, value in data.items()))
-        own = json.loads(usage.read_text())
+        harness_usage = json.loads(usage.read_text())
         return {
-            "start to answering (s)": (first("reply", ok=True) - begun_ns) / 1e9,
-            "start to verdict (s)": (first("scenario.end") - begun_ns) / 1e9,
-            "whole command (s)": whole,
+            "start to answering (s)": (first("reply", ok=True) - start_ns) / 1e9,
+            "start to verdict (s)": (first("scenario.end") - start_ns) / 1e9,
+            "whole command (s)": total_s,
             "outage seen by the client (s)": max(outage["seconds"] for outage in verdict["outages"]),
             "cut to fenced (s)": (first("power.off", why="fence") - first("fault.begin")) / 1e9,
-            "harness CPU (s)": own["cpu_s"],
-            "harness peak memory (MiB)": own["peak_kib"] / 1024,
+            "harness CPU (s)": harness_usage["cpu_s"],
+            "harness peak memory (MiB)": harness_usage["peak_kib"] / 1024,
         }
 
 
 def pytest_unconfigure() -> None:
-    """As a pytest plugin: writes down what the harness's own process used, without its machines."""
+    """Save the resource use of the harness's process, without its machines. This is a pytest hook."""
     path = os.environ.get("FENCELINE_BENCH_USAGE")
     if path:
         used = resource.getrusage(resource.RUSAGE_SELF)

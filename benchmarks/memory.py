@@ -1,11 +1,11 @@
-"""What of a member's memory the host could do without: by sharing pages, and by a balloon. ``web-iscsi`` on ``uml``.
+"""Measure how much host memory page sharing and a balloon could save, for ``web-iscsi`` on ``uml``.
 
     .venv/bin/python -m benchmarks.memory [--balloon 64 128 192]
 
-The memory of a machine is a file with holes, so what it takes of the host can be read from outside. Pages are counted
-that the member has twice, or that the other member has too: what a host that merges them would save at best. Then the
-balloon (``config mem=-N`` of UML's management console) takes so many MiB in all from each member, and the service is
-moved there and back: it has to work with what is left.
+A machine's memory is a sparse file, so its use of host memory can be read from outside. The benchmark counts duplicate
+pages within a member and across both members, which is the most that page merging could save. It then inflates a
+balloon (``config mem=-N`` on UML's management console) to each total size in MiB, and moves the service away and back
+to check that the cluster still works.
 """
 
 from __future__ import annotations
@@ -29,64 +29,65 @@ _PAGE, _MIB = 4096, 2**20
 
 
 def memory_file(pid: int) -> Path:
-    """The memory of the machine ``pid``: of the files without a name that it has open, the one that takes most."""
+    """Return the memory file of the machine ``pid``: the largest of its open, unlinked files."""
     return max((path for path in Path(f"/proc/{pid}/fd").iterdir() if not path.stat().st_nlink),
                key=lambda path: path.stat().st_blocks)
 
 
-def taken_mib(pid: int) -> float:
-    """MiB of the host that the memory of the machine ``pid`` takes."""
+def host_memory_mib(pid: int) -> float:
+    """Return the host memory that the machine ``pid`` uses, in MiB."""
     return memory_file(pid).stat().st_blocks * 512 / _MIB
 
 
-def pages(pid: int) -> set[bytes]:
-    """The digests of the pages of the machine ``pid``; holes are none."""
-    found = set()
+def page_digests(pid: int) -> set[bytes]:
+    """Return the digests of the allocated memory pages of the machine ``pid``."""
+    digests = set()
     with memory_file(pid).open("rb", buffering=0) as file:
-        for at in range(0, os.fstat(file.fileno()).st_size, _PAGE):
+        for offset in range(0, os.fstat(file.fileno()).st_size, _PAGE):
             try:
-                if file.seek(at, os.SEEK_DATA) == at:
-                    found.add(hashlib.sha1(file.read(_PAGE)).digest())
+                if file.seek(offset, os.SEEK_DATA) == offset:
+                    digests.add(hashlib.sha1(file.read(_PAGE)).digest())
             except OSError:  # only a hole is left
                 break
-    return found
+    return digests
 
 
-def there_and_back(cluster: Cluster) -> None:
-    """Moves the service to the standby and home again.
+def move_and_return(cluster: Cluster) -> None:
+    """Move the service to the standby and back.
 
     Raises:
-        FencelineError: it does not get there.
+        FencelineError: If the service does not arrive.
     """
     for node in reversed(cluster.topology.preferred_nodes("web")):
         relocate(cluster, node)
 
 
 def measure(cluster: Cluster, balloons: list[int]) -> None:
-    """Prints a line for each way."""
+    """Print a row for each way to save memory."""
     members = [cluster.machines[node] for node in cluster.topology.cluster_nodes]
     pids = [program_pid(member.processes()[0]) for member in members]
-    there_and_back(cluster)
-    print(f"| a member of 512M | MiB of the host |\n|---|---|\n| as it is | {sum(map(taken_mib, pids)) / 2:.0f} |")
-    one, other = map(pages, pids)
-    print(f"| if equal pages of it were one | {len(one) * _PAGE / _MIB:.0f} |\n"
-          f"| and without those that the other member has | {len(one - other) * _PAGE / _MIB:.0f} |")
+    move_and_return(cluster)
+    print(f"| a member of 512M | MiB of host memory |\n|---|---|\n| unchanged | {sum(map(host_memory_mib, pids)) / 2:.0f} |")
+    first_pages, second_pages = map(page_digests, pids)
+    print(f"| with its duplicate pages merged | {len(first_pages) * _PAGE / _MIB:.0f} |\n"
+          f"| and without pages that the other member has | {len(first_pages - second_pages) * _PAGE / _MIB:.0f} |")
     for before, size in zip([0, *balloons], balloons, strict=False):
         try:
             for member in members:
-                cluster.session(member.name).run("sync; echo 3 > /proc/sys/vm/drop_caches")  # it takes free pages only
-                # in the fabric's namespace: the answer goes to an abstract socket
+                # the balloon takes only free pages
+                cluster.session(member.name).run("sync; echo 3 > /proc/sys/vm/drop_caches")
+                # Run in the fabric's namespace, because the reply goes to an abstract socket.
                 cluster.fabric.run(["uml_mconsole", str(member.spec.folder / member.name / "mconsole"), "config",
                                     f"mem=-{size - before}M"])
-            there_and_back(cluster)
+            move_and_return(cluster)
         except FencelineError as error:
             print(f"| with a balloon of {size}M | does not work: {error} |")
             break
-        print(f"| with a balloon of {size}M | {sum(map(taken_mib, pids)) / 2:.0f} |", flush=True)
+        print(f"| with a balloon of {size}M | {sum(map(host_memory_mib, pids)) / 2:.0f} |", flush=True)
 
 
 def main() -> int:
-    """Runs the benchmark."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--balloon", type=int, nargs="+", default=[64, 128, 192], metavar="MIB")
     options = parser.parse_args()

@@ -1,11 +1,10 @@
-"""Whole UML clusters, killed with SIGKILL, and then reaped: how many, and what was left.
+"""Kill runs on UML clusters with SIGKILL, reap them, and report anything left on the host.
 
     flock /tmp/real-cluster.lock .venv/bin/python -m benchmarks.reap_kill [--runs 30] [--seed 1] [--life 19]
 
-A third of the runs are killed when their journal has a certain number of lines, the others at a random moment between
-their start and their end. Each has a state folder of its own, so that nobody else's run is touched. Prints a line per
-run and, at the end, the count and the residue: processes, namespaces (with their taps), mounts, loop devices, sockets
-and files. The exit status is 1 if there is any.
+A third of the runs are killed when their journal reaches a random length, and the others at a random time. Each run has
+a separate state folder, so that other runs on the host are not affected. The benchmark looks for leftover processes,
+namespaces (with their taps), mounts, loop devices, sockets and files. The exit status is 1 if it finds any.
 """
 
 from __future__ import annotations
@@ -26,8 +25,8 @@ from fenceline.machines.reaper import reap
 from fenceline.host import process
 
 ROOT = Path(__file__).resolve().parents[1]
-WHOLE = 19.0  # s that a life takes on an idle machine: up, faults, healed, down
-_LIFE = """
+RUN_DURATION_S = 19.0  # duration on an idle host: bring-up, faults, healing and teardown
+_RUN_SCRIPT = """
 import sys
 from pathlib import Path
 from fenceline.cluster.cluster import Cluster, ClusterOptions
@@ -49,84 +48,83 @@ cluster.down()
 
 
 def main() -> int:
-    """Runs the benchmark."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--runs", type=int, default=30, help="clusters to kill (default: 30)")
-    parser.add_argument("--seed", type=int, default=1, help="of the moments (default: 1)")
-    parser.add_argument("--life", type=float, default=WHOLE, metavar="S",
-                        help=f"over how many seconds the random moments are spread (default: {WHOLE:g})")
+    parser.add_argument("--seed", type=int, default=1, help="seed for the kill times (default: 1)")
+    parser.add_argument("--life", type=float, default=RUN_DURATION_S, metavar="S",
+                        help=f"the range of the random kill times, in seconds (default: {RUN_DURATION_S:g})")
     options = parser.parse_args()
-    chance = random.Random(options.seed)
+    rng = random.Random(options.seed)
     total: list[str] = []
     killed = 0
     for number in range(1, options.runs + 1):
-        lines = chance.randint(1, 12) if number % 3 == 0 else None
-        seconds = chance.uniform(0.3, options.life)
+        lines = rng.randint(1, 12) if number % 3 == 0 else None
+        seconds = rng.uniform(0.3, options.life)
         with tempfile.TemporaryDirectory(prefix="reap-kill-") as folder:
-            was_alive, moment, left = one(Path(folder), lines, seconds, options.life)
+            was_alive, moment, leftovers = kill_and_reap(Path(folder), lines, seconds, options.life)
         killed += was_alive
-        total += left
-        print(f"run {number} of {options.runs}: {moment}, {'killed' if was_alive else 'was over'}; residue: "
-              f"{', '.join(left) or 'none'}", flush=True)
-    print(f"{options.runs} clusters, {killed} killed in their life; residue: {len(total)}")
+        total += leftovers
+        print(f"run {number} of {options.runs}: {moment}, {'killed' if was_alive else 'already finished'}; residue: {', '.join(leftovers) or 'none'}", flush=True)
+    print(f"{options.runs} clusters, {killed} killed while running; residue: {len(total)}")
     return int(bool(total))
 
 
-def one(folder: Path, lines: int | None, seconds: float, life_s: float) -> tuple[bool, str, list[str]]:
-    """One life; returns whether it was killed in it, when, and what was left of it."""
+def kill_and_reap(folder: Path, lines: int | None, seconds: float, life_s: float) -> tuple[bool, str, list[str]]:
+    """Start, kill and reap one run. Return whether it was still running, when it was killed, and its leftovers."""
     state = folder / "state"
-    begun = time.monotonic()
-    # without a terminal and in its own session, as under CI
-    life = subprocess.Popen([sys.executable, "-c", _LIFE, str(folder)], cwd=ROOT, start_new_session=True,
+    start = time.monotonic()
+    # No terminal and a separate session, as in CI.
+    child = subprocess.Popen([sys.executable, "-c", _RUN_SCRIPT, str(folder)], cwd=ROOT, start_new_session=True,
                             stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
                             env={**os.environ, "FENCELINE_STATE": str(state)})
-    while time.monotonic() - begun < (3 * life_s if lines else seconds) and life.poll() is None:
+    while time.monotonic() - start < (3 * life_s if lines else seconds) and child.poll() is None:
         if lines and sum(len(path.read_bytes().splitlines()) for path in state.glob("journal/*")) >= lines:
             break
         time.sleep(0.002)
-    took = time.monotonic() - begun
-    was_alive = life.poll() is None
-    failed = f", failed with {life.returncode}" if life.returncode else ""
-    life.send_signal(signal.SIGKILL)
-    life.wait()
+    elapsed_s = time.monotonic() - start
+    was_alive = child.poll() is None
+    failed = f", failed with {child.returncode}" if child.returncode else ""
+    child.send_signal(signal.SIGKILL)
+    child.wait()
     journals = list(state.glob("journal/*.jsonl"))
     names = [f"fl-{path.stem}" for path in journals]
     groups = [(entry.undo["pid"], entry.undo["start_time"]) for path in journals for entry in open_entries(path)
               if entry.kind == "process"]
     deadline = time.monotonic() + 5
     while True:
-        # a process that the run was forking when it died holds the journal's lock for a moment more
+        # A process that the run was forking when it died holds the journal's lock briefly.
         reaped = reap(state / "journal")
-        if not any(done.alive for done in reaped) or time.monotonic() > deadline:
+        if not any(result.alive for result in reaped) or time.monotonic() > deadline:
             break
         time.sleep(0.05)
-    left = [f"{done.journal.name}: {problem}" for done in reaped for problem in done.problems]
-    left += residue(names, groups) + _loops([*names, str(folder)]) + [str(path) for path in state.glob("journal/*")]
-    return was_alive, f"at {took:.1f} s" + (f", {lines} lines of journal" if lines else "") + failed, left
+    leftovers = [f"{result.journal.name}: {problem}" for result in reaped for problem in result.problems]
+    leftovers += residue(names, groups) + _loop_devices([*names, str(folder)]) + [str(path) for path in state.glob("journal/*")]
+    return was_alive, f"at {elapsed_s:.1f} s" + (f", {lines} lines of journal" if lines else "") + failed, leftovers
 
 
 def residue(names: list[str], groups: list[tuple[int, int]]) -> list[str]:
-    """What the host still has of the runs ``names`` and their process ``groups``."""
-    left = [f"process group {pid}" for pid, started in groups
+    """Return what remains on the host of the runs ``names`` and their process ``groups``."""
+    leftovers = [f"process group {pid}" for pid, started in groups
             if process.is_same_process(pid, started) or process.group_members(pid)]
     for name in names:
-        left += [str(path) for path in (Path("/var/run/netns") / name, Path(tempfile.gettempdir()) / name)
+        leftovers += [str(path) for path in (Path("/var/run/netns") / name, Path(tempfile.gettempdir()) / name)
                  if path.exists()]
-        left += [f"mount of {name}"] * (name in Path("/proc/self/mountinfo").read_text())
-        left += [f"socket of {name}"] * (name in Path("/proc/net/unix").read_text())
-        left += [str(path) for path in Path("/dev/shm").glob(f"*{name}*")]
+        leftovers += [f"mount of {name}"] * (name in Path("/proc/self/mountinfo").read_text())
+        leftovers += [f"socket of {name}"] * (name in Path("/proc/net/unix").read_text())
+        leftovers += [str(path) for path in Path("/dev/shm").glob(f"*{name}*")]
         for entry in filter(str.isdigit, os.listdir("/proc")):
             try:
-                words = Path(f"/proc/{entry}/cmdline").read_bytes() + Path(f"/proc/{entry}/environ").read_bytes()
+                command_and_environment = Path(f"/proc/{entry}/cmdline").read_bytes() + Path(f"/proc/{entry}/environ").read_bytes()
             except OSError:
                 continue
-            if name.encode() in words and process.start_time(int(entry)) is not None:
-                left.append(f"process {entry}")
-    return left
+            if name.encode() in command_and_environment and process.start_time(int(entry)) is not None:
+                leftovers.append(f"process {entry}")
+    return leftovers
 
 
-def _loops(names: list[str]) -> list[str]:
-    """Loop devices on files of the runs ``names``; the host has others, that come and go."""
+def _loop_devices(names: list[str]) -> list[str]:
+    """Return the loop devices backed by files of the runs ``names``. Other loop devices are ignored."""
     out = subprocess.run(["losetup", "--json", "--list"], capture_output=True, text=True, check=False).stdout
     devices = json.loads(out)["loopdevices"] if out.strip() else []
     return [f"{device['name']} on {device['back-file']}" for device in devices

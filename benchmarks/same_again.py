@@ -1,13 +1,12 @@
-"""Whether a run in virtual time is the same again: whole scenarios, each in processes of their own.
+"""Check that scenarios in virtual time are deterministic across processes.
 
     .venv/bin/python -m benchmarks.same_again [SCENARIO ...] [--seeds 1] [--times 2] [--pinned]
 
-SCENARIO is what pytest calls it (``features/failover/heartbeat.feature::...``); without one a scenario of each storage
-and stack. Each is played ``--times`` times with each seed, in a process that hashes differently each time; with
-``--pinned`` every other time beside a process that computes on each CPU. Their event logs must be equal byte for byte,
-and so must all that their machines were sent: a line for each, and the first event that differs. Exit status 1 if any
-differs though none of its runs had a burst (which is told to be able to change the course), 2 if one could not be
-played.
+SCENARIO is a pytest id (``features/failover/heartbeat.feature::...``). The default covers each kind of storage and each
+stack. Each scenario runs ``--times`` times per seed, with a different PYTHONHASHSEED each time. With ``--pinned``,
+every second run competes with a busy process on each CPU. The event logs and the traffic sent to the machines must be
+identical. The exit status is 1 if runs differ although none had a burst (which can change the trace), and 2 if a
+scenario could not run.
 """
 
 from __future__ import annotations
@@ -26,8 +25,8 @@ from pathlib import Path
 
 SCENARIOS = (
     "features/failover/heartbeat.feature::test_heartbeat_cut_triggers_fence_then_relocate",
-    "features/faults/shapes.feature::test_the_active_node_alone_in_the_minority",
-    "features/storage/mysql_haresources.feature::test_the_master_is_switched_off",
+    "features/faults/shapes.feature::test_an_isolated_active_node_is_fenced_by_the_majority",
+    "features/storage/mysql_haresources.feature::test_mysql_fails_over_when_the_master_loses_power",
     "features/storage/drbd.feature",
     "features/storage/cluster_fs.feature",
     "features/failover/haresources.feature",
@@ -36,31 +35,31 @@ SCENARIOS = (
 
 
 @contextlib.contextmanager
-def load(is_wanted: bool) -> Iterator[None]:
-    """While it lasts a process computes on each CPU of ours."""
+def cpu_load(is_wanted: bool) -> Iterator[None]:
+    """Keep each available CPU busy for the duration of the context, if ``is_wanted``."""
     command = [sys.executable, "-c", "while True: pass"]
-    others = [subprocess.Popen(command) for _ in os.sched_getaffinity(0)] if is_wanted else []
+    processes = [subprocess.Popen(command) for _ in os.sched_getaffinity(0)] if is_wanted else []
     try:
         yield
     finally:
-        for other in others:
-            other.kill()
-            other.wait()
+        for process in processes:
+            process.kill()
+            process.wait()
 
 
-def play(scenario: str, seed: int, folder: Path, hashing: int) -> list[Path]:
-    """Plays ``scenario`` once; its run folders, in their order."""
+def run_scenario(scenario: str, seed: int, folder: Path, hash_seed: int) -> list[Path]:
+    """Run ``scenario`` once and return its run folders in order."""
     subprocess.run(
         [sys.executable, "-m", "pytest", "-q", scenario, "--fenceline-driver=virtual", f"--fenceline-seed={seed}",
          f"--fenceline-runs-dir={folder}", f"--fenceline-history={folder}.sqlite", "-p", "no:cacheprovider"],
-        env={**os.environ, "PYTHONHASHSEED": str(hashing)}, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+        env={**os.environ, "PYTHONHASHSEED": str(hash_seed)}, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
         check=False)
     return sorted(path.parent for path in folder.glob("*/verdict.json"))
 
 
-def difference(one: Path, other: Path) -> str:
-    """The first line in which two logs differ, in words; empty if none does."""
-    with (one / "events.jsonl").open() as first, (other / "events.jsonl").open() as second:
+def first_difference(first_run: Path, second_run: Path) -> str:
+    """Describe the first difference between two event logs, or return an empty string."""
+    with (first_run / "events.jsonl").open() as first, (second_run / "events.jsonl").open() as second:
         for number, (left, right) in enumerate(zip_longest(first, second), 1):
             if left != right:
                 return f"event {number}:\n    {(left or 'the end').strip()}\n    {(right or 'the end').strip()}"
@@ -68,7 +67,7 @@ def difference(one: Path, other: Path) -> str:
 
 
 def main() -> int:
-    """Runs the benchmark."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("scenarios", nargs="*", metavar="SCENARIO", default=SCENARIOS)
     parser.add_argument("--seeds", type=int, default=1, metavar="N")
@@ -79,23 +78,23 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as scratch:
         for number, (scenario, seed) in enumerate(
                 (scenario, seed) for scenario in options.scenarios for seed in range(1, options.seeds + 1)):
-            found: list[list[Path]] = []
-            for again in range(options.times):
-                begun = time.monotonic()
-                with load(options.pinned and again % 2 == 1):
-                    found.append(play(scenario, seed, Path(scratch) / f"{number}-{again}", again))
-                print(f"  {scenario}, seed {seed}: {time.monotonic() - begun:.0f} s", flush=True)
-            if not found[0] or len({len(runs) for runs in found}) > 1:
-                print(f"could not be played: {scenario}, seed {seed}")
+            repetitions: list[list[Path]] = []
+            for repetition in range(options.times):
+                start = time.monotonic()
+                with cpu_load(options.pinned and repetition % 2 == 1):
+                    repetitions.append(run_scenario(scenario, seed, Path(scratch) / f"{number}-{repetition}", repetition))
+                print(f"  {scenario}, seed {seed}: {time.monotonic() - start:.0f} s", flush=True)
+            if not repetitions[0] or len({len(runs) for runs in repetitions}) > 1:
+                print(f"could not run: {scenario}, seed {seed}")
                 status = 2
                 continue
-            for runs in zip(*found, strict=True):
+            for runs in zip(*repetitions, strict=True):
                 facts, *others = (json.loads((run / "run.json").read_text()) for run in runs)
-                told = [difference(runs[0], other) for other in runs[1:]]
-                told += ["in what its machines were sent" for other in others if other["traffic"] != facts["traffic"]]
-                differs = next(filter(None, told), "")
-                verdict = "differs" if differs else "the same"
-                bursts = max(one["bursts"] for one in (facts, *others))
+                differences = [first_difference(runs[0], other) for other in runs[1:]]
+                differences += ["in the traffic sent to its machines" for other in others if other["traffic"] != facts["traffic"]]
+                differs = next(filter(None, differences), "")
+                verdict = "differs" if differs else "identical"
+                bursts = max(run_facts["bursts"] for run_facts in (facts, *others))
                 print(f"{verdict}: {facts['scenario']} ({facts['topology']}), seed {seed}: {facts['course'][:16]}, "
                       f"{bursts} bursts {differs}", flush=True)
                 status = status or int(bool(differs) and not bursts)

@@ -1,15 +1,17 @@
-"""What whole commands take in virtual time, from their start to the verdict, beside what they are meant to take.
+"""Measure commands in virtual time from start to verdict, and compare them with their targets.
 
     .venv/bin/python -m benchmarks.virtual_aims [headline site sixteen thirty-two day] [--runs 1] [--seed 1] [-o DIR]
 
-headline    a heartbeat cut on ``web-iscsi``
-site        the same with the timings of a real site (features/failover/production.feature)
-sixteen     sixteen members, a power cut
-thirty-two  twice as many
-day         24 hours of that site's cluster, with a fault in each
+    headline         a heartbeat cut on ``web-iscsi``
+    site             the same with production timings (features/failover/production.feature)
+    sixteen          a power cut with sixteen members
+    sixteen-split    a partition of sixteen members
+    sixteen-restart  a rolling restart of sixteen members
+    thirty-two       a power cut with thirty-two members
+    day              24 hours with production timings and one fault per hour
 
-Without a name the first two. Each keeps to one CPU. What they print, and their run folders, stay in DIR. Exit status 1
-if a verdict was not PASS.
+The default is the first two. Each uses one CPU. Output and run folders stay in DIR. The exit status is 1 if a verdict
+was not PASS.
 """
 
 from __future__ import annotations
@@ -32,21 +34,21 @@ from fenceline.model.load import dump_topology, load_with_overrides
 _FEATURES = Path(__file__).resolve().parents[1] / "features/failover"
 _POWER_CUT = """\
 Feature: Many members
-  Scenario: The node that serves loses its power
+  Scenario: The service fails over when the active node loses power
     Given the topology "{topology}" is up and "web" is answering
     When the power of the active node is cut
     Then "web" relocates to the standby within 120 seconds
     And nothing was taken over before the fencing
 """
-#: One fault in each episode, just before its hour is over.
+#: One fault per episode, shortly before the end of its hour.
 _HOURLY = {"faults": dict.fromkeys(("power-off", "hang", "panic", "service-kill", "standby"), 1),
            "at_once": 1, "lasts": ["20s", "60s"], "rest": ["3480s", "3540s"], "anchored": 0, "moving": 0.7}
-#: The words of a command for Python, of the folder in which it is run and the seed.
+#: Returns the Python interpreter's arguments, given the working folder and the seed.
 Command = Callable[[Path, int], list[str]]
 
 
-def _scenario(feature: Path, word: str = "") -> Command:
-    return lambda folder, seed: ["-m", "pytest", "-q", str(feature), "-k", word, "--fenceline-driver=virtual",
+def _scenario(feature: Path, keyword: str = "") -> Command:
+    return lambda folder, seed: ["-m", "pytest", "-q", str(feature), "-k", keyword, "--fenceline-driver=virtual",
                                  f"--fenceline-seed={seed}", f"--fenceline-runs-dir={folder}/reports/runs"]
 
 
@@ -65,51 +67,51 @@ def _day(folder: Path, seed: int) -> list[str]:
             "--for=23h", "--length=1h", f"--seed={seed}"]  # a soak counts from the end of its first episode
 
 
-#: By name: the command, and the real seconds that it is meant to take; None: it is to come to its end.
-AIMS: dict[str, tuple[Command, float | None]] = {
+#: The command and its target in real seconds, by name. None means that it only has to finish.
+TARGETS: dict[str, tuple[Command, float | None]] = {
     "headline": (_scenario(_FEATURES / "heartbeat.feature", "triggers_fence"), 25),
     "site": (_scenario(_FEATURES / "production.feature"), 35),
-    "sixteen": (_scenario(_FEATURES / "sixteen.feature", "loses_its_power"), 240),
-    "sixteen-split": (_scenario(_FEATURES / "sixteen.feature", "two_halves"), 300),
-    "sixteen-restart": (_scenario(_FEATURES / "sixteen.feature", "one_after"), 300),
+    "sixteen": (_scenario(_FEATURES / "sixteen.feature", "loses_power"), 240),
+    "sixteen-split": (_scenario(_FEATURES / "sixteen.feature", "even_split"), 300),
+    "sixteen-restart": (_scenario(_FEATURES / "sixteen.feature", "one_node_at_a_time"), 300),
     "thirty-two": (_thirty_two, None),
     "day": (_day, 5400),
 }
 
 
 def measure(command: Command, folder: Path, seed: int) -> float | None:
-    """The real seconds that ``command`` takes in ``folder``; None where it fails: its last lines are printed."""
+    """Return the real seconds that ``command`` takes. If it fails, print its last output and return None."""
     folder.mkdir(parents=True, exist_ok=True)
-    words, log = command(folder, seed), folder / "output.txt"
-    begun = time.monotonic()
+    arguments, log = command(folder, seed), folder / "output.txt"
+    start = time.monotonic()
     with log.open("w") as output:
-        done = subprocess.run([sys.executable, *words], cwd=folder, stdout=output, stderr=output, check=False)
-    if done.returncode:
+        process = subprocess.run([sys.executable, *arguments], cwd=folder, stdout=output, stderr=output, check=False)
+    if process.returncode:
         print(log.read_text()[-3000:], file=sys.stderr)
         return None
-    return time.monotonic() - begun
+    return time.monotonic() - start
 
 
 def main() -> int:
-    """Runs the benchmark."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", default=["headline", "site"], metavar="NAME")
-    parser.add_argument("--runs", type=int, default=1, metavar="N", help="each with the next seed")
+    parser.add_argument("--runs", type=int, default=1, metavar="N", help="each run uses the next seed")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("-o", "--output", type=Path, metavar="DIR")
     options = parser.parse_args()
-    if unknown := set(options.names) - set(AIMS):
-        parser.error(f"no {', '.join(sorted(unknown))}; there are {', '.join(AIMS)}")
-    print(f"{'real s':16}{'least':>9}{'median':>9}{'most':>9}{'aim':>9}", flush=True)
+    if unknown := set(options.names) - set(TARGETS):
+        parser.error(f"unknown name: {', '.join(sorted(unknown))}; choose from {', '.join(TARGETS)}")
+    print(f"{'real s':16}{'min':>9}{'median':>9}{'max':>9}{'target':>9}", flush=True)
     with tempfile.TemporaryDirectory(prefix="fl-bench-") as scratch:
         base = (options.output or Path(scratch)).absolute()
         for name in options.names:
-            command, aim = AIMS[name]
-            took = [measure(command, base / f"{name}-{seed}", seed)
+            command, target_s = TARGETS[name]
+            durations = [measure(command, base / f"{name}-{seed}", seed)
                     for seed in range(options.seed, options.seed + options.runs)]
-            if None in took:
+            if None in durations:
                 return 1
-            print(f"{name:16}{min(took):9.1f}{statistics.median(took):9.1f}{max(took):9.1f}{aim or '':>9}", flush=True)
+            print(f"{name:16}{min(durations):9.1f}{statistics.median(durations):9.1f}{max(durations):9.1f}{target_s or '':>9}", flush=True)
     return 0
 
 

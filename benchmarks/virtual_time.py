@@ -1,12 +1,11 @@
-"""What a cluster in virtual time costs, and whether two runs of it are the same.
+"""Measure the cost of a cluster in virtual time, and check that its runs are identical.
 
     .venv/bin/python -m benchmarks.virtual_time [--topology web-iscsi] [--seed 1] [--runs 2] [--idle 60]
 
-Power-on until the cluster is whole, ``--idle`` seconds in which nothing happens, and a power cut of the node that
-serves until a client has its answer again: virtual and real seconds, and those of CPU that the guests and the harness
-took, and the share of all that went into the world and its devices: the harness without its observers. With more than
-one run each is compared with the first: the calendar's steps and their digest, and the event log. Exit status 1 if they
-differ.
+A run has three phases: power-on until the cluster is healthy, ``--idle`` seconds without faults, and a power cut of the
+active node until a client gets a reply again. Each row shows virtual and real seconds, the CPU seconds of the guests
+and of the harness, and the simulation's share of all CPU time (the harness without its observers). Later runs are
+compared with the first by the calendar's steps, their digest and the event log. The exit status is 1 if they differ.
 """
 
 from __future__ import annotations
@@ -36,51 +35,52 @@ _TICKS = os.sysconf("SC_CLK_TCK")
 
 @dataclass
 class Run:
-    """One run's figures: a line for each part, and what two runs must have in common."""
+    """The measurements of one run: a row for each phase, and a fingerprint that identical runs share."""
 
-    parts: list[tuple[str, float, float, float, float, float]] = field(default_factory=list)
-    same: tuple = ()
-    world_cpu: float = 0.0  # s, so far
+    phases: list[tuple[str, float, float, float, float, float]] = field(default_factory=list)
+    fingerprint: tuple = ()
+    simulation_cpu_s: float = 0.0  # seconds so far
 
     def count_steps_of(self, calendar: Calendar) -> None:
-        """What the world and its devices do, they do in the calendar's steps."""
+        """Add the CPU time of each calendar step to ``simulation_cpu_s``. All simulation work happens in these steps.
+        """
         step = calendar.step
 
         def timed() -> bool:
-            begun = time.thread_time()
+            start = time.thread_time()
             try:
                 return step()
             finally:
-                self.world_cpu += time.thread_time() - begun
+                self.simulation_cpu_s += time.thread_time() - start
         calendar.step = timed
 
 
 def guests_cpu(cluster: Cluster) -> Counter[int]:
-    """CPU seconds that each machine's processes have taken, by their process group, of those that are on now."""
+    """Return the CPU seconds used by each running machine, by process group."""
     groups = {os.getpgid(machine.pid) for machine in cluster.machines.values() if machine.pid}
-    taken: Counter[int] = Counter()
+    cpu_s: Counter[int] = Counter()
     for entry in os.listdir("/proc"):
         with contextlib.suppress(OSError):
             if entry.isdigit():
-                words = Path(f"/proc/{entry}/stat").read_text().rpartition(")")[2].split()
-                if int(words[2]) in groups:
-                    taken[int(words[2])] += sum(map(int, words[11:15])) / _TICKS
-    return taken
+                stat_fields = Path(f"/proc/{entry}/stat").read_text().rpartition(")")[2].split()
+                if int(stat_fields[2]) in groups:
+                    cpu_s[int(stat_fields[2])] += sum(map(int, stat_fields[11:15])) / _TICKS
+    return cpu_s
 
 
 @contextlib.contextmanager
-def part(run: Run, cluster: Cluster, name: str) -> Iterator[None]:
-    """Measures a part. The guests' CPU seconds are those of machines that are on at both ends."""
-    clock, guests, own = cluster.clock, guests_cpu(cluster), time.process_time()
-    virtual, real, world = clock.now(), time.monotonic(), run.world_cpu
+def measure_phase(run: Run, cluster: Cluster, name: str) -> Iterator[None]:
+    """Measure one phase. Guest CPU time counts only machines that still run at its end."""
+    clock, guests, harness = cluster.clock, guests_cpu(cluster), time.process_time()
+    virtual, real, simulation = clock.now(), time.monotonic(), run.simulation_cpu_s
     yield
-    taken = sum(seconds - guests[pid] for pid, seconds in guests_cpu(cluster).items())
-    run.parts.append((name, clock.now() - virtual, time.monotonic() - real, taken, time.process_time() - own,
-                      run.world_cpu - world))
+    cpu_s = sum(seconds - guests[pid] for pid, seconds in guests_cpu(cluster).items())
+    run.phases.append((name, clock.now() - virtual, time.monotonic() - real, cpu_s, time.process_time() - harness,
+                      run.simulation_cpu_s - simulation))
 
 
 def measure(topology_name: str, seed: int, idle: float) -> Run:
-    """One run."""
+    """Run the three phases on a new cluster."""
     run, topology = Run(), load_topology(topology_name)
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock("virtual", seed=seed))
@@ -88,27 +88,27 @@ def measure(topology_name: str, seed: int, idle: float) -> Run:
         cluster.faults = FaultControl(cluster)
         run.count_steps_of(log.clock.calendar)
         try:
-            with part(run, cluster, "power-on until whole"):
+            with measure_phase(run, cluster, "power-on until healthy"):
                 cluster.up()
-            with part(run, cluster, "nothing happens"):
+            with measure_phase(run, cluster, "idle"):
                 cluster.clock.sleep(idle)
             service = next(iter(topology.services))
             owner, since = cluster.state().owners(service)[0], cluster.clock.now_ns()
-            with part(run, cluster, "power cut until answered"):
+            with measure_phase(run, cluster, "power cut until answered"):
                 cluster.machines[owner].power_off()
                 log.wait_for(lambda event: event.kind == "reply" and event.data["ok"]
-                             and event.node not in (None, owner), 120, "another to answer", since)
+                             and event.node not in (None, owner), 120, "a reply from another node", since)
             calendar = cluster.clock.calendar
             steps = calendar.steps, f"{calendar.digest:08x}"
         finally:
             cluster.down()
         lines = "\n".join(event.to_json() for event in log.events())
-        run.same = (*steps, hashlib.sha256(lines.encode()).hexdigest()[:16])
+        run.fingerprint = (*steps, hashlib.sha256(lines.encode()).hexdigest()[:16])
     return run
 
 
 def main() -> int:
-    """Runs the benchmark."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--topology", default="web-iscsi")
     parser.add_argument("--seed", type=int, default=1)
@@ -118,11 +118,11 @@ def main() -> int:
     runs = []
     for _ in range(options.runs):
         runs.append(measure(options.topology, options.seed, options.idle))
-        print(f"{'':28}{'virtual s':>10}{'real s':>9}{'guests CPU s':>14}{'harness CPU s':>15}{'world':>7}")
-        for name, virtual, real, guests, own, world in runs[-1].parts:
-            print(f"{name:28}{virtual:10.3f}{real:9.2f}{guests:14.2f}{own:15.2f}{world / (guests + own):7.0%}")
-        print("steps {}, digest {}, event log {}".format(*runs[-1].same), flush=True)
-    differ = [number for number, run in enumerate(runs, 1) if run.same != runs[0].same]
+        print(f"{'':28}{'virtual s':>10}{'real s':>9}{'guests CPU s':>14}{'harness CPU s':>15}{'sim':>7}")
+        for name, virtual, real, guests, harness, simulation in runs[-1].phases:
+            print(f"{name:28}{virtual:10.3f}{real:9.2f}{guests:14.2f}{harness:15.2f}{simulation / (guests + harness):7.0%}")
+        print("steps {}, digest {}, event log {}".format(*runs[-1].fingerprint), flush=True)
+    differ = [number for number, run in enumerate(runs, 1) if run.fingerprint != runs[0].fingerprint]
     if len(runs) > 1:
         print(f"runs that differ from the first: {', '.join(map(str, differ)) or 'none'}")
     return int(bool(differ))

@@ -1,12 +1,12 @@
-"""What a CPU's work takes on the machines of a driver, and what it must cost in virtual time to take as long there.
+"""Measure how long CPU work takes in a guest, and fit the virtual driver's work costs to the result.
 
-    .venv/bin/python -m benchmarks.work [--driver uml] [--runs 5]      # what each kind of work takes
-    .venv/bin/python -m benchmarks.work --fit FIGURES.json             # the prices that give the same in virtual time
+    .venv/bin/python -m benchmarks.work [--driver uml] [--runs 5]      # time each kind of work
+    .venv/bin/python -m benchmarks.work --fit FIGURES.json             # fit the costs to those times
 
-A quiet guest (the storage host of web-iscsi) does each kind of work many times over; the least of ``--runs`` times
-counts, as a busy host only makes them longer. ``--fit`` takes what the first form printed for a real driver, plays the
-same in virtual time with a price on one thing after the other, which tells how often each kind of work meets each
-price, and prints the prices that come nearest to those figures, each kind of work by its share.
+An idle guest (the storage host of web-iscsi) repeats each kind of work. The minimum of ``--runs`` measurements counts,
+because host load only makes them longer. ``--fit`` reads the output of the first form. It repeats the work in virtual
+time with one cost raised at a time, which shows how often each kind of work incurs each cost. It then prints the costs
+that minimise the relative error.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 
 HOST = "san-01"
-#: Runs in the guest; prints us that one of each takes.
+#: Runs in the guest and prints the microseconds per operation for each kind of work.
 SCRIPT = r"""
 import json, mmap, os, socket, subprocess, time
 def took(count, do):
@@ -63,7 +63,7 @@ print(json.dumps({name: min(took(count, do) for _ in range(RUNS)) for name, (do,
 
 
 def measure(driver: str, runs: int, prepare: Callable[[Cluster], None] = lambda cluster: None) -> dict[str, float]:
-    """us that one of each kind of work takes on a guest of ``driver``."""
+    """Return the microseconds per operation for each kind of work on a guest of ``driver``."""
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock(driver, seed=1))
         cluster = Cluster(load_topology("web-iscsi"), log, Path(folder) / "consoles", ClusterOptions(driver),
@@ -72,14 +72,14 @@ def measure(driver: str, runs: int, prepare: Callable[[Cluster], None] = lambda 
         try:
             cluster.up()
             prepare(cluster)
-            said = cluster.session(HOST).run(["python3", "-c", SCRIPT.replace("RUNS", str(runs))], within=600).out
+            output = cluster.session(HOST).run(["python3", "-c", SCRIPT.replace("RUNS", str(runs))], within=600).out
         finally:
             cluster.down()
-    return json.loads(said)
+    return json.loads(output)
 
 
 def fit(wanted: dict[str, float]) -> WorkCosts:
-    """The prices with which each kind of work takes as long as ``wanted`` (us), or as near as they come to it."""
+    """Return the costs that best reproduce the ``wanted`` times, which are in microseconds."""
     free = PROFILES["free"]
     names = [field.name for field in fields(WorkCosts) if field.name not in ("clock", "block")]
     raised = {name: getattr(free, name) + 100_000 for name in names}
@@ -88,27 +88,27 @@ def fit(wanted: dict[str, float]) -> WorkCosts:
         PROFILES["free"] = work
         return measure("virtual", 1)
     base = times(free)
-    met = {name: {kind: (took - base[kind]) / 100 for kind, took in times(replace(free, **{name: price})).items()}
-           for name, price in raised.items()}  # how often one piece of that kind pays that price
+    counts = {name: {kind: (time_us - base[kind]) / 100 for kind, time_us in times(replace(free, **{name: cost})).items()}
+           for name, cost in raised.items()}  # how often one operation of each kind incurs each cost
     PROFILES["free"] = free
-    fixed = {kind: base[kind] - sum(met[name][kind] * getattr(free, name) / 1000 for name in names) for kind in base}
-    prices = dict.fromkeys(names, 0.0)  # us
-    for _ in range(2000):  # coordinate descent; none may be below nothing, and every kind counts by its share
+    fixed = {kind: base[kind] - sum(counts[name][kind] * getattr(free, name) / 1000 for name in names) for kind in base}
+    costs = dict.fromkeys(names, 0.0)  # microseconds
+    for _ in range(2000):  # coordinate descent on the relative error, with non-negative costs
         for name in names:
-            over = sum(weight * weight for weight in (met[name][kind] / wanted[kind] for kind in wanted))
-            if not over:
+            norm = sum(weight * weight for weight in (counts[name][kind] / wanted[kind] for kind in wanted))
+            if not norm:
                 continue
-            slack = sum(met[name][kind] / wanted[kind] * (1 - (fixed[kind] + sum(
-                met[other][kind] * prices[other] for other in names)) / wanted[kind]) for kind in wanted)
-            prices[name] = max(0.0, prices[name] + slack / over)
-    for kind, took in wanted.items():
-        made = fixed[kind] + sum(met[name][kind] * prices[name] for name in names)
-        print(f"{kind:20} wanted {took:10.1f} us, comes to {made:10.1f} us, free {base[kind]:10.1f} us")
-    return replace(free, **{name: round(price * 1000) for name, price in prices.items()})
+            residual = sum(counts[name][kind] / wanted[kind] * (1 - (fixed[kind] + sum(
+                counts[other][kind] * costs[other] for other in names)) / wanted[kind]) for kind in wanted)
+            costs[name] = max(0.0, costs[name] + residual / norm)
+    for kind, time_us in wanted.items():
+        fitted_us = fixed[kind] + sum(counts[name][kind] * costs[name] for name in names)
+        print(f"{kind:20} wanted {time_us:10.1f} us, fitted {fitted_us:10.1f} us, free {base[kind]:10.1f} us")
+    return replace(free, **{name: round(cost * 1000) for name, cost in costs.items()})
 
 
 def main() -> int:
-    """Runs the benchmark."""
+    """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--driver", default="uml")
     parser.add_argument("--runs", type=int, default=5)

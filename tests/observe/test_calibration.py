@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from benchmarks.failover_error import AIM, measure
+from benchmarks.failover_error import TARGET_P95_S, measure
 from fenceline.observe import calibration
 from fenceline.observe.calibration import Comparison, KnownOutage, compare, inject, lengths_and_pauses, summary
 from fenceline.observe.client import ClientObserver, _Probe
@@ -115,7 +115,7 @@ def test_the_failover_time_is_within_its_error_bound(world):
     found = summary(compare(inject(net, VIP, lengths, pause, world.clock), world.log.events(), topology()))
     net.client.stop()
     assert (found["n"], found["missed"], found["outside_bound"]) == (20, 0, 0), found
-    assert found["p95"] <= AIM, found
+    assert found["p95"] <= TARGET_P95_S, found
 
 
 @pytest.mark.skipif(os.geteuid() != 0 or not hasattr(socket, "AF_PACKET"), reason="needs root for the fabric")

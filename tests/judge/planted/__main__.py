@@ -84,7 +84,7 @@ def tried(scene: Scene, plant: Plant, random: Random, draws: int) -> Iterator[An
             events = plant.make(then) if is_long else None
             if events:
                 history = build_history(events, scene.topology)
-                verdict = max((check(name, history).verdict for name in plant.promises), key=Tally.SEVERITY.index)
+                verdict = max((check(name, history).verdict for name in plant.invariants), key=Tally.SEVERITY.index)
                 whole = judge(events, scene.topology).verdict if verdict is Verdict.PASS else verdict
                 yield Answer(plant, then, events, verdict, whole)
                 break
@@ -119,7 +119,7 @@ def main() -> int:
             if not told.is_clean:
                 print(f"false alarm: {change.__name__}: {folder.name}: {told.verdict}: {told.reason}", flush=True)
         for one in PLANTS:
-            if args.only not in f"{one.promises[0]}: {one.name}":
+            if args.only not in f"{one.invariants[0]}: {one.name}":
                 continue
             for answer in tried(scene, one, Random(f"{args.seed} {folder.name} {one.name}"), args.draws):
                 kind = "missed" if answer.whole is Verdict.PASS else "elsewhere" if answer.is_missed else "caught"
@@ -127,13 +127,13 @@ def main() -> int:
                 if answer.is_missed:
                     begin, end = ((ns - scene.history.start_ns) / SECOND for ns in (
                         answer.context.begin_ns, answer.context.until_ns))
-                    print(f"{kind}: {one.promises[0]}: {one.name}: {folder.name} {begin:.3f} to {end:.3f} s",
+                    print(f"{kind}: {one.invariants[0]}: {one.name}: {folder.name} {begin:.3f} to {end:.3f} s",
                           flush=True)
     print(f"\n{runs} runs, {sum(sum(one.values()) for one in counts.values())} plants\n")
     print(f"{'promise':<30} {'plant':<42} caught  elsewhere  missed")
     for one in PLANTS:
         count = counts[one.name]
-        print(f"{one.promises[0]:<30} {one.name:<42} {count['caught']:>6}  {count['elsewhere']:>9}  "
+        print(f"{one.invariants[0]:<30} {one.name:<42} {count['caught']:>6}  {count['elsewhere']:>9}  "
               f"{count['missed']:>6}")
     return 1 if any(count["missed"] or count["elsewhere"] for count in counts.values()) else 0
 

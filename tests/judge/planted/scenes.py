@@ -234,7 +234,7 @@ class Plant:
     """A defect that violates one of ``promises`` if it lasts at least ``least_s``. Beyond ``most_s`` nothing changes.
     """
 
-    promises: tuple[str, ...]
+    invariants: tuple[str, ...]
     name: str
     make: Callable[[Scene], Made]
     least_s: float
