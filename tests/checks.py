@@ -1,4 +1,4 @@
-"""What several tests look at."""
+"""Small helpers that several test packages use."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ import subprocess
 
 
 def assert_shell(text: str) -> None:
-    """The shell can read ``text``."""
+    """Assert that ``text`` is valid shell syntax."""
     done = subprocess.run(["sh", "-n"], input=text, text=True, capture_output=True, check=False)
     assert (done.returncode, done.stderr) == (0, ""), text
 
 
 def free_port() -> int:
-    """A TCP port on which nobody listens."""
-    with socket.create_server(("127.0.0.1", 0)) as free:
-        return free.getsockname()[1]
+    """Return an unused TCP port."""
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return server.getsockname()[1]

@@ -1,5 +1,4 @@
-"""Clocks that go on only when somebody waits, and then at once: no test waits, and none depends on how fast its host
-is."""
+"""Clocks that jump ahead when a thread waits, so that tests neither sleep nor depend on the host's speed."""
 
 from __future__ import annotations
 
@@ -13,24 +12,24 @@ from fenceline.core.wait import poll_until
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.network.sockets import VirtualPoller
 
-#: What an event log stamps with by itself.
+#: The default clock of an event log.
 now_ns = HOST_CLOCK.now_ns
-#: How long (s) a test waits for what is sure to come, however busy its host is: only what does not come takes so long.
-PATIENCE = 300.0
+#: The timeout for things that are certain to happen. It is generous, because the host may be busy.
+WAIT_TIMEOUT_S = 300.0
 
 
-def eventually(is_so: Callable[[], object], what: str = "it") -> None:
-    """Returns as soon as ``is_so``, by the host's own time: for what other processes and the kernel do.
+def eventually(condition: Callable[[], object], what: str = "it") -> None:
+    """Wait in real time until ``condition`` is true. Use it for the work of other processes and the kernel.
 
     Raises:
-        Timeout: it was not so within ``PATIENCE``.
+        Timeout: If it is not true within ``WAIT_TIMEOUT_S``.
     """
-    poll_until(HOST_CLOCK, is_so, PATIENCE, what, interval_s=0.01)
+    poll_until(HOST_CLOCK, condition, WAIT_TIMEOUT_S, what, interval_s=0.01)
 
 
 
 class FakeClock:
-    """See ``fenceline.core.clock.Clock``. For tests of one thread: nobody can notify who waits."""
+    """A ``fenceline.core.clock.Clock`` for single-threaded tests. Every wait runs until its timeout."""
 
     name = "fake"
     is_repeatable = False
@@ -52,52 +51,54 @@ class FakeClock:
         self._now_ns += max(0, round(seconds * 1e9))
 
     def wait(self, changed: threading.Condition, seconds: float | None) -> bool:
-        assert seconds is not None, "nobody would ever wake it"
+        assert seconds is not None, "a wait without a timeout would never end"
         self.sleep(seconds)
         return False
 
-    def random_bytes(self, size: int, what: str) -> bytes:
-        return derive_bytes("fake", what, size)
+    def random_bytes(self, size: int, label: str) -> bytes:
+        return derive_bytes("fake", label, size)
 
     def thread(self, work: Callable[[], object], name: str) -> threading.Thread:
         raise AssertionError(f"{name}: a fake clock has one thread")
 
 
-class World(VirtualClock):
-    """The clock of a fake cluster, made by the test's own thread; ``end`` it. Threads that it starts take turns with
-    the test, and what is to happen meanwhile is put into its calendar: it happens when the test waits."""
+class SimulatedClock(VirtualClock):
+    """The clock of a fake cluster. Create it in the test's thread, and call ``end`` afterwards.
 
-    is_repeatable = False  # a cluster is used again, as on the host's clock
+    Its threads take turns with the test. Scheduled actions run while the test waits.
+    """
+
+    is_repeatable = False  # so that clusters are reused, as in real time
     traffic = None
 
-    def __init__(self, begins: float = 10_000.0) -> None:
+    def __init__(self, start_s: float = 10_000.0) -> None:
         super().__init__(make_poller=VirtualPoller)
-        self._looks = 0
-        self.sleep(begins)  # after the logs that tests/judge/logs.py writes
+        self._reading_offset_ns = 0
+        self.sleep(start_s)  # later than the logs of tests/judge/logs.py
 
     def now_ns(self) -> int:
-        self._looks += 1_000  # as with any clock it is later at the second look
-        return super().now_ns() + self._looks
+        self._reading_offset_ns += 1_000  # as with a real clock, each reading is later than the last
+        return super().now_ns() + self._reading_offset_ns
 
     def ago(self, seconds: float) -> int:
-        """The stamp of that moment."""
+        """Return the timestamp of ``seconds`` ago."""
         return self.now_ns() - round(seconds * 1e9)
 
     def soon(self, seconds: float, action: Callable[..., object], *arguments: object) -> None:
-        """``action(*arguments)`` happens ``seconds`` from now."""
+        """Call ``action(*arguments)`` after ``seconds``."""
         self.calendar.after(round(seconds * 1e9), lambda: action(*arguments))
 
     @contextlib.contextmanager
     def every(self, seconds: float, action: Callable[[], object]) -> Iterator[None]:
-        """``action`` happens every ``seconds`` until the end of the block."""
-        going = [True]
+        """Call ``action`` every ``seconds`` until the end of the block."""
+        is_active = [True]
 
-        def turn() -> None:
-            if going:
+        def repeat() -> None:
+            if is_active:
                 action()
-                self.soon(seconds, turn)
-        self.soon(seconds, turn)
+                self.soon(seconds, repeat)
+        self.soon(seconds, repeat)
         try:
             yield
         finally:
-            going.clear()
+            is_active.clear()

@@ -1,4 +1,4 @@
-"""A real fabric in a test, and the machines' ends of its cables."""
+"""A real fabric for tests, and the machine ends of its cables."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _TUNSETIFF, _IFF_TAP, _IFF_NO_PI = 0x400454CA, 2, 0x1000  # linux/if_tun.h
 
 
 def skip_unless(*tools: str) -> None:
-    """Skips the test that is not root's, or whose host has not all ``tools``."""
+    """Skip the test unless it runs as root and all ``tools`` are installed."""
     if os.geteuid() != 0:
         pytest.skip("needs root to make a network namespace")
     for tool in tools:
@@ -31,7 +31,7 @@ def skip_unless(*tools: str) -> None:
 
 @contextlib.contextmanager
 def real_fabric(topology: Topology, folder: Path) -> Iterator[Fabric]:
-    """The fabric of ``topology``, with its journal in ``folder``; gone afterwards."""
+    """Create the fabric of ``topology`` with its journal in ``folder``, and remove it afterwards."""
     journal = Journal(folder / "journal.jsonl")
     fabric = Fabric(f"t{secrets.token_hex(3)}", topology, journal)
     try:
@@ -43,7 +43,7 @@ def real_fabric(topology: Topology, folder: Path) -> Iterator[Fabric]:
 
 
 def open_tap(fabric: Fabric, node: str, network: str) -> int:
-    """The machine's end of its cable, as a descriptor for frames."""
+    """Open the machine end of a cable, and return a file descriptor for its frames."""
     with fabric.entered():
         fd = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
         fcntl.ioctl(fd, _TUNSETIFF, struct.pack("16sH", fabric.tap(node, network).encode(), _IFF_TAP | _IFF_NO_PI))
@@ -52,7 +52,7 @@ def open_tap(fabric: Fabric, node: str, network: str) -> int:
 
 @contextlib.contextmanager
 def plugged(fabric: Fabric, node: str, network: str) -> Iterator[int]:
-    """``open_tap``, closed afterwards."""
+    """Yield the result of ``open_tap``, and close it afterwards."""
     fd = open_tap(fabric, node, network)
     try:
         yield fd
@@ -60,15 +60,15 @@ def plugged(fabric: Fabric, node: str, network: str) -> Iterator[int]:
         os.close(fd)
 
 
-def arp_answer(frame: bytes, own: bytes, ip: bytes) -> bytes | None:
-    """What the card ``own`` with the address ``ip`` says to ``frame``, if that is an ARP request for it (RFC 826)."""
+def arp_answer(frame: bytes, mac: bytes, ip: bytes) -> bytes | None:
+    """Return the reply of the card ``mac`` if ``frame`` is an ARP request for ``ip`` (RFC 826), or else None."""
     if frame[12:14] != b"\x08\x06" or frame[20:22] != b"\x00\x01" or frame[38:42] != ip:
         return None
-    return frame[6:12] + own + frame[12:20] + b"\x00\x02" + own + ip + frame[22:32] + bytes(18)
+    return frame[6:12] + mac + frame[12:20] + b"\x00\x02" + mac + ip + frame[22:32] + bytes(18)
 
 
 class Cable:
-    """A cable of the fabric of ``cluster``, as UML's driver has it."""
+    """A cable of the cluster's fabric that behaves like a link of the UML driver."""
 
     def __init__(self, cluster, node: str, network: str) -> None:
         self.cluster, self.node, self.network = cluster, node, network

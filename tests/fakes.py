@@ -1,7 +1,6 @@
-"""A cluster without machines: it remembers what it was told, and does what a test makes it do.
+"""A fake cluster without machines. It records calls, and tests set its state.
 
-Whatever can be the real thing is: the event log, the journal, the fault control, and the methods of ``Cluster`` that
-need no machine.
+It uses the real event log, journal and fault control, and the methods of ``Cluster`` that need no machine.
 """
 
 from __future__ import annotations
@@ -34,25 +33,25 @@ from fenceline.observe.log import EventLog
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
 from fenceline.scenario.context import ScenarioContext
-from tests.clocks import PATIENCE, World
+from tests.clocks import WAIT_TIMEOUT_S, SimulatedClock
 from tests.fakestack import FakeStack
 
 
-def heard(stream: AgentStream) -> bytes:
-    """What ``stream`` says next; b"" at its end."""
-    end = time.monotonic() + PATIENCE
+def read_chunk(stream: AgentStream) -> bytes:
+    """Wait for the next data from ``stream`` and return it. Return b"" at its end."""
+    end = time.monotonic() + WAIT_TIMEOUT_S
     while True:
         try:
             return stream.read(2**20)
         except BlockingIOError:
-            assert time.monotonic() < end, "nothing came"
+            assert time.monotonic() < end, "the stream sent nothing"
             time.sleep(0.005)
 
 
 def fake_image(folder: Path, key: str = "k", **facts: Any) -> GuestImage:
-    """A finished guest image in ``folder``, whatever is there of it."""
-    told = {"uml_kernel_version": "7.2.7", "uml_is_seccomp": True, "uml_package": "7.2um1"} | facts
-    return GuestImage(key, folder / "rootfs.ext4", folder / "vmlinuz", None, folder / "packages.txt", told)
+    """Return a guest image in ``folder``. Its files need not exist."""
+    all_facts = {"uml_kernel_version": "7.2.7", "uml_is_seccomp": True, "uml_package": "7.2um1"} | facts
+    return GuestImage(key, folder / "rootfs.ext4", folder / "vmlinuz", None, folder / "packages.txt", all_facts)
 
 
 class FakeLink:
@@ -61,14 +60,14 @@ class FakeLink:
 
     def down(self) -> None:
         self.machine.cut.add(self.network)
-        self._told("link.down")
+        self._record("link.down")
 
     def up(self) -> None:
         if self.machine.stuck != "link":
             self.machine.cut.discard(self.network)
-        self._told("link.up")
+        self._record("link.up")
 
-    def _told(self, kind: str) -> None:
+    def _record(self, kind: str) -> None:
         if self.machine.stuck != "quiet":
             self.machine.log.record("fabric", self.machine.name, kind, {"network": self.network})
 
@@ -77,8 +76,11 @@ class FakeLink:
 
 
 class FakeMachine:
-    """A machine that tells the log of its power, as the drivers do (tests/machines/test_contract.py). ``stuck`` names
-    what it does not do, or does only in words: "quiet" (nothing is told to the log), "link", "start"."""
+    """A machine that logs its power changes as the drivers do (tests/machines/test_contract.py).
+
+    ``stuck`` makes it misbehave: "quiet" logs nothing, "link" logs a link as up but leaves it down, "start" fails to
+    start.
+    """
 
     def __init__(self, name: str, topology: Topology, log: EventLog) -> None:
         self.name, self.topology, self.log = name, topology, log
@@ -88,13 +90,13 @@ class FakeMachine:
         self.stuck = ""
         self._stopped_at = 0
 
-    def _told(self, kind: str, **data: Any) -> int:
+    def _record(self, kind: str, **data: Any) -> int:
         stamp = self.log.clock.now_ns()
         if self.stuck != "quiet":
             self.log.record("machine", self.name, kind, data, stamp)
         return stamp
 
-    def _running(self) -> None:
+    def _require_running(self) -> None:
         if self.state is Power.OFF:
             raise MachineError(f"{self.name} is off")
 
@@ -114,13 +116,13 @@ class FakeMachine:
         if self.state is not Power.OFF:
             raise MachineError(f"{self.name} is running already")
         self.state = Power.ON
-        self._told("power.on")
+        self._record("power.on")
 
     def power_off(self, why: str = "power_off") -> int:
         self.calls.append(f"power_off {why}")
         if self.state is not Power.OFF:
             self.state = Power.OFF
-            self._stopped_at = self._told("power.off", why=why)
+            self._stopped_at = self._record("power.off", why=why)
         return self._stopped_at
 
     def reset(self, why: str = "reset") -> None:
@@ -135,25 +137,25 @@ class FakeMachine:
 
     def pause(self, watchdog: float = 0.0) -> None:
         self.calls.append(f"pause {watchdog:g}" if watchdog else "pause")
-        self._running()
+        self._require_running()
         if self.state is Power.ON:
             self.state = Power.PAUSED
-            self._told("power.paused")
+            self._record("power.paused")
 
     def resume(self) -> None:
         self.calls.append("resume")
-        self._running()
+        self._require_running()
         if self.state is Power.PAUSED:
             self.state = Power.ON
-            self._told("power.resumed")
+            self._record("power.resumed")
 
     def panic(self) -> None:
         self.calls.append("panic")
-        self._running()
+        self._require_running()
         if self.state is Power.PAUSED:
             raise MachineError(f"{self.name} is paused: it can't panic")
         self.state = Power.OFF
-        self._stopped_at = self._told("power.off", why="panic")
+        self._stopped_at = self._record("power.off", why="panic")
 
     def close(self) -> None:
         self.power_off()
@@ -165,8 +167,7 @@ class FakeMachine:
 
 
 class FakeSession:
-    """What a node answers to commands: ``answer`` gets the command and returns a status, or (status, output), or
-    raises."""
+    """A session whose replies come from ``answer``, which takes a command and returns a status or (status, output)."""
 
     def __init__(self, node: str) -> None:
         self.node = node
@@ -178,16 +179,21 @@ class FakeSession:
 
     def run(self, command: Any, within: float = 30.0, check: bool = True, text: str | None = None) -> Result:
         self.commands.append(command)
-        given = self.answer(command)
-        status, out = given if isinstance(given, tuple) else (given, "")
+        reply = self.answer(command)
+        status, out = reply if isinstance(reply, tuple) else (reply, "")
         if check and status:
             raise ClusterError(f"{self.node}: `{command}` gave {status}", out)
         return Result(str(command), status, out, "", 0.0)
 
 
 class FakeFabric(BridgeRules):
-    """``arp``: who answers ARP where, as (node, network); None: whoever's cable is in. ``commands``: what was run in
-    it; ``run`` is given ``answer``'s word."""
+    """A fabric without a namespace.
+
+    Attributes:
+        arp: The (node, network) pairs that answer ARP. If None, every running node with a connected cable does.
+        commands: The commands that were run in the fabric, with their input.
+        answer: Returns the output of a command.
+    """
 
     namespace = "fl-00000000"
     is_on_host = True
@@ -223,8 +229,7 @@ class FakeFabric(BridgeRules):
 
 
 class FakeObserver:
-    """The capture, the ledger and the client: they do nothing; ``broken`` makes their end fail. The client asks
-    ``services``: what it got, a test says."""
+    """A capture, append client or client that does nothing. ``stop`` raises ``broken`` if it is set."""
 
     services: tuple[str, ...] = ()
 
@@ -232,7 +237,7 @@ class FakeObserver:
         self.broken: Exception | None = None
 
     def start(self, folder: Path) -> None:
-        """Nothing."""
+        """Do nothing."""
 
     def stop(self) -> None:
         if self.broken is not None:
@@ -240,7 +245,7 @@ class FakeObserver:
 
 
 class FakePdus:
-    """Power distribution units that only remember who is dead."""
+    """Power distribution units that only record which of them are dead."""
 
     def __init__(self) -> None:
         self.dead: set[str] = set()
@@ -264,7 +269,7 @@ class FakeBmcs:
 
 
 class FakeAgents:
-    """They tell what a test put into the ``cluster``'s ``quorum``, ``drbd`` and ``holdings``."""
+    """Agents that report the ``quorum``, ``drbd`` and ``holdings`` of the fake cluster."""
 
     def __init__(self, cluster: FakeCluster) -> None:
         self.cluster = cluster
@@ -283,7 +288,7 @@ class FakeAgents:
 
 
 class FakeServices(Services):
-    """Whether one answers, a test says (``cluster.answering``)."""
+    """Services that answer according to ``cluster.answering``."""
 
     def is_answering(self, service: str) -> bool:
         return self._cluster.answering[service]
@@ -295,11 +300,11 @@ class FakeWaits(Waits):
 
     def healthy(self, within: float) -> float:
         cluster = self._cluster
-        return cluster.poll(lambda: not cluster.problems(), within, f"a whole cluster; {cluster.problems()}")
+        return cluster.poll(lambda: not cluster.problems(), within, f"a healthy cluster; {cluster.problems()}")
 
 
 class FakeCluster:
-    """The cluster; the attributes say what is the case."""
+    """A cluster whose state is in plain attributes that tests can set."""
 
     machine = Cluster.machine
     is_running = Cluster.is_running
@@ -337,7 +342,7 @@ class FakeCluster:
         self.boot_deadline = topology.boot_deadline
         self.journal = Journal(consoles.parent / f"{secrets.token_hex(4)}.jsonl")
         self.faults = FaultControl(self)
-        # one for each kind of guest; nothing of it is read
+        # One image for each kind of guest. Their files are never read.
         self.guests = Guests(topology, (), self.progress,
                              lambda _, guest: fake_image(consoles.parent, key=guest.model_dump_json()))
 
@@ -361,33 +366,32 @@ class FakeCluster:
 
     def poll(self, condition: Callable[[], bool], within: float, what: str,
              error: type[FencelineError] = ClusterError, backoff: float = 0.0, interval_s: float = POLL_INTERVAL_S) -> float:
-        """As the real one, but for a long time it looks less often."""
+        """Poll like the real cluster, but less often if the timeout is long."""
         return poll_until(self.clock, condition, within, what, lambda text, waited: error(text),
-                     interval_s=max(again, within / 50), backoff=rarer)
+                     interval_s=max(interval_s, within / 50), backoff=backoff)
 
 
 @contextlib.contextmanager
 def make_cluster(topology: Topology, folder: Path, log: EventLog | None = None) -> Iterator[FakeCluster]:
-    """A fake cluster with its journal in ``folder``, in a time of its own (``tests.clocks.World``), unless ``log`` has
-    another."""
+    """Yield a fake cluster with its journal in ``folder``. Without ``log``, it runs on a ``SimulatedClock``."""
     with contextlib.ExitStack() as undo:
         if log is None:
-            log = EventLog(clock=World())
+            log = EventLog(clock=SimulatedClock())
             undo.callback(log.clock.end)
         cluster = FakeCluster(topology, log, folder / "consoles")
         undo.callback(cluster.journal.close, remove=True)
         yield cluster
 
 
-def make_scene(cluster: FakeCluster, folder: Path, service: str) -> ScenarioContext:
-    """A scene in which ``cluster`` has just been brought up; its last fault is now."""
+def make_context(cluster: FakeCluster, folder: Path, service: str) -> ScenarioContext:
+    """Return a scenario context in which ``cluster`` has just come up. The time of the last fault is now."""
     pool = ClusterPool(None, cluster.progress)
     pool.log = cluster.log
     pool._cluster = cluster
     run = Run(folder, RunInfo("a test", "x.feature:1", (), 1, "uml"), cluster.log)
     run.topology = cluster.topology
-    scene = ScenarioContext(run, pool)
-    scene._cluster = cluster
-    scene._assign_roles(cluster.topology, service)
-    scene.moments.mark_fault()
-    return scene
+    context = ScenarioContext(run, pool)
+    context._cluster = cluster
+    context._assign_roles(cluster.topology, service)
+    context.moments.mark_fault()
+    return context

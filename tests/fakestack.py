@@ -1,4 +1,4 @@
-"""The cluster software of a cluster without machines (``tests.fakes``)."""
+"""The cluster stack of the fake cluster in ``tests.fakes``."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class FakeStack:
-    """Cluster software that obeys, unless ``deaf``. ``moves`` in force; ``standbys``."""
+    """A stack that records its calls and applies them. If ``deaf`` is set, most calls have no effect."""
 
     name = "pacemaker"
     daemons = {"corosync": "corosync", "pacemaker-controld": "pacemaker-contr"}
@@ -27,13 +27,13 @@ class FakeStack:
         self.maintained: set[str] = set()
         self.switched_off: set[str] = set()
         self.properties: dict[str, str] = {}
-        self.copies: dict[str, dict[str, str]] = {}  # what a node's own copy has, where it is another
+        self.copies: dict[str, dict[str, str]] = {}  # properties of the nodes whose copy differs from the cluster's
         self.calls: list[str] = []
         self.changes: dict[str, Any] = {}
         self.broken: FencelineError | None = None
 
     def state(self, node: str | None = None, within: float = 10.0) -> ClusterState:
-        """A healthy state, with ``changes`` laid over it."""
+        """Return a healthy state, overridden by ``changes``."""
         if self.broken is not None:
             raise self.broken
         cluster = self.cluster
@@ -60,10 +60,10 @@ class FakeStack:
             self.cluster.owners[service] = target
 
     def command(self, arguments: list[str], node: str | None = None, within: float = 60.0) -> str:
-        """Knows of a fencing by hand; what it adds to the history is as in fenced-by-hand.xml."""
+        """Record a command. A manual fencing is added to the fencing history, as in fenced-by-hand.xml."""
         self.calls.append(" ".join([*arguments, "on", node or "any"]))
-        _, by_hand, target = arguments[-1].partition("stonith_admin --confirm ")
-        if by_hand and not self.deaf:
+        _, is_manual_fencing, target = arguments[-1].partition("stonith_admin --confirm ")
+        if is_manual_fencing and not self.deaf:
             self.changes["fencing"] = ({"action": "off", "target": target, "status": "success",
                                         "delegate": "a human", "client": "stonith_admin.1543", "origin": node or "",
                                         "completed": "2026-11-21 09:14:40Z"}, *self.changes.get("fencing", ()))

@@ -1,4 +1,4 @@
-"""Packages from outside, as they are when they have been installed."""
+"""Makes a third-party package look installed."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 
 def write_metadata(site: Path, project: Mapping[str, Any]) -> None:
-    """What pip writes into ``site``, beside the modules, of the table ``project`` of a pyproject.toml."""
+    """Write the metadata that pip would put into ``site`` for the ``project`` table of a pyproject.toml."""
     folder = site / f"{project['name'].replace('-', '_')}-{project['version']}.dist-info"
     folder.mkdir()
     (folder / "METADATA").write_text(f"Metadata-Version: 2.1\nName: {project['name']}\nVersion: {project['version']}\n")

@@ -1,4 +1,4 @@
-"""What goes on beside a test."""
+"""Background work during a test."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 
 @contextlib.contextmanager
 def meanwhile(work: Callable[[threading.Event], None]) -> Iterator[None]:
-    """``work(stop)`` runs in a thread; at the end of the block ``stop`` is set, and ``work`` must return."""
+    """Run ``work(stop)`` in a thread. At the end of the block ``stop`` is set, and ``work`` must return."""
     stop = threading.Event()
     thread = threading.Thread(target=work, args=(stop,))
     thread.start()

@@ -1,6 +1,6 @@
-"""The README's commands on bare hosts of Debian's releases: ``script/bare``.
+"""Runs the README's commands on bare Debian hosts, with ``script/bare``.
 
-Half an hour each on two cores, with the guest image: only where FENCELINE_BARE names releases ("bookworm trixie sid").
+Each release takes half an hour on two cores. Set FENCELINE_BARE to the releases to test ("bookworm trixie sid").
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ SUITES = os.environ.get("FENCELINE_BARE", "").split()
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(os.geteuid() != 0 or not SUITES, reason="as root, where FENCELINE_BARE names releases")
+@pytest.mark.skipif(os.geteuid() != 0 or not SUITES, reason="needs root, and Debian releases in FENCELINE_BARE")
 @pytest.mark.parametrize("suite", SUITES or ["none"])
 def test_the_commands_of_the_readme_work_on_a_bare_host(suite, tmp_path):
     done = subprocess.run(["script/bare", suite], cwd=CHECKOUT, env=os.environ | {"TMPDIR": str(tmp_path)}, text=True,

@@ -1,5 +1,7 @@
-"""Nobody asks the host what time it is, or sleeps, by himself: the clock is handed in. Nor does anybody act in the
-order of a set, which is another one in each process."""
+"""Sources of nondeterminism: code must use the injected clock, and must not loop over a set.
+
+The order of a set differs between processes.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +12,8 @@ import pytest
 
 from tests.test_imports import MODULES, ROOT
 
-_ASKS = re.compile(r"\btime\.(monotonic|monotonic_ns|sleep|time|time_ns|perf_counter)\b|\bEvent\(\)\.wait\(")
-#: Who may, and why. Only ever shorter.
+_HOST_CLOCK_CALL = re.compile(r"\btime\.(monotonic|monotonic_ns|sleep|time|time_ns|perf_counter)\b|\bEvent\(\)\.wait\(")
+#: The files that may use the host's clock, with the reason. Do not add to this list.
 ALLOWED = {
     "harness/fenceline/config/adopt/stubs.py": "scripts that are put into a guest",
     "harness/fenceline/core/clock.py": "it is the host's clock",
@@ -24,25 +26,25 @@ ALLOWED = {
     "harness/fenceline/faults/resource_agent.py": "a script that is put into a guest",
     "harness/fenceline/faults/clock.py": "scripts that are put into a guest",
     "harness/fenceline/machines/doctor/host_info.py": "the age of files on the host",
-    "harness/fenceline/machines/virtual/calendar.py": "whether a machine runs away is seen by the host's time",
-    "harness/fenceline/machines/network/sockets.py": "the kernel stamps with the wall clock",
+    "harness/fenceline/machines/virtual/calendar.py": "a runaway machine is detected in real time",
+    "harness/fenceline/machines/network/sockets.py": "the kernel's timestamps use the wall clock",
 }
 
 
-def asks(text: str) -> list[str]:
-    return [match[0] for match in _ASKS.finditer(text)]
+def host_clock_calls(text: str) -> list[str]:
+    return [match[0] for match in _HOST_CLOCK_CALL.finditer(text)]
 
 
-def test_nobody_asks_the_host_for_the_time():
-    found = {str(path.relative_to(ROOT)) for path in MODULES.values() if asks(path.read_text())}
-    assert found - ALLOWED.keys() == set()
-    assert ALLOWED.keys() - found == set()
+def test_only_allowed_files_use_the_host_clock():
+    users = {str(path.relative_to(ROOT)) for path in MODULES.values() if host_clock_calls(path.read_text())}
+    assert users - ALLOWED.keys() == set()
+    assert ALLOWED.keys() - users == set()
 
 
 @pytest.mark.parametrize("line", ["begun = time.monotonic()", "clock: Callable = time.monotonic", "time.sleep(1)",
                                   "threading.Event().wait(2)"])
-def test_one_that_does_is_seen(line):
-    assert asks(line)
+def test_a_use_of_the_host_clock_is_detected(line):
+    assert host_clock_calls(line)
 
 
 def _is_set(value: ast.expr, names: set[str]) -> bool:
@@ -54,22 +56,22 @@ def _is_set(value: ast.expr, names: set[str]) -> bool:
 
 
 def loops_over_sets(text: str) -> list[int]:
-    """The lines of loops over what their function shows to be a set."""
-    found = set()
+    """Return the line numbers of the loops over values that are evidently sets."""
+    lines = set()
     for function in ast.walk(ast.parse(text)):
         if isinstance(function, ast.FunctionDef):
-            names = {target.id for one in ast.walk(function) if isinstance(one, ast.Assign)
-                     and _is_set(one.value, set()) for target in one.targets if isinstance(target, ast.Name)}
-            found |= {one.lineno for one in ast.walk(function) if isinstance(one, ast.For) and _is_set(one.iter, names)}
-    return sorted(found)
+            names = {target.id for node in ast.walk(function) if isinstance(node, ast.Assign)
+                     and _is_set(node.value, set()) for target in node.targets if isinstance(target, ast.Name)}
+            lines |= {node.lineno for node in ast.walk(function) if isinstance(node, ast.For) and _is_set(node.iter, names)}
+    return sorted(lines)
 
 
-def test_nobody_acts_in_the_order_of_a_set():
+def test_no_code_loops_over_a_set():
     assert [f"{path.relative_to(ROOT)}:{line}" for path in MODULES.values()
             for line in loops_over_sets(path.read_text())] == []
 
 
-@pytest.mark.parametrize(("over", "lines"), [("{one for one in nodes}", [3]), ("known", [3]), ("known - off", [3]),
+@pytest.mark.parametrize(("over", "lines"), [("{node for node in nodes}", [3]), ("known", [3]), ("known - off", [3]),
                                              ("sorted(known)", []), ("nodes", [])])
-def test_one_that_does_so_is_seen(over, lines):
+def test_a_loop_over_a_set_is_detected(over, lines):
     assert loops_over_sets(f"def f(nodes, off):\n known = set(nodes)\n for node in {over}: call(node)") == lines

@@ -1,4 +1,4 @@
-"""One word, one thing: a word of docs/glossary.md is the name of one class at the most."""
+"""A term of the glossary is the name of at most one class."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ import re
 from tests.test_imports import MODULES, ROOT
 
 GLOSSARY = (ROOT / "docs" / "reference" / "glossary.md").read_text()
-#: Words that two classes have all the same, and why. Only ever shorter.
-TWICE = {
+#: Terms that two classes share anyway, with the reason. Do not add to this list.
+SHARED_NAMES = {
     "Fencing": "what a topology says of it, and one that took place",
     "Finding": "what is wrong in the text of an adopted cluster is called so, too: the glossary says it",
     "Host": "one in virtual time",
@@ -17,24 +17,24 @@ TWICE = {
 }
 
 
-def words(page: str) -> set[str]:
-    """The words that ``page`` explains, as a class would be called."""
+def terms(page: str) -> set[str]:
+    """Return the terms that ``page`` defines, spelled as class names."""
     return {"".join(map(str.capitalize, word.split())) for word in re.findall(r"\*\*([a-zA-Z ]+)\*\*", page)}
 
 
 def classes() -> dict[str, list[str]]:
-    found: dict[str, list[str]] = {}
+    modules_by_class: dict[str, list[str]] = {}
     for name, path in MODULES.items():
         for node in ast.parse(path.read_text()).body:
             if isinstance(node, ast.ClassDef):
-                found.setdefault(node.name, []).append(name)
-    return found
+                modules_by_class.setdefault(node.name, []).append(name)
+    return modules_by_class
 
 
-def test_a_word_of_the_glossary_is_one_thing_in_the_code():
-    there = {name: modules for name, modules in classes().items() if len(modules) > 1 and name in words(GLOSSARY)}
-    assert there.keys() == TWICE.keys(), there
+def test_a_glossary_term_names_at_most_one_class():
+    duplicates = {name: modules for name, modules in classes().items() if len(modules) > 1 and name in terms(GLOSSARY)}
+    assert duplicates.keys() == SHARED_NAMES.keys(), duplicates
 
 
-def test_the_glossary_s_words_are_found():
-    assert {"Fault", "Cost", "Claim", "EventLog", "Run", "Finding"} <= words(GLOSSARY)
+def test_the_glossary_terms_are_found():
+    assert {"Fault", "Cost", "Claim", "EventLog", "Run", "Finding"} <= terms(GLOSSARY)

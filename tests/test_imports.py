@@ -1,4 +1,4 @@
-"""Who imports whom: nowhere a circle."""
+"""There are no import cycles."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MODULES = {".".join([name, *path.relative_to(ROOT / folder).with_suffix("").part
 
 
 def statements(node: ast.AST) -> Iterator[ast.stmt]:
-    """All in ``node``, in functions too: what stands in an expression is none."""
+    """Yield all statements in ``node``, including those in functions."""
     for child in ast.iter_child_nodes(node):
         if not isinstance(child, ast.expr):
             if isinstance(child, ast.stmt):
@@ -22,36 +22,36 @@ def statements(node: ast.AST) -> Iterator[ast.stmt]:
             yield from statements(child)
 
 
-@functools.cache  # for the drawing's tests too
+@functools.cache  # test_architecture.py uses it too
 def imported(path: Path) -> frozenset[str]:
-    """What of ours the module at ``path`` imports, for its types too."""
-    found = set()
+    """Return the Fenceline modules that the module at ``path`` imports, including imports for type checking."""
+    modules = set()
     for node in statements(ast.parse(path.read_text())):
         if isinstance(node, ast.ImportFrom) and node.module:
-            found |= {f"{node.module}.{one.name}" if f"{node.module}.{one.name}" in MODULES else node.module
-                      for one in node.names}
+            modules |= {f"{node.module}.{alias.name}" if f"{node.module}.{alias.name}" in MODULES else node.module
+                      for alias in node.names}
         elif isinstance(node, ast.Import):
-            found |= {one.name for one in node.names}
-    return frozenset(found & set(MODULES))
+            modules |= {alias.name for alias in node.names}
+    return frozenset(modules & set(MODULES))
 
 
-def reached(start: str, ways: dict[str, frozenset[str]]) -> set[str]:
-    found: set[str] = set()
-    new = ways[start]
-    while new:
-        found |= new
-        new = {other for name in new for other in ways[name]} - found
-    return found
+def reachable(start: str, imports: dict[str, frozenset[str]]) -> set[str]:
+    visited: set[str] = set()
+    frontier = imports[start]
+    while frontier:
+        visited |= frontier
+        frontier = {other for name in frontier for other in imports[name]} - visited
+    return visited
 
 
-def in_a_circle(ways: dict[str, set[str]]) -> set[str]:
-    return {name for name in ways if name in reached(name, ways)}
+def modules_in_cycles(imports: dict[str, set[str]]) -> set[str]:
+    return {name for name in imports if name in reachable(name, imports)}
 
 
-def test_nobody_imports_himself_in_a_circle():
-    ways = {name: imported(path) - {name} for name, path in MODULES.items()}
-    assert not sorted(in_a_circle(ways))
+def test_there_are_no_import_cycles():
+    imports = {name: imported(path) - {name} for name, path in MODULES.items()}
+    assert not sorted(modules_in_cycles(imports))
 
 
-def test_a_circle_is_seen():
-    assert in_a_circle({"a": {"b"}, "b": {"c"}, "c": {"b"}, "d": {"a"}}) == {"b", "c"}
+def test_a_cycle_is_detected():
+    assert modules_in_cycles({"a": {"b"}, "b": {"c"}, "c": {"b"}, "d": {"a"}}) == {"b", "c"}

@@ -1,4 +1,4 @@
-"""Nothing outside of a kind's folder names the kind: what there is to know of it is asked of its model."""
+"""No code outside the folder of a stack, driver, kind of storage or application names it. Plug-ins can add more."""
 
 from __future__ import annotations
 
@@ -21,28 +21,28 @@ ROOT = Path(__file__).parents[1]
 FILES = sorted(path for part in ("harness", "steps") for path in (ROOT / part).rglob("*.py"))
 
 
-def namings(text: str, kind: str) -> list[str]:
-    """Where ``text`` tells ``kind`` apart, or takes something from its folder."""
+def stack_references(text: str, kind: str) -> list[str]:
+    """Return the places where ``text`` compares with the stack ``kind`` or imports from its folder."""
     return re.findall(rf'''kind (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|fenceline\.stacks\.{kind}\b''', text)
 
 
 @pytest.mark.parametrize("kind", STACKS)
-def test_nobody_outside_of_its_folder_names_a_stack(kind):
+def test_no_code_outside_its_folder_names_a_stack(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
         if not name.startswith((f"harness/fenceline/stacks/{kind}/", "harness/fenceline/config/convert/")):
-            assert namings(path.read_text(), kind) == [], name
+            assert stack_references(path.read_text(), kind) == [], name
 
 
 @pytest.mark.parametrize("kind", STACKS)
-def test_one_that_does_is_seen(kind):
+def test_a_reference_to_a_stack_is_detected(kind):
     for text in (f'if topology.stack.kind == "{kind}":', f"if kind != '{kind}'", f'kind in ("x", "{kind}")',
                  f"from fenceline.stacks.{kind}.stack import Stack"):
-        assert namings(text, kind)
+        assert stack_references(text, kind)
 
 
 @pytest.mark.parametrize("kind", STACKS)
-def test_a_stack_says_all_that_is_asked_of_it(kind):
+def test_a_stack_model_is_complete(kind):
     from tests.judge.logs import topology as sample
     model = STACKS[kind](kind=kind)
     assert issubclass(STACKS[kind], StackModel) and model.kind == kind
@@ -52,13 +52,13 @@ def test_a_stack_says_all_that_is_asked_of_it(kind):
     assert model.daemons(sample()) and model.quorum
 
 
-def test_what_only_some_can_is_said_with_who_can(monkeypatch):
+def test_stacks_with_names_the_stacks_that_have_a_trait(monkeypatch):
     assert stacks_with("manages_resources") == "pacemaker"
     monkeypatch.setattr(STACKS, "_items", {})
     assert stacks_with("manages_resources") == "no stack"
 
 
-PLUG_IN = '''
+STACK_PLUGIN = '''
 from typing import ClassVar, Literal
 from fenceline.model.stack import NO_QUORUM, STACKS, StackModel
 from fenceline.model.units import Duration
@@ -69,10 +69,10 @@ class CoffeeHa(StackModel):
     cup: Duration = 2.0
     abilities: ClassVar = frozenset({"move"})
     packets: ClassVar = "arp"
-    own_daemons: ClassVar = {"coffeed": "coffeed"}
-    own_units: ClassVar = ("coffee",)
+    known_daemons: ClassVar = {"coffeed": "coffeed"}
+    base_units: ClassVar = ("coffee",)
     quorum = property(lambda self: NO_QUORUM)
-    patience_s = property(lambda self: self.cup)
+    member_timeout_s = property(lambda self: self.cup)
     notice_s = property(lambda self: 2 * self.cup)
 
     def problems(self, topology):
@@ -83,14 +83,14 @@ class CoffeeHa(StackModel):
 
 STACKS.register("coffee", CoffeeHa)
 '''
-LOOK = '''
+STACK_CHECK = '''
 import json, sys, yaml
 from fenceline.faults import make_fault
-from fenceline.faults.compatibility import misfit
+from fenceline.faults.compatibility import incompatibility
 from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
-from fenceline.model.common_impacts import patience_s
+from fenceline.model.common_impacts import member_timeout_s
 from fenceline.stacks.base import make_stack
-from fenceline.stacks.capabilities import offers
+from fenceline.stacks.capabilities import capabilities_of
 raw = yaml.safe_load(find_topology("web-iscsi").read_text()) | {"stack": {"kind": "coffee", "cup": "3s"}}
 topology = parse_topology(raw, "here")
 problem = ""
@@ -98,63 +98,63 @@ try:
     parse_topology(raw | {"stack": {"kind": "coffee", "cup": "0.5s"}}, "here")
 except TopologyError as error:
     problem = str(error)
-told = [patience_s(topology), make_stack(topology, {}, "", None), "daemon coffeed" in offers(topology),
+results = [member_timeout_s(topology), make_stack(topology, {}, "", None), "daemon coffeed" in capabilities_of(topology),
         "CoffeeHa" in topology_schema()["$defs"], "stack.cup: empty" in problem,
-        misfit(make_fault("daemon-kill", node="rs-01", daemon="coffeed"), topology)]
-print(json.dumps(told))
+        incompatibility(make_fault("daemon-kill", node="rs-01", daemon="coffeed"), topology)]
+print(json.dumps(results))
 '''
 
 
-def installed(tmp_path: Path, group: str, module: str, text: str, look: str) -> object:
-    """What ``look`` prints as JSON where a distribution is there whose entry point of ``group`` names ``module``."""
+def run_with_plugin(tmp_path: Path, group: str, module: str, text: str, script: str) -> object:
+    """Install ``text`` as a plug-in module for the entry point ``group``, run ``script`` and return its JSON output."""
     (tmp_path / f"{module}.py").write_text(text)
     write_metadata(tmp_path, {"name": module, "version": "1.0", "entry-points": {group: {"coffee": module}}})
-    done = subprocess.run([sys.executable, "-c", look], env=os.environ | {"PYTHONPATH": str(tmp_path)},
+    done = subprocess.run([sys.executable, "-c", script], env=os.environ | {"PYTHONPATH": str(tmp_path)},
                           capture_output=True, text=True, check=False, timeout=300)
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
 
 
-def test_a_stack_from_outside_is_a_module_and_an_entry_point(tmp_path):
-    assert installed(tmp_path, "fenceline.stacks", "coffee_ha", PLUG_IN, LOOK) == [
+def test_a_plugin_can_add_a_stack(tmp_path):
+    assert run_with_plugin(tmp_path, "fenceline.stacks", "coffee_ha", STACK_PLUGIN, STACK_CHECK) == [
         3.0, "web-iscsi drinks", True, True, True, None]
 
 
-#: Who may name a driver of machines, and why. Only ever shorter.
+#: The files that may name a driver, with the reason. Do not add to this list.
 DRIVERS_ALLOWED = {
-    "harness/fenceline/machines/virtual/kernel_build.py": "machines in virtual time are User-Mode Linux too: of the same sources",
-    "reports/history.py": "a saved run has its driver's name, by which one knows whose times were no host's",
+    "harness/fenceline/machines/virtual/kernel_build.py": "the virtual driver's kernel is User-Mode Linux too",
+    "harness/fenceline/report/history.py": "the driver's name identifies the saved runs that used virtual time",
 }
 
 
-def driver_namings(text: str, kind: str) -> list[str]:
-    """Where ``text`` has the driver ``kind`` by its name, or takes something from its folder."""
+def driver_references(text: str, kind: str) -> list[str]:
+    """Return the places where ``text`` names the driver ``kind`` or imports from its folder."""
     return re.findall(rf'''\.machines\.{kind}\b|machines import (?:.*, )?{kind}\b|["']{kind}(?:["']|: )''', text)
 
 
 @pytest.mark.parametrize("kind", DRIVERS)
-def test_nobody_outside_of_its_folder_names_a_driver(kind):
+def test_no_code_outside_its_folder_names_a_driver(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
         if not name.startswith(f"harness/fenceline/machines/{kind}/") and name not in DRIVERS_ALLOWED:
-            assert driver_namings(path.read_text(), kind) == [], name
+            assert driver_references(path.read_text(), kind) == [], name
 
 
 @pytest.mark.parametrize("kind", DRIVERS)
-def test_one_that_names_a_driver_is_seen(kind):
+def test_a_reference_to_a_driver_is_detected(kind):
     for text in (f"from fenceline.machines.{kind}.kind import X", f"from fenceline.machines import process, {kind}",
                  f'if driver.name == "{kind}":', f"needs = ('{kind}: program x',)"):
-        assert driver_namings(text, kind)
+        assert driver_references(text, kind)
 
 
-def test_whoever_is_allowed_to_name_a_driver_still_needs_it():
+def test_every_file_allowed_to_name_a_driver_still_does():
     for name in DRIVERS_ALLOWED:
-        assert any(driver_namings((ROOT / name).read_text(), kind) for kind in DRIVERS), name
+        assert any(driver_references((ROOT / name).read_text(), kind) for kind in DRIVERS), name
 
 
-IMPORTER = '''
+IMPORTER_PLUGIN = '''
 import re
-from fenceline.config.convert.file_kinds import FileKind, file_kind
+from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 
 def read(draft, files):
     source = files["coffee.conf"][0]
@@ -164,9 +164,9 @@ def read(draft, files):
     draft.service("cup", source.at(1), [{"kind": "vip", "address": "192.168.1.200"}], {})
     draft.finish()
 
-file_kind(FileKind(name="coffee.conf", order=500, words=re.compile("^drinker", re.M), read=read))
+register_file_kind(FileKind(name="coffee.conf", order=500, pattern=re.compile("^drinker", re.M), read=read))
 '''
-IMPORT = '''
+IMPORTER_CHECK = '''
 import json
 from fenceline.config.convert.combine import import_sources
 from fenceline.config.formats.source import Source
@@ -174,60 +174,60 @@ print(json.dumps(sorted(import_sources([Source("x", "drinker anna\\ndrinker bert
 '''
 
 
-def test_an_importer_from_outside_is_a_module_and_an_entry_point(tmp_path):
-    assert installed(tmp_path, "fenceline.importers", "coffee_files", IMPORTER, IMPORT) == ["anna", "bert"]
+def test_a_plugin_can_add_an_importer(tmp_path):
+    assert run_with_plugin(tmp_path, "fenceline.importers", "coffee_files", IMPORTER_PLUGIN, IMPORTER_CHECK) == ["anna", "bert"]
 
 
-#: Who may name a kind of storage, and why. Only ever shorter.
+#: The files that may name a kind of storage, with the reason. Do not add to this list.
 STORAGE_ALLOWED = {
-    "harness/fenceline/config/adopt/acceptance_feature.py": "an adopted cluster is asked for what its DRBD must survive",
-    "harness/fenceline/faults/disk.py": "faults of the disk behind a LUN",
-    "harness/fenceline/faults/drbd.py": "faults of DRBD",
-    "harness/fenceline/faults/nfs.py": "faults of the NFS server",
-    "harness/fenceline/faults/reservation.py": "faults of a LUN's reservation",
-    "harness/fenceline/faults/iscsi.py": "faults of the iSCSI session",
-    "harness/fenceline/judge/timeline/replica_states.py": "which replica of DRBD is behind",
-    "harness/fenceline/judge/invariants/drbd_replicas.py": "the promises that DRBD makes",
-    "harness/fenceline/machines/virtual/kind.py": "what does not run in virtual time",
+    "harness/fenceline/config/adopt/acceptance_feature.py": "the acceptance suite has scenarios for DRBD",
+    "harness/fenceline/faults/storage/disk.py": "faults of the disk behind a LUN",
+    "harness/fenceline/faults/storage/drbd.py": "faults of DRBD",
+    "harness/fenceline/faults/storage/nfs.py": "faults of the NFS server",
+    "harness/fenceline/faults/storage/reservation.py": "faults of a LUN's reservation",
+    "harness/fenceline/faults/storage/iscsi.py": "faults of the iSCSI session",
+    "harness/fenceline/judge/timeline/replica_states.py": "the states of DRBD replicas",
+    "harness/fenceline/judge/invariants/drbd_replicas.py": "the invariants of DRBD",
+    "harness/fenceline/machines/virtual/kind.py": "lists the storage that virtual time does not support",
 }
 
 
-def storage_namings(text: str, kind: str) -> list[str]:
-    """Where ``text`` asks for the storage ``kind``, or takes something from its folder."""
+def storage_references(text: str, kind: str) -> list[str]:
+    """Return the places where ``text`` names the storage ``kind`` or imports from its folder."""
     return re.findall(rf'''\.storage\.{kind}\b|kind (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|STORAGE\[["']{kind}''', text)
 
 
 @pytest.mark.parametrize("kind", STORAGE)
-def test_nobody_outside_of_its_folder_names_a_kind_of_storage(kind):
+def test_no_code_outside_its_folder_names_a_kind_of_storage(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
         if not name.startswith((f"harness/fenceline/storage/{kind}/", "harness/fenceline/config/convert/")) and name not in STORAGE_ALLOWED:
-            assert storage_namings(path.read_text(), kind) == [], name
+            assert storage_references(path.read_text(), kind) == [], name
 
 
 @pytest.mark.parametrize("kind", STORAGE)
-def test_one_that_names_a_kind_of_storage_is_seen(kind):
+def test_a_reference_to_a_kind_of_storage_is_detected(kind):
     for text in (f"if topology.storage.{kind}:", f"from fenceline.storage.{kind}.model import X",
                  f'STORAGE["{kind}"].host(topology)', f"if kind == '{kind}'"):
-        assert storage_namings(text, kind)
+        assert storage_references(text, kind)
 
 
-def test_whoever_is_allowed_to_name_storage_still_needs_it():
+def test_every_file_allowed_to_name_storage_still_does():
     for name in STORAGE_ALLOWED:
-        assert any(storage_namings((ROOT / name).read_text(), kind) for kind in STORAGE), name
+        assert any(storage_references((ROOT / name).read_text(), kind) for kind in STORAGE), name
 
 
-def test_kinds_of_storage_are_told_apart_by_their_words():
+def test_kinds_of_storage_have_distinct_fields_and_orders():
     kinds = storage_kinds()
     assert [kind.name for kind in kinds] == ["iscsi", "nfs", "drbd"]
     assert len({kind.disk_field for kind in kinds}) == len(kinds) == len({kind.order for kind in kinds})
     assert [kind.name for kind in kinds if kind.is_scsi] == ["iscsi"]
 
 
-TAPES = '''
+STORAGE_PLUGIN = '''
 from pydantic import Field
-from fenceline.model.impact import Cost
-from fenceline.model.common_impacts import services_of, storage_out
+from fenceline.model.impact import Impact
+from fenceline.model.common_impacts import services_of, storage_lost
 from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, host_problems
 from fenceline.model.strict import Name, Strict
 
@@ -244,8 +244,8 @@ class TapeKind(StorageKind):
     packets = "tape"
 
     def disks(self, topology):
-        said = self.settings(topology)
-        return tuple(Disk(name, 2**20, "ltfs") for name in said.tapes) if said else ()
+        settings = self.settings(topology)
+        return tuple(Disk(name, 2**20, "ltfs") for name in settings.tapes) if settings else ()
 
     def problems(self, topology):
         return host_problems(topology, self)
@@ -254,7 +254,7 @@ class TapeKind(StorageKind):
         return {"rewinding"}
 
     def packets_lost(self, topology):
-        return storage_out(topology, services_of(topology, self.host(topology)))
+        return storage_lost(topology, services_of(topology, self.host(topology)))
 
     def mount(self, topology, part, name):
         return Mount(f"/dev/st-{name}", "ltfs", part.options)
@@ -264,12 +264,12 @@ class TapeKind(StorageKind):
 
 STORAGE.register(TapeKind.name, TapeKind())
 '''
-TAPED = '''
+STORAGE_CHECK = '''
 import json, yaml
 from fenceline.model import common_impacts, packet_impacts
 from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
 from fenceline.model.storage import storage_kinds_in
-from fenceline.stacks.capabilities import offers
+from fenceline.stacks.capabilities import capabilities_of
 from fenceline.storage.mounting import mount_of
 from fenceline.guest.seed import Seed
 raw = yaml.safe_load(find_topology("web-iscsi").read_text())
@@ -286,66 +286,66 @@ seed = Seed()
 for kind in storage_kinds_in(topology):
     kind.seed(topology, "rs-01", seed, "")
 mount = mount_of(topology, topology.services["web"].filesystem)
-print(json.dumps([topology.storage_host("web"), mount.device, {"rewinding", "packets tape"} <= offers(topology),
+print(json.dumps([topology.storage_host("web"), mount.device, {"rewinding", "packets tape"} <= capabilities_of(topology),
                   "there is no tape 'lost' in storage.tapes.tapes" in problem, seed.setup,
                   sorted(common_impacts.machine_lost(topology, "san-01").victims),
-                  sorted(packet_impacts.kind_lost(topology, "storage", "tape", 100).stopped),
+                  sorted(packet_impacts.traffic_lost(topology, "storage", "tape", 100).stopped),
                   "tape" in topology_schema()["$defs"]["Filesystem"]["properties"]]))
 '''
 
 
-def test_a_kind_of_storage_from_outside_is_a_module_and_an_entry_point(tmp_path):
-    assert installed(tmp_path, "fenceline.storage", "coffee_tapes", TAPES, TAPED) == [
+def test_a_plugin_can_add_a_kind_of_storage(tmp_path):
+    assert run_with_plugin(tmp_path, "fenceline.storage", "coffee_tapes", STORAGE_PLUGIN, STORAGE_CHECK) == [
         "san-01", "/dev/st-www", True, True, ["rewind rs-01"], ["rs-01", "rs-02"], ["web"], True]
 
 
-#: Who may name a daemon that is a kind of its own, and why. Only ever shorter.
+#: The files that may name a kind of application, with the reason. Do not add to this list.
 DAEMONS_ALLOWED = {
-    "harness/fenceline/faults/bad_configuration.py": "a fault of nginx's configuration",
+    "harness/fenceline/faults/admin/bad_configuration.py": "a fault of nginx's configuration",
 }
 
 
-def daemon_namings(text: str, kind: str) -> list[str]:
-    """Where ``text`` asks for the daemon ``kind``, or takes something from its module."""
+def daemon_references(text: str, kind: str) -> list[str]:
+    """Return the places where ``text`` names the application ``kind`` or imports from its module."""
     module = kind.replace("-", "_")
     return re.findall(rf'''name (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|DAEMON_KINDS\[["']{kind}'''
                       rf'''|\.daemons\.{module}\b|\.daemons import (?:.*, )?{module}\b''', text)
 
 
 @pytest.mark.parametrize("kind", DAEMON_KINDS)
-def test_nobody_outside_of_their_folder_names_a_daemon(kind):
+def test_no_code_outside_their_folder_names_an_application(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
-        # what people's own files say is read there
+        # config/ reads users' files, which name applications.
         if not name.startswith(("harness/fenceline/daemons/", "harness/fenceline/config/")) and (
                 name not in DAEMONS_ALLOWED):
-            assert daemon_namings(path.read_text(), kind) == [], name
+            assert daemon_references(path.read_text(), kind) == [], name
 
 
 @pytest.mark.parametrize("kind", DAEMON_KINDS)
-def test_one_that_names_a_daemon_is_seen(kind):
+def test_a_reference_to_an_application_is_detected(kind):
     for text in (f'if service.daemon.name == "{kind}":', f"name in ('x', '{kind}')", f'DAEMON_KINDS["{kind}"].port',
                  f"from fenceline.daemons import x, {kind.replace('-', '_')}"):
-        assert daemon_namings(text, kind)
+        assert daemon_references(text, kind)
 
 
-def test_whoever_is_allowed_to_name_a_daemon_still_needs_it():
+def test_every_file_allowed_to_name_an_application_still_does():
     for name in DAEMONS_ALLOWED:
-        assert any(daemon_namings((ROOT / name).read_text(), kind) for kind in DAEMON_KINDS), name
+        assert any(daemon_references((ROOT / name).read_text(), kind) for kind in DAEMON_KINDS), name
 
 
-GROUNDS = '''
+DAEMON_PLUGIN = '''
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 
 class Grinder(DaemonKind):
-    name, agent, port, process, speaks, keeps = "grinder", "systemd:grinder", 7000, "grindd", "tcp", "its beans"
+    name, agent, port, process, protocol, stored_data = "grinder", "systemd:grinder", 7000, "grindd", "tcp", "its beans"
 
     def seed(self, seed, name, service):
         seed.add("/etc/grinder.conf", f"{name} {service.daemon.port}")
 
 DAEMON_KINDS.register(Grinder.name, Grinder())
 '''
-GROUND = '''
+DAEMON_CHECK = '''
 import json, yaml
 from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.seed import Seed
@@ -356,19 +356,19 @@ group[2]["name"] = "grinder"
 topology, seed = parse_topology(raw, "here"), Seed()
 service = topology.services["web"]
 seed_daemon(seed, "web", service)
-told = []
+errors = []
 for change in (lambda: group.pop(0), lambda: group[-1].update(name="grnder")):
     change()
     try:
         parse_topology(raw, "here")
     except TopologyError as error:
-        told.append(str(error))
+        errors.append(str(error))
 print(json.dumps([service.daemon.process_name, service.port, service.protocol, list(seed.files),
-                  "grinder keeps its beans on the group's file system" in told[0],
-                  "services.web.group.1.daemon.name: no daemon 'grnder'; the nearest: grinder" in told[1]]))
+                  "grinder keeps its beans on the group's file system" in errors[0],
+                  "services.web.group.1.daemon.name: no daemon 'grnder'; the nearest: grinder" in errors[1]]))
 '''
 
 
-def test_a_daemon_with_code_of_its_own_from_outside_is_a_module_and_an_entry_point(tmp_path):
-    assert installed(tmp_path, "fenceline.daemons", "coffee_grounds", GROUNDS, GROUND) == [
+def test_a_plugin_can_add_an_application(tmp_path):
+    assert run_with_plugin(tmp_path, "fenceline.daemons", "coffee_grounds", DAEMON_PLUGIN, DAEMON_CHECK) == [
         "grindd", 7000, "tcp", ["/etc/grinder.conf"], True, True]

@@ -1,6 +1,7 @@
-"""Every planted defect is caught on real machines, and no clean twin raises an alarm.
+"""Every seeded defect is caught on real machines, and no control raises a false alarm.
 
-Some 25 minutes on two cores: only where FENCELINE_MATRIX=1 asks for it."""
+This takes about 25 minutes on two cores, so it runs only with FENCELINE_MATRIX=1.
+"""
 
 from __future__ import annotations
 
@@ -16,19 +17,19 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.report.matrix import matrix, matrix_text
 
 CHECKOUT = Path(__file__).resolve().parents[1]
-LEAST_TWIN_RUNS = 10
+MIN_CONTROL_RUNS = 10
 
 
 @pytest.mark.parametrize("feature", sorted((CHECKOUT / "features").rglob("*.feature")), ids=lambda path: path.stem)
-def test_every_promise_that_a_feature_names_is_there(feature):
-    named = set(re.findall(r'the promise "([^"]+)"', feature.read_text()))
+def test_every_invariant_that_a_feature_names_exists(feature):
+    named = set(re.findall(r'the invariant "([^"]+)"', feature.read_text()))
     assert named <= set(INVARIANTS)
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(os.geteuid() != 0 or os.environ.get("FENCELINE_MATRIX") != "1",
-                    reason="25 minutes of real clusters, as root: FENCELINE_MATRIX=1 asks for them")
-def test_every_planted_defect_is_caught_and_no_twin_raises_an_alarm(tmp_path):
+                    reason="needs root and FENCELINE_MATRIX=1; takes 25 minutes")
+def test_every_seeded_defect_is_caught_and_no_control_fails(tmp_path):
     runs = tmp_path / "runs"
     done = subprocess.run([sys.executable, "-m", "pytest", "features", "-m", "(known_bad or twin) and not libvirt",
                            "-q", "--runs-dir", str(runs), "--history", str(tmp_path / "history.sqlite")],
@@ -38,4 +39,4 @@ def test_every_planted_defect_is_caught_and_no_twin_raises_an_alarm(tmp_path):
     print(text)
     assert done.returncode == 0, f"{done.stdout[-4000:]}\n{text}"
     assert all(row.is_correct for row in rows), text
-    assert sum(row.runs for row in rows if not row.has_defect) >= LEAST_TWIN_RUNS, text
+    assert sum(row.runs for row in rows if not row.has_defect) >= MIN_CONTROL_RUNS, text

@@ -1,7 +1,7 @@
-"""The headline scenario on libvirt machines whose disk is no image of ours: see docs/own-image.md.
+"""Runs the main scenario on libvirt machines with a third-party disk image.
 
-Half an hour on two cores without KVM: only where FENCELINE_OWN_IMAGE is set, to a disk, or to "make" for a stock Debian
-13 that ``own_image.sh`` makes.
+This takes half an hour on two cores without KVM, so it runs only if FENCELINE_OWN_IMAGE is set. Its value is the path
+of a disk, or "make" for a stock Debian 13 that ``own_image.sh`` builds.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from fenceline.machines.image.apt import read_host_sources, release_sources
 
 IMAGE = os.environ.get("FENCELINE_OWN_IMAGE", "")
 FEATURE = '''\
-Feature: An image of one's own
+Feature: A custom image
   Scenario: Heartbeat cut triggers fence then relocate
     Given the topology "web-iscsi" is up and "web" is answering, with
       """
@@ -44,8 +44,8 @@ Feature: An image of one's own
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(os.geteuid() != 0 or not IMAGE, reason="as root, where FENCELINE_OWN_IMAGE is a disk, or \"make\"")
-def test_nodes_run_an_image_that_we_did_not_make(tmp_path):
+@pytest.mark.skipif(os.geteuid() != 0 or not IMAGE, reason="needs root, and a disk or \"make\" in FENCELINE_OWN_IMAGE")
+def test_nodes_run_a_third_party_image(tmp_path):
     image = Path(IMAGE)
     if IMAGE == "make":
         image = tmp_path / "trixie.raw"

@@ -1,4 +1,4 @@
-"""What CI plays in virtual time leaves no kind of storage, no stack and no family of faults out."""
+"""The scenarios that CI runs in virtual time cover every stack, kind of storage and family of faults."""
 
 from __future__ import annotations
 

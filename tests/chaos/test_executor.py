@@ -26,8 +26,8 @@ from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 from fenceline.scenario.pool import ClusterPool
-from tests.clocks import PATIENCE
-from tests.fakes import FakeCluster, make_cluster, make_scene
+from tests.clocks import WAIT_TIMEOUT_S
+from tests.fakes import FakeCluster, make_cluster, make_context
 from tests.judge.logs import A, B, Log
 
 
@@ -176,7 +176,7 @@ def test_an_interrupt_does_not_wait_for_healing(stage, tickle, monkeypatch):
     executor = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 60}, length=60))
 
     def interrupted(*_: Any) -> None:
-        stage.run.log.wait_for(lambda event: event.kind == "fault.confirmed", PATIENCE, "a fault")
+        stage.run.log.wait_for(lambda event: event.kind == "fault.confirmed", WAIT_TIMEOUT_S, "a fault")
         raise KeyboardInterrupt
     monkeypatch.setattr(executor, "_wait", interrupted)
     start = stage.clock.now()
@@ -258,7 +258,7 @@ def run_in_simulation(web, folder) -> tuple[list[tuple], float]:
     folder.mkdir()
     try:
         with make_cluster(web, folder, EventLog(clock=clock)) as cluster:
-            context = make_scene(cluster, folder, "web")
+            context = make_context(cluster, folder, "web")
             context.run.log.listeners.append(
                 lambda event: event.kind == "fault.confirmed" and event.node is None and event.data["id"] == 1
                 and context.run.log.record("bmc", A, "bmc.request", {"action": "off"}))
@@ -291,7 +291,7 @@ def test_a_schedule_with_stays_runs_for_its_full_length(web, tmp_path, tickle):
         clock, folder = VirtualClock(7), tmp_path / str(stays)
         folder.mkdir()
         with make_cluster(web, folder, EventLog(clock=clock)) as cluster:
-            ScheduleExecutor(make_scene(cluster, folder, "web"), schedule(
+            ScheduleExecutor(make_context(cluster, folder, "web"), schedule(
                 {"fault": "tickle", "with": {"node": A}, "at": 1, "for": 2}, length=60.0).model_copy(
                     update={"stays": stays})).run()
             elapsed_s.append(clock.now())

@@ -24,7 +24,7 @@ from fenceline.journal.journal import open_entries
 from fenceline.machines.reaper import reap
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakecluster import ROOT
 
 pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not installed")
@@ -60,7 +60,7 @@ def scheduler(monkeypatch, tmp_path):
     import dask
     import distributed
     monkeypatch.chdir(ROOT)
-    monkeypatch.setattr(fleet_module, "_SCHEDULER_TIMEOUT_S", PATIENCE)
+    monkeypatch.setattr(fleet_module, "_SCHEDULER_TIMEOUT_S", WAIT_TIMEOUT_S)
     with dask.config.set({"distributed.scheduler.worker-ttl": "10s", "distributed.admin.log-length": 0,
                           "temporary-directory": str(tmp_path)}), \
             distributed.LocalCluster(n_workers=0, dashboard_address=None) as cluster:
@@ -160,7 +160,7 @@ def test_a_worker_with_different_code_is_refused(scheduler, workers, tmp_path):
     plan = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=600, length=20, episodes=6, guided=False)
     lines: list[str] = []
     fleet = Fleet(scheduler, IDENTITY, lines.append)
-    fleet._client.wait_for_workers(2, timeout=PATIENCE)
+    fleet._client.wait_for_workers(2, timeout=WAIT_TIMEOUT_S)
     Campaign(tmp_path / "night", plan, CampaignStore(tmp_path / "night", plan), fleet, generator_for).run()
     refused, = (line for line in lines if "refused" in line)
     assert "the worker other" in refused and "its code is xyz, here it is abc" in refused
@@ -184,7 +184,7 @@ def test_a_packed_folder_is_restored(tmp_path):
     (IDENTITY, None), (None, "not started by `fenceline worker`"),
     ({"code": "abc"}, "its guest image is not known, here it is def"),
     ({"code": "x", "guest image": "def"}, "its code is x, here it is abc")])
-def test_worker_identities_are_compared(found, why):
-    mismatch = identity_mismatch(IDENTITY, found)
-    assert (mismatch is None) if why is None else why in mismatch
+def test_worker_identities_are_compared(identity, reason):
+    mismatch = identity_mismatch(IDENTITY, identity)
+    assert (mismatch is None) if reason is None else reason in mismatch
     assert CLUSTER

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST
 from tests.small_disk import FILLER, SmallDisk, fill, small_disk
@@ -33,8 +33,8 @@ def disk(tmp_path):
 def python_on(disk: SmallDisk, *arguments: object) -> tuple[int, str]:
     environment = {**os.environ, "PYTHONPATH": str(ROOT), "FENCELINE_STATE": str(disk.path.parent / "state")}
     done = subprocess.run([*disk.enter, sys.executable, *map(str, arguments)], env=environment, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=PATIENCE)
-    assert not any(word in done.stdout for word in ("Traceback", "INTERNALERROR", "a mistake in")), done.stdout
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=WAIT_TIMEOUT_S)
+    assert not any(word in done.stdout for word in ("Traceback", "INTERNALERROR", "internal error")), done.stdout
     return done.returncode, done.stdout
 
 
@@ -47,7 +47,7 @@ def nightly(disk: SmallDisk, script: dict[str, str]) -> tuple[int, str]:
 
 
 @pytest.mark.parametrize("episode", [1, 3], ids=["in the middle", "before the report"])
-def test_a_campaign_stops_and_goes_on_without_running_an_episode_twice(disk, tmp_path, episode):
+def test_a_campaign_stops_and_resumes_without_running_an_episode_twice(disk, tmp_path, episode):
     (disk.view / "features").mkdir()  # the project, and so its history, is on this disk too
     status, output = nightly(disk, {str(episode): "fill"})
     assert status == 2 and MESSAGE in output and f"{episode + 1} PASS" in output, output

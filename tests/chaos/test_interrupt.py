@@ -20,7 +20,7 @@ from tests.chaos.test_tls import running_fleet
 from tests.chaos.test_full_disk import FAKE_FENCELINE, PLAN
 from tests.chaos.test_ssh_worker import PASSES, uri  # noqa: F401
 from tests.chaos.test_remote_scenarios import PATIENT
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST, started
 
@@ -68,7 +68,7 @@ def test_a_campaign_keeps_its_results_and_says_that_it_was_interrupted(tmp_path)
                    "-o", "night") as process:
         eventually(lambda: (played.exists() and played.read_text().count("\n") == 3) or process.poll() is not None)
         os.killpg(process.pid, signal.SIGTERM)
-        output = process.communicate(timeout=PATIENCE)[0]
+        output = process.communicate(timeout=WAIT_TIMEOUT_S)[0]
     assert process.returncode == 130 and "interrupted" in output and "2 PASS" in output, output
     assert (tmp_path / "night" / "report.html").is_file()
     assert not Path(f"/proc/{played.read_text().split()[-1]}").exists()
@@ -89,7 +89,7 @@ sys.exit(fenceline.cli.main(sys.argv[1:]))
 def test_an_episode_that_has_its_verdict_is_kept_and_its_teardown_is_finished(tmp_path):
     with python_in(tmp_path, "-c", _INTERRUPTED_IN_TEARDOWN, "chaos", "run", "web-iscsi", "--profile=power", "--seed=1",
                    "--driver=uml") as process:
-        output = process.communicate(timeout=PATIENCE)[0]
+        output = process.communicate(timeout=WAIT_TIMEOUT_S)[0]
     assert process.returncode == 130 and "1 episodes: 1 PASS" in output, output
     assert (tmp_path / "down").exists()
 
@@ -113,7 +113,7 @@ def test_remote_scenarios_are_stopped_and_finished_ones_are_reported(tmp_path, u
         stack.callback(process.kill)
         eventually(lambda: (tmp_path / "waiting").exists() or process.poll() is not None, "it to take long")
         process.send_signal(signal.SIGTERM)
-        output = process.communicate(timeout=PATIENCE)[0]
+        output = process.communicate(timeout=WAIT_TIMEOUT_S)[0]
         assert (tmp_path / "down").exists(), output
     assert process.returncode == pytest.ExitCode.INTERRUPTED and "1 passed" in output, output
     assert len(list(tmp_path.glob("runs/*-passes/verdict.json"))) == 1
@@ -128,7 +128,7 @@ def _processes_with(marker: str) -> list[str]:
     return pids
 
 
-@pytest.mark.timeout(2 * PATIENCE)
+@pytest.mark.timeout(2 * WAIT_TIMEOUT_S)
 def test_ctrl_c_twice_removes_real_machines(tmp_path):
     if find_image() is None or not rootless.is_root():
         pytest.skip("needs root and the guest image: fenceline image build")
@@ -142,7 +142,7 @@ def test_ctrl_c_twice_removes_real_machines(tmp_path):
         os.killpg(process.pid, signal.SIGINT)
         read_until(process, "stopping")
         os.killpg(process.pid, signal.SIGINT)
-        output = process.communicate(timeout=PATIENCE)[0]
+        output = process.communicate(timeout=WAIT_TIMEOUT_S)[0]
     assert process.returncode == 130 and "interrupted" in output and "Traceback" not in output, output
     undo_actions = [entry["undo"] for entry in entries if entry["op"] == "do"]
     assert not [path for undo in undo_actions if "path" in undo and (path := Path(undo["path"])).exists()]

@@ -13,7 +13,7 @@ from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.workers.fleet import packed
 from fenceline.chaos.workers.ssh import SshWorker
 from tests.chaos.test_remote_scenarios import FAILS
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST, finished, session, started
 
@@ -54,7 +54,7 @@ def test_scenarios_run_remotely_and_are_reported_locally(tmp_path, uri):
     done = session(tmp_path, PASSES, FAILS, options=("--fenceline-libvirt-uri", uri(), "--fenceline-seed=7"))
     assert done.code == 1 and "1 failed, 1 passed, 1 skipped" in done.output, done.output
     assert "single mount: as the tag says" in done.output
-    assert "node7: " in done.output, "its progress is messages while it runs"
+    assert "node7: " in done.output, "the remote progress must be shown"
     assert len(list((tmp_path / "runs").glob("*/verdict.json"))) == 2
     assert "-p 222 root@node7 " in (tmp_path / "asked").read_text()
 
@@ -93,7 +93,7 @@ def test_a_result_that_cannot_be_saved_is_reported_and_the_next_job_runs(tmp_pat
         messages = []
         for number, folder in enumerate((remote_script / "no-folder", tmp_path / "kept")):
             host.submit(0, Job(number, "f.feature", "{}", folder, "pytest", 9))
-            messages.append(host.next_message(PATIENCE))
+            messages.append(host.next_message(WAIT_TIMEOUT_S))
     finally:
         host.close()
     assert messages[0].has_exited and messages[0].text.startswith("the worker's files cannot be saved: ") and "no-folder" in messages[0].text
@@ -116,7 +116,7 @@ def long():
     try:
         eventually(lambda: (tmp_path / "began").exists() or process.poll() is not None, "it to begin")
         process.send_signal(signal.SIGTERM)  # acts like Ctrl-C, which a background test would ignore
-        output, _ = process.communicate(timeout=PATIENCE)
+        output, _ = process.communicate(timeout=WAIT_TIMEOUT_S)
     finally:
         process.kill()
     assert (tmp_path / "taken-down").exists(), output

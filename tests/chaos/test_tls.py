@@ -19,7 +19,7 @@ from fenceline.chaos.workers.tls import FleetSecurityError, create_certificates,
 from fenceline.cli import main
 from fenceline.core.errors import HostError
 from tests.chaos.test_remote_scenarios import FAILS, PATIENT
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST, session
 
@@ -44,7 +44,7 @@ def running(folder, greeting: str, *arguments: object) -> Iterator[tuple[subproc
         try:
             yield process, next(line.strip() for line in process.stderr if greeting in line)
             process.send_signal(signal.SIGTERM)
-            output = process.communicate(timeout=PATIENCE)[1]
+            output = process.communicate(timeout=WAIT_TIMEOUT_S)[1]
             assert process.returncode == 0, output
         finally:
             process.kill()
@@ -116,7 +116,7 @@ def test_every_port_of_a_fleet_rejects_unknown_peers(tls_fleet, tmp_path):
             if has_certificate:
                 context.load_cert_chain(tmp_path / "client.pem", tmp_path / "client.key")
             greeting = b""  # dask greets every peer that it accepts
-            with socket.create_connection(("127.0.0.1", port), PATIENCE) as plain, \
+            with socket.create_connection(("127.0.0.1", port), WAIT_TIMEOUT_S) as plain, \
                     contextlib.suppress(ssl.SSLError, ConnectionError), context.wrap_socket(plain) as secured:
                 greeting = secured.recv(1)
             assert not greeting

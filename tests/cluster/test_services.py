@@ -7,7 +7,7 @@ from fenceline.model.load import load_topology
 # noqa: F401 - registers the steps used here
 from fenceline.steps import faults  # noqa: F401
 from fenceline.steps.scheduling import step_for
-from tests.fakes import make_cluster, make_scene
+from tests.fakes import make_cluster, make_context
 
 
 @pytest.fixture
@@ -89,7 +89,7 @@ def test_a_service_that_runs_nowhere_is_an_error(cluster):
 def test_steps_and_roles_use_the_answering_node(cluster, tmp_path, monkeypatch):
     nowhere(cluster)
     with answers(cluster, "rs-02"):
-        scene = make_scene(cluster, tmp_path, "web")
+        scene = make_context(cluster, tmp_path, "web")
         asked = []
         monkeypatch.setattr(scene.faults, "inject", lambda name, **parameters: asked.append((name, parameters["node"])))
         step_for(scene, 'the process of "web" is killed')()

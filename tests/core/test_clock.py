@@ -10,7 +10,7 @@ from fenceline.core.clock import HOST_CLOCK, Flag
 from fenceline.core.errors import FaultError, Timeout
 from fenceline.core.wait import Deadline, poll_until
 from fenceline.observe.log import EventLog
-from tests.clocks import PATIENCE, FakeClock
+from tests.clocks import WAIT_TIMEOUT_S, FakeClock
 
 
 def test_the_host_clock_advances():
@@ -34,7 +34,7 @@ def test_a_flag_wakes_its_waiters():
     HOST_CLOCK.thread(lambda: flag.wait() and woken.set(), "waits")
     assert not woken.wait(0.05)
     flag.set()
-    assert woken.wait(PATIENCE)
+    assert woken.wait(WAIT_TIMEOUT_S)
 
 
 def test_a_deadline_uses_its_clock():

@@ -13,7 +13,7 @@ from fenceline.daemons.seeding import agent_parameters, seed_daemon
 from fenceline.guest.seed import Seed
 from fenceline.model.load import load_topology
 from tests.checks import assert_shell
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 OCFS2, GFS2 = load_topology("kvm-ocfs2"), load_topology("gfs2-iscsi")
 
@@ -64,7 +64,7 @@ def test_ledger_agent_starts_and_stops_the_server(tmp_path):
         port = free.getsockname()[1]
 
     def run(action):
-        return subprocess.run(["sh", "-s", action], input=text, text=True, check=False, timeout=PATIENCE, env={
+        return subprocess.run(["sh", "-s", action], input=text, text=True, check=False, timeout=WAIT_TIMEOUT_S, env={
             "PATH": "/usr/bin:/bin", "OCF_RESKEY_file": str(tmp_path / "file"), "OCF_RESKEY_port": str(port),
             "OCF_RESKEY_sync": "0"}).returncode
 

@@ -20,13 +20,13 @@ from fenceline.daemons.virtual_machine.watch import MachineWatch, parse
 from fenceline.guest.seed import Seed
 from fenceline.model.load import TopologyError, load_topology, parse_topology
 from tests.checks import assert_shell, free_port
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 
 TOPOLOGY = load_topology("kvm-machines")
 GUEST = TOPOLOGY.services["guest-1"]
 
 
-def http_request(port: int, request: str, within: float = PATIENCE) -> str:
+def http_request(port: int, request: str, within: float = WAIT_TIMEOUT_S) -> str:
     with socket.create_connection(("127.0.0.1", port), within) as sock:
         sock.sendall(request.encode())
         return b"".join(iter(lambda: sock.recv(65536), b"")).decode()
@@ -85,7 +85,7 @@ def test_machine_keeps_acknowledged_writes_and_names_its_host(disks):
 def qmp_command(monitor, name: str, arguments=None):
     """Send a QMP command to the socket ``monitor`` and return the result (see QEMU's docs/interop/qmp-spec)."""
     with socket.socket(socket.AF_UNIX) as sock, sock.makefile() as lines:
-        sock.settimeout(PATIENCE)
+        sock.settimeout(WAIT_TIMEOUT_S)
         sock.connect(str(monitor))
         sock.sendall(json.dumps({"execute": "qmp_capabilities"}).encode()
                      + json.dumps({"execute": name, "arguments": arguments or {}}).encode())
@@ -136,10 +136,10 @@ def test_each_machine_has_its_own_identity():
 
 
 @pytest.mark.parametrize(("service", "change", "words"), [
-    ("guest-1", {"group": GUEST.model_dump(mode="json", exclude_unset=True)["group"][1:]}, "is one vip"),
+    ("guest-1", {"group": GUEST.model_dump(mode="json", exclude_unset=True)["group"][1:]}, "needs exactly one vip"),
     ("guest-1", {"group": [{"kind": "vip", "address": "192.168.87.201"},
                            {"kind": "daemon", "name": "ledger", "agent": "ocf:heartbeat:VirtualDomain"}]},
-     "document_root is the folder of its disk image")])
+     "set document_root to the folder of its disk image")])
 def test_invalid_machine_service_is_rejected(service, change, words):
     raw = TOPOLOGY.model_dump(mode="json", exclude_unset=True)
     raw["services"][service] |= change
@@ -168,5 +168,5 @@ def test_incoming_machine_counts_as_running_only_after_resume(tmp_path):
             with pytest.raises(queue.Empty):
                 reports.get(timeout=0.2)
             monitor.sendall(b'{"event": "RESUME"}\n')
-            assert reports.get(timeout=PATIENCE) is True
-        assert reports.get(timeout=PATIENCE) is False
+            assert reports.get(timeout=WAIT_TIMEOUT_S) is True
+        assert reports.get(timeout=WAIT_TIMEOUT_S) is False

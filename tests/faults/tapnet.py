@@ -1,4 +1,4 @@
-"""A machine's card without the machine: a thread holds its tap, answers ARP and talks to the others, like a guest."""
+"""A fake network interface: a thread holds a tap device, answers ARP and sends frames like a guest."""
 
 from __future__ import annotations
 
@@ -9,13 +9,16 @@ import time
 
 from fenceline.machines.network.fabric import Fabric
 from fenceline.model.addressing import address
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.fabrics import arp_answer, open_tap
 
 
 class TapGuest:
-    """One card: answers ARP, and where it ``talks``, says something to every other card of its network 200 times a
-    second: what a busy host kept it from, it makes up for."""
+    """One interface.
+
+    It answers ARP and, if ``talks`` is set, sends a frame to every other interface 200 times a second. It catches up on
+    frames that a busy host delayed.
+    """
 
     def __init__(self, fabric: Fabric, node: str, network: str, talks: bool) -> None:
         self.settings = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
@@ -40,16 +43,16 @@ class TapGuest:
                 self.talk()
 
     def talk(self) -> None:
-        """Says something to everybody, if it talks."""
+        """Send a frame to every other interface, if ``talks`` is set."""
         if self.talks:
             for other in self.others:
                 os.write(self._fd, other + self.settings + b"\x88\xb6" + bytes(60))
 
     def ask(self) -> None:
-        """Asks everybody, once, for an address that nobody has."""
+        """Broadcast one ARP request for an unused address."""
         os.write(self._fd, b"\xff" * 6 + self.settings + b"\x08\x06" + bytes(46))
 
     def close(self) -> None:
         self._stop.set()
-        self._thread.join(PATIENCE)
+        self._thread.join(WAIT_TIMEOUT_S)
         os.close(self._fd)

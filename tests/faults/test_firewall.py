@@ -1,4 +1,4 @@
-"""A node's own firewall: what it keeps out, what shows it, and what it costs."""
+"""Firewall faults in a guest: their rules, confirmation and impact."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.model.impact import Impact
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.fabrics import skip_unless
 from tests.faults.test_faults import NODE, ticking
 
@@ -18,7 +18,7 @@ PING = "3 packets transmitted, {} received, 0% packet loss\n"
 
 
 def answers(kept_out, came=0):
-    """A guest whose rules have kept out so many packets each, and to whom so many of three pings come back."""
+    """Script a guest with the given counter values and number of replies to three pings."""
     def answer(command):
         if command[0] == "ping":
             return 0, PING.format(came)
@@ -29,7 +29,7 @@ def answers(kept_out, came=0):
     return answer
 
 
-def test_it_is_shut_and_opened_again(cluster):
+def test_firewall_blocks_and_is_healed(cluster):
     guest = cluster.sessions[NODE]
     guest.answer = answers([4, 2])
     active = cluster.faults.inject(make_fault("firewall", node=NODE, networks="heartbeat,storage"))
@@ -40,8 +40,8 @@ def test_it_is_shut_and_opened_again(cluster):
 
 
 @pytest.mark.parametrize(("kept_out", "came", "message"), [
-    ([4], 3, "rs-02 still answers rs-01 on heartbeat"), ([0], 0, "has kept nothing out on one of heartbeat")])
-def test_what_confirms_nothing(cluster, kept_out, came, message):
+    ([4], 3, "rs-02 still answers rs-01 on heartbeat"), ([0], 0, "has blocked no packets on at least one of heartbeat")])
+def test_unconfirmed_cases(cluster, kept_out, came, message):
     cluster.sessions[NODE].answer = answers(kept_out, came)
     with pytest.raises(FaultError, match=message):
         make_fault("firewall", node=NODE, networks="heartbeat").confirm(cluster, 0)
@@ -54,25 +54,25 @@ def test_rules_that_stay_are_not_healed(cluster):
         fault.confirm_healed(cluster)
 
 
-def test_nobody_has_asked_a_shut_port(cluster):
+def test_blocked_port_without_traffic_is_unconfirmed(cluster):
     cluster.sessions[NODE].answer = answers([0])
-    with pytest.raises(FaultError, match="nobody has asked the port of web on rs-01"):
+    with pytest.raises(FaultError, match="no packet was sent to the port of web on rs-01"):
         make_fault("port-shut", node=NODE, service="web").confirm(cluster, 0)
     assert "/dev/tcp/" in cluster.sessions["rs-02"].commands[-1][-1], "clients ask only who serves"
 
 
-def test_what_it_costs(web):
-    def costs(**more):
+def test_impact(web):
+    def impact(**more):
         return make_fault("firewall", node=NODE, **more).impact(web)
-    assert costs(networks="heartbeat") == Impact(unheard=frozenset({("heartbeat", "rs-02", NODE)}))
-    assert costs(networks="heartbeat", way="out") == Impact(unheard=frozenset({("heartbeat", NODE, "rs-02")}))
-    assert costs(networks="service") == Impact(unfit=frozenset({NODE}))
-    assert costs(networks="service", peers="rs-02") == Impact(), "clients get through"
-    assert costs(networks="management").disarmed == frozenset({NODE})
+    assert impact(networks="heartbeat") == Impact(unheard=frozenset({("heartbeat", "rs-02", NODE)}))
+    assert impact(networks="heartbeat", way="out") == Impact(unheard=frozenset({("heartbeat", NODE, "rs-02")}))
+    assert impact(networks="service") == Impact(unfit=frozenset({NODE}))
+    assert impact(networks="service", peers="rs-02") == Impact(), "clients get through"
+    assert impact(networks="management").disarmed == frozenset({NODE})
     assert make_fault("port-shut", node=NODE, service="web").impact(web) == Impact(unfit_for=frozenset({("web", NODE)}))
 
 
-#: In a network namespace of its own: who answers 127.0.0.1 on port 8080 by UDP, asked three times.
+#: Runs in its own network namespace, and sends three UDP requests to 127.0.0.1:8080.
 _ASK = """
 import socket, subprocess, sys
 subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
@@ -91,15 +91,15 @@ print(subprocess.run(["nft", "-j", "list", "counters"], capture_output=True, tex
     ("firewall", {"networks": "heartbeat"}, "TimeoutError"),
     ("firewall", {"networks": "heartbeat", "way": "out", "answer": "reject"}, "PermissionError"),
     ("firewall", {"networks": "heartbeat", "peers": "rs-02"}, "heard"),
-    ("port-shut", {"service": "web"}, "heard")])  # it is the node's own question
-def test_the_kernel_takes_the_rules(cluster, monkeypatch, name, parameters, said):
+    ("port-shut", {"service": "web"}, "heard")])  # the request comes from the node itself
+def test_kernel_accepts_the_rules(cluster, monkeypatch, name, parameters, said):
     skip_unless("ip", "nft", "unshare")
     rules = []
     monkeypatch.setattr("fenceline.faults.network.firewall.device", lambda *_: "lo")
     monkeypatch.setattr(cluster.sessions[NODE], "run", lambda command, within, text: rules.append(text))
     make_fault(name, node=NODE, **parameters).inject(cluster)
     done = subprocess.run(["unshare", "-n", "python3", "-c", _ASK, rules[0]], capture_output=True, text=True,
-                          timeout=PATIENCE)
+                          timeout=WAIT_TIMEOUT_S)
     assert done.returncode == 0, done.stderr
     heard, counted = done.stdout.split("\n", 1)
     packets = sum(item["counter"]["packets"] for item in json.loads(counted)["nftables"] if "counter" in item)

@@ -1,4 +1,4 @@
-"""Faults of an NFS server: what confirms them, and what does not."""
+"""Faults of an NFS server, and their confirmation."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.storage.nfs.model import Nfs
 from fenceline.storage.nfs.server import PORT
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.faults.test_guest_effects import Guest
 from tests.judge import logs
 
@@ -27,7 +27,7 @@ STALE = "touch: setting times of '/var/www/html/.fenceline-1': Stale file handle
 
 @pytest.fixture
 def cluster(monkeypatch):
-    """R2 with scripted guests; node1 has the export mounted."""
+    """Return an NFS cluster with scripted guests, in which node1 has the export mounted."""
     def poll(condition, within, what, error):
         if not condition():
             raise error(f"waited {within:g} s for {what}")
@@ -52,10 +52,10 @@ def test_a_restart_is_confirmed_by_the_age_of_the_threads(cluster):
     assert fault.confirm(cluster, 0) == {"nfsd_threads": 8}
 
 
-def test_a_server_that_is_to_be_away_is_not_there(cluster):
+def test_restart_with_downtime_needs_the_server_to_be_down(cluster):
     fault, server = make_fault("nfs-restart", seconds="5s"), cluster.guests["nfs-01"]
     server.says("etimes", "0\n")
-    with pytest.raises(FaultError, match="is there already"):
+    with pytest.raises(FaultError, match="is already running again"):
         fault.confirm(cluster, 0)
     server.says("etimes", "")
     assert fault.confirm(cluster, 0) == {"nfsd_threads": 0}
@@ -64,7 +64,7 @@ def test_a_server_that_is_to_be_away_is_not_there(cluster):
 
 
 @pytest.mark.parametrize("name", ["nfs-restart", "nfs-hang"])
-def test_healed_is_who_answers(cluster, name):
+def test_healed_when_the_server_answers(cluster, name):
     fault = make_fault(name)
     assert fault.confirm_healed(cluster)["null_call"] == "answered"
     cluster.is_answering = False
@@ -72,11 +72,11 @@ def test_healed_is_who_answers(cluster, name):
         fault.confirm_healed(cluster)
 
 
-def test_stale_is_what_a_client_is_told(cluster):
+def test_stale_is_confirmed_by_a_client_error(cluster):
     fault, client = make_fault("nfs-stale"), cluster.guests["node1"]
     fault.inject(cluster)
     assert "fsid=1001 10.74.3.0/24:/srv/export/htdoc" in cluster.guests["nfs-01"].asked[-1]
-    with pytest.raises(FaultError, match="whoever has it mounted"):
+    with pytest.raises(FaultError, match="every client with a mount"):
         fault.confirm(cluster, 0)
     client.says("touch", status=1, err="touch: Permission denied")
     with pytest.raises(FaultError):
@@ -91,19 +91,19 @@ def test_stale_is_what_a_client_is_told(cluster):
     assert fault.confirm_healed(cluster) == {"clients": {"node1": "there"}}
 
 
-def test_where_nobody_has_it_mounted_nothing_is_stale(cluster):
+def test_stale_is_unconfirmed_without_a_mount(cluster):
     cluster.agents.holdings_of = lambda node: []
-    with pytest.raises(FaultError, match="whoever has it mounted"):
+    with pytest.raises(FaultError, match="every client with a mount"):
         make_fault("nfs-stale").confirm(cluster, 0)
 
 
 @pytest.mark.parametrize("name", ["nfs-restart", "nfs-hang", "nfs-stale"])
-def test_a_cluster_without_nfs_has_none_of_it(name):
+def test_cluster_without_nfs_refuses_nfs_faults(name):
     with pytest.raises(FaultError, match="web-iscsi has no NFS storage"):
         make_fault(name).inject(SimpleNamespace(topology=load_topology("web-iscsi")))
 
 
-def test_a_hang_drops_what_is_sent_to_the_server_and_no_more(net):  # noqa: F811 - the fixture
+def test_hang_drops_only_nfs_traffic(net):  # noqa: F811 - the fixture
     storage = net.cluster.topology.storage.model_copy(update={
         "iscsi": None, "nfs": Nfs(server="san-01", exports=[{"name": "www"}])})
     cluster = SimpleNamespace(topology=net.cluster.topology.model_copy(update={"storage": storage}),
@@ -119,17 +119,17 @@ def test_a_hang_drops_what_is_sent_to_the_server_and_no_more(net):  # noqa: F811
     fault.heal(cluster)
 
 
-def test_who_answers_is_no_hanging_server_and_neither_is_who_is_gone(cluster):
+def test_hang_is_unconfirmed_if_the_server_answers_or_is_down(cluster):
     cluster.fabric = SimpleNamespace(answers_arp=lambda *arguments: False)
     with pytest.raises(FaultError, match="nfs-01 still answers a NULL call"):
         make_fault("nfs-hang").confirm(cluster, 0)
     cluster.is_answering = False
-    with pytest.raises(FaultError, match="it is gone, and does not hang"):
+    with pytest.raises(FaultError, match="it is down and not hung"):
         make_fault("nfs-hang").confirm(cluster, 0)
 
 
 @pytest.mark.parametrize(("answer", "wanted"), [
-    # of Debian 12's server, to xid 0xFE9CE: accepted, success
+    # reply of Debian 12's server to xid 0xFE9CE: accepted, success
     (bytes.fromhex("80000018000fe9ce0000000100000000000000000000000000000000"), True),
     (b"HTTP/1.0 400 Bad Request\r\n\r\n", False), (b"", False)])
 def test_an_answer_to_a_null_call(monkeypatch, answer, wanted):
@@ -146,12 +146,12 @@ def test_an_answer_to_a_null_call(monkeypatch, answer, wanted):
     thread.start()
     cluster = SimpleNamespace(clock=HostClock(), fabric=SimpleNamespace(tcp_socket=socket.socket))
     assert nfs.answers_null_call(cluster, "127.0.0.1") is wanted
-    thread.join(PATIENCE)
+    thread.join(WAIT_TIMEOUT_S)
     server.close()
     assert nfs.answers_null_call(cluster, "127.0.0.1") is False
 
 
-def test_the_port_is_that_of_the_packets_and_of_exports_options():
+def test_nfs_port_is_consistent():
     from fenceline.faults.network.traffic import KINDS
     from fenceline.storage.nfs.server import export_options, fsids
     assert KINDS["nfs"].ports == ((PORT, PORT),)
@@ -161,7 +161,7 @@ def test_the_port_is_that_of_the_packets_and_of_exports_options():
 
 
 @pytest.mark.parametrize("name", ["nfs-restart", "nfs-hang", "nfs-stale"])
-def test_it_hits_what_is_on_the_server_and_no_node(name):
+def test_impact_covers_the_services_on_the_server_and_no_node(name):
     log = logs.Log(TOPOLOGY).fault(5, name, cost=make_fault(name).impact(TOPOLOGY), healed=9).end(12)
     costs = [one.impact for _, one in impairment_timeline(build_history(log.events, TOPOLOGY))]
     assert [one.stopped | one.disturbed for one in costs] == [frozenset(), {"web"}, frozenset()]

@@ -1,4 +1,4 @@
-"""Whom the command that kills or stops a service's daemon hits: real processes, with names and ports of their own."""
+"""Which processes the service faults signal, tested with real processes that have unique names and ports."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from fenceline.faults.process.hang import signal_service
 from fenceline.guest.ssh import Result
 from fenceline.model.declared_daemons import AgentResource
 from tests.checks import free_port
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 
-# A daemon with two processes: NAME listens, or has its worker do so alone, and says its own pid, the worker's and that
-# of a helper that the worker started under another name
+# A daemon with a master and a worker, either of which listens. It prints the pids of the master, the worker,
+# and a helper that the worker starts under another name.
 _DAEMON = """\
 import os, socket, sys, time
 name, port, who = sys.argv[1], int(sys.argv[2]), sys.argv[3]
@@ -50,7 +50,7 @@ time.sleep(3600)
 
 @contextlib.contextmanager
 def daemon(port, who="master", name="fl-web"):
-    """The pids of master, worker and helper."""
+    """Start the daemon, and return the pids of its master, worker and helper."""
     process = subprocess.Popen([sys.executable, "-S", "-c", _DAEMON, name, str(port), who], stdout=subprocess.PIPE,
                                text=True)
     pids = [int(word) for word in process.stdout.readline().split()]
@@ -60,12 +60,12 @@ def daemon(port, who="master", name="fl-web"):
         for pid in pids:
             if alive(pid):
                 subprocess.run(["kill", "-KILL", str(pid)], check=False)
-        process.wait(PATIENCE)
+        process.wait(WAIT_TIMEOUT_S)
         process.stdout.close()
 
 
 def alive(pid: int) -> bool:
-    """Whether it runs: neither gone nor dead nor stopped."""
+    """Return whether a process is running, and is neither a zombie nor stopped."""
     try:
         with open(f"/proc/{pid}/stat") as file:
             return file.read().rpartition(")")[2].split()[0] not in "ZXTt"
@@ -75,10 +75,9 @@ def alive(pid: int) -> bool:
 
 @pytest.fixture
 def hit(cluster):
-    """Injects a fault of the service "web", a daemon of that port and of a name that nothing else here has, on this
-    machine; returns it."""
+    """Inject and return a fault of the service "web" on this machine, with a unique process name and the given port."""
     def run(command, within=30.0, check=True, text=None):
-        done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=PATIENCE, check=False)
+        done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
         return Result(" ".join(command), done.returncode, done.stdout, done.stderr, 0.0)
 
     def do(name, port):
@@ -95,15 +94,15 @@ def hit(cluster):
 
 
 @pytest.mark.parametrize("who", ["master", "worker"])
-def test_the_daemon_that_listens_and_all_that_belongs_to_it(hit, who):
+def test_kill_hits_the_listening_daemon_and_its_processes(hit, who):
     port = free_port()
     with daemon(port, who) as own, daemon(free_port()) as other:
         hit("service-kill", port)
-        eventually(lambda: not any(map(alive, own)), "its end")  # a signal takes effect a little after it was sent
+        eventually(lambda: not any(map(alive, own)), "its end")  # a signal takes effect shortly after it is sent
         assert [alive(pid) for pid in other] == [True] * 3
 
 
-def test_what_hangs_is_that_service_and_it_goes_on(hit, cluster):
+def test_hang_stops_only_that_service_and_is_healed(hit, cluster):
     port = free_port()
     with daemon(port) as own, daemon(free_port()) as other:
         fault = hit("service-stop", port)
@@ -116,7 +115,7 @@ def test_what_hangs_is_that_service_and_it_goes_on(hit, cluster):
 
 
 @pytest.mark.parametrize("name", ["service-kill", "service-stop"])
-def test_who_has_the_name_only_or_the_port_only_is_not_hit(hit, name):
+def test_process_with_only_the_name_or_the_port_is_spared(hit, name):
     port = free_port()
     with daemon(port, name="fl-stranger") as stranger, daemon(free_port()) as other:
         with pytest.raises(FaultError, match=f"fl-web does not run on rs-01, or not on port {port}"):
@@ -125,17 +124,17 @@ def test_who_has_the_name_only_or_the_port_only_is_not_hit(hit, name):
 
 
 def test_a_daemon_is_killed_from_its_youngest_process_to_its_oldest(cluster, tmp_path):
-    """Else who looks after the oldest wakes the others up for an orderly end."""
+    """Otherwise the supervisor of the oldest process wakes the others for a clean exit."""
     told = tmp_path / "killed"
 
     def run(command, within=30.0, check=True, text=None):
         told_too = f'kill() {{ echo "$@" >> {told}; command kill "$@"; }}; {command}'
-        done = subprocess.run(["sh", "-c", told_too], capture_output=True, text=True, timeout=PATIENCE, check=False)
+        done = subprocess.run(["sh", "-c", told_too], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
         return Result(command, done.returncode, done.stdout, done.stderr, 0.0)
     cluster.stack.daemons = {"fl-members": "fl-members"}
     cluster.sessions["rs-01"].run = run
     with daemon(free_port(), name="fl-members") as (master, worker, helper):
-        with contextlib.suppress(FaultError):  # a process that nobody has waited for counts as one that survived
+        with contextlib.suppress(FaultError):  # a zombie would count as a survivor
             make_fault("daemon-kill", node="rs-01", daemon="fl-members", processes="all").inject(cluster)
         assert told.read_text().splitlines() == [f"-STOP {worker} {master}", f"-KILL {worker} {master}"]
         assert [alive(pid) for pid in (master, worker, helper)] == [False, False, True]

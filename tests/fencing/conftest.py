@@ -15,7 +15,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.addressing import bmc_address
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
-from tests.clocks import PATIENCE, now_ns
+from tests.clocks import WAIT_TIMEOUT_S, now_ns
 from tests.fabrics import real_fabric, skip_unless
 
 #: How often ipmitool retries, once a second.
@@ -49,7 +49,7 @@ class FakeMachine:
         self.calls.append("start")
         if self.broken:
             raise RuntimeError("the driver is gone")
-        self.may_start.wait(PATIENCE)
+        self.may_start.wait(WAIT_TIMEOUT_S)
         self.state = Power.ON
         self.started.set()
 
@@ -66,7 +66,7 @@ class Bench:
             self.fabric.command(["ipmitool", "-I", "lanplus", "-H", str(bmc_address(self.topology, node)),
                                  "-U", "fenceline", "-E", "-N", "1", "-R", str(tries), *arguments]),
             env={"IPMI_PASSWORD": password or "secret", "PATH": os.environ["PATH"]}, capture_output=True,
-            text=True, timeout=PATIENCE, check=False)
+            text=True, timeout=WAIT_TIMEOUT_S, check=False)
         return result.returncode, result.stdout + result.stderr
 
     def power(self, node: str, action: str, **options) -> tuple[int, str]:

@@ -18,7 +18,7 @@ from fenceline.core.errors import FencelineError
 from fenceline.fencing.bmc import BmcMode
 from fenceline.machines.protocol import Power
 from fenceline.model.addressing import bmc_address
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fencing.conftest import MAX_RETRIES
 
 ONE, OTHER = "rs-01", "rs-02"
@@ -31,7 +31,7 @@ class BlockingClock(HostClock):
         self.go_on = threading.Event()
 
     def sleep(self, seconds: float) -> None:
-        assert self.go_on.wait(PATIENCE)
+        assert self.go_on.wait(WAIT_TIMEOUT_S)
 
 
 @pytest.fixture
@@ -76,14 +76,14 @@ def test_a_slow_start_delays_neither_the_answer_nor_the_other_bmc(bench):
     assert bench.power(OTHER, "status")[1].strip() == "Chassis Power is on"
     assert bench.power(ONE, "status")[1].strip() == "Chassis Power is off"
     bench.machines[ONE].may_start.set()
-    assert bench.machines[ONE].started.wait(PATIENCE)
-    bench.log.wait_for(lambda e: e.kind == "bmc.done" and e.data["action"] == "on", PATIENCE,
+    assert bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
+    bench.log.wait_for(lambda e: e.kind == "bmc.done" and e.data["action"] == "on", WAIT_TIMEOUT_S,
                        "the start")
 
 
 def test_reset_is_a_cut_and_a_start(bench):
     assert bench.power(ONE, "reset")[0] == 0
-    assert bench.machines[ONE].started.wait(PATIENCE)
+    assert bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
     assert bench.machines[ONE].calls == ["power_off fence", "start"]
 
 
@@ -96,7 +96,7 @@ def test_a_server_keeps_running_briefly_after_its_bmc_acknowledges(bench, monkey
     bench.log.clock.go_on.set()
     for node in (ONE, OTHER):
         bench.log.wait_for(lambda e, node=node: e.kind == "bmc.done" and (e.node, e.data["action"]) == (node, "off"),
-                           PATIENCE, "the cut")
+                           WAIT_TIMEOUT_S, "the cut")
         assert bench.machines[node].calls == ["power_off fence"]
 
 
@@ -118,7 +118,7 @@ def test_a_driver_failure_is_reported_to_the_client(bench):
 def test_a_start_that_fails_after_the_reply_breaks_the_run(bench):
     bench.machines[ONE].state, bench.machines[ONE].broken = Power.OFF, True
     assert bench.power(ONE, "on")[0] == 0
-    bench.log.wait_for(lambda e: e.kind == "bmc.done" and not e.data["ok"], PATIENCE,
+    bench.log.wait_for(lambda e: e.kind == "bmc.done" and not e.data["ok"], WAIT_TIMEOUT_S,
                        "the end of the start")
     (broken,) = bench.reported("broken")
     assert f"could not switch {ONE} (on)" in broken[1]["reason"]
@@ -169,7 +169,7 @@ def test_early_mode_reports_off_at_once_and_cuts_later(bench, later):
     later.expect_next_event()
     eventually(lambda: bench.machines[ONE].calls == ["power_off fence"], "the cut")
     later.expect_next_event()
-    assert bench.machines[ONE].started.wait(PATIENCE)
+    assert bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
     assert bench.machines[ONE].calls == ["power_off fence", "start"]
     assert [data["action"] for _, data in bench.reported("bmc.done")].count("off") == 1
     bench.machines[ONE].state = Power.OFF
@@ -193,9 +193,9 @@ def buttons(bench):
 
 def test_gentle_mode_lets_the_machine_shut_down(bench, buttons):
     buttons.obeys.add(ONE)
-    bench.rack.set_mode(ONE, BmcMode.GENTLE(2 * PATIENCE))
+    bench.rack.set_mode(ONE, BmcMode.GENTLE(2 * WAIT_TIMEOUT_S))
     assert bench.power(ONE, "cycle")[0] == 0
-    assert bench.machines[ONE].started.wait(PATIENCE)
+    assert bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
     assert buttons.pressed == [(ONE, True)] and not bench.rack.has_pressed(ONE)
 
 
@@ -205,7 +205,7 @@ def test_gentle_mode_cuts_the_power_of_a_machine_that_ignores_the_button(bench, 
     assert bench.power(ONE, "off")[0] == 0
     assert "is on" in bench.power(ONE, "status")[1] and bench.machines[ONE].calls == []
     bench.log.clock.go_on.set()
-    bench.log.wait_for(lambda e: e.kind == "bmc.done" and e.data["action"] == "off", PATIENCE, "the cut")
+    bench.log.wait_for(lambda e: e.kind == "bmc.done" and e.data["action"] == "off", WAIT_TIMEOUT_S, "the cut")
     assert bench.machines[ONE].calls == ["power_off fence"] and buttons.pressed == [(ONE, True)]
 
 
@@ -214,7 +214,7 @@ def test_a_bmc_on_the_node_supply_is_dead_after_a_power_cut(bench):
     assert bench.power(ONE, "off")[0] == 0  # fencing does not interrupt the supply
     bench.log.record("machine", ONE, "power.off", {"why": "fence"})
     assert "is off" in bench.power(ONE, "status")[1]
-    assert bench.power(ONE, "on")[0] == 0 and bench.machines[ONE].started.wait(PATIENCE)
+    assert bench.power(ONE, "on")[0] == 0 and bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
     bench.log.record("machine", ONE, "power.off", {"why": "power_off"})
     bench.machines[ONE].state = Power.OFF
     assert bench.power(ONE, "status", tries=1)[0] != 0
@@ -249,7 +249,7 @@ def test_slow_mode_acts_once_and_does_not_delay_other_bmcs(bench, later, monkeyp
     assert bench.power(OTHER, "status")[0] == 0 and bench.machines[ONE].calls == []
     eventually(lambda: len(heard) > before, "ipmitool to ask again, after a second")
     later.expect_next_event()
-    asked.communicate(timeout=PATIENCE)
+    asked.communicate(timeout=WAIT_TIMEOUT_S)
     assert asked.returncode == 0
     assert later.seconds == []  # it was the same request
     assert bench.machines[ONE].calls == ["power_off fence"]
@@ -322,7 +322,7 @@ def test_one_source_port_for_two_bmcs_does_not_mix_them_up(bench):
                                       "-U", "fenceline", "-E", "-N", "1", "-R", str(MAX_RETRIES), "chassis", "power",
                                       action]),
                 env={"IPMI_PASSWORD": "secret", "PATH": os.environ["PATH"]}, capture_output=True, text=True,
-                timeout=PATIENCE, check=False)
+                timeout=WAIT_TIMEOUT_S, check=False)
             assert done.returncode == 0, done.stderr
     assert bench.machines[ONE].calls == []
     assert bench.machines[OTHER].calls == ["power_off fence"]
@@ -336,6 +336,6 @@ def test_fence_ipmilan_reboots(bench):
         bench.fabric.command(["fence_ipmilan", "--lanplus", "-a", str(bmc_address(bench.topology, ONE)), "-l",
                               "fenceline", "-p", "secret", "-o", "reboot", "--power-wait", "0", "--power-timeout", "60",
                               "--shell-timeout", "60", "--login-timeout", "60"]),
-        capture_output=True, text=True, timeout=PATIENCE, check=False)
+        capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
     assert done.returncode == 0, done.stderr
     assert bench.machines[ONE].calls == ["power_off fence", "start"]

@@ -17,7 +17,7 @@ from fenceline.machines.protocol import Power
 from fenceline.model.addressing import pdu_address
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fabrics import real_fabric, skip_unless
 from tests.fencing.conftest import Bench, FakeMachine
 
@@ -30,7 +30,7 @@ class Units(Bench):
     units: PduRack
 
     def send(self, unit: str, outlet: int, value: int | None = None, community: str = "secret",
-             within: float = PATIENCE) -> object:
+             within: float = WAIT_TIMEOUT_S) -> object:
         """Get or set an outlet's state. Return the reply's value, or None if none arrives in ``within`` seconds."""
         with self.fabric.entered():
             sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -80,7 +80,7 @@ def test_a_node_with_two_supplies_is_off_when_both_outlets_are(bench):
     assert (asked["action"], asked["device"]) == ("off", "pdu-b") and bench.reported("bmc.done")[0][1]["ok"]
     assert [data["on"] for _, data in bench.reported("outlet")] == [False, False]
     bench.send("pdu-a", 1, 1)
-    assert bench.machines[NODE].started.wait(PATIENCE)
+    assert bench.machines[NODE].started.wait(WAIT_TIMEOUT_S)
     assert bench.machines["rs-02"].calls == []
 
 
@@ -104,7 +104,7 @@ def test_a_dead_pdu_is_confirmed_and_keeps_its_outlets_on(bench, monkeypatch):
     class Site:
         topology, fabric, pdus, bmc_password = bench.topology, bench.fabric, bench.units, "secret"
     fault = make_fault("pdu-dead", unit="pdu-a")
-    monkeypatch.setattr("fenceline.faults.fencing.pdu._SNMP_TIMEOUT_S", PATIENCE)  # long enough for a live PDU
+    monkeypatch.setattr("fenceline.faults.fencing.pdu._SNMP_TIMEOUT_S", WAIT_TIMEOUT_S)  # long enough for a live PDU
     with pytest.raises(FaultError, match="still answers"):
         fault.confirm(Site, 0)
     fault.inject(Site)
@@ -113,7 +113,7 @@ def test_a_dead_pdu_is_confirmed_and_keeps_its_outlets_on(bench, monkeypatch):
     with pytest.raises(FaultError, match="does not answer"):
         fault.confirm_healed(Site)
     fault.heal(Site)
-    monkeypatch.setattr("fenceline.faults.fencing.pdu._SNMP_TIMEOUT_S", PATIENCE)
+    monkeypatch.setattr("fenceline.faults.fencing.pdu._SNMP_TIMEOUT_S", WAIT_TIMEOUT_S)
     assert fault.confirm_healed(Site) == {"outlets": {"1": 1, "2": 1}}
 
 
@@ -124,7 +124,7 @@ def test_net_snmp_clients_understand_the_replies(bench, tool):
     name = ".".join(map(str, STATE if tool == "snmpwalk" else (*STATE, 1)))
     done = subprocess.run(bench.fabric.command([tool, "-t", "60", "-m", "", "-Oeqn", "-v", "1", "-c", "secret", str(
         pdu_address(bench.topology, "pdu-a")), "." + name]), capture_output=True, text=True, check=False,
-                          timeout=PATIENCE)
+                          timeout=WAIT_TIMEOUT_S)
     assert done.returncode == 0 and f".{'.'.join(map(str, STATE))}.1 1" in done.stdout, done.stderr
 
 

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from fenceline.storage.drbd.watch import ABSENT, DrbdState, DrbdWatch, parse_event, parse_out_of_sync
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 FIRST = """\
 exists resource name:r0 role:Secondary suspended:no write-ordering:flush
@@ -109,5 +109,5 @@ def test_the_stream_is_followed_and_its_end_is_reported():
         if line is None:
             ended.set()
     DrbdWatch(tell, (sys.executable, "-c", "print('exists -')")).start()
-    assert ended.wait(PATIENCE)
+    assert ended.wait(WAIT_TIMEOUT_S)
     assert told[:2] == ["exists -\n", None]

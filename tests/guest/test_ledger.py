@@ -19,7 +19,7 @@ from fenceline.observe.append_client import AppendClient
 from fenceline.observe.http_writer import parse_record, parse_records
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.judge import logs
 
 DAEMON = Path(__file__).parents[2] / "harness" / "fenceline" / "guest" / "ledger.py"
@@ -95,9 +95,9 @@ def test_an_append_to_a_shared_file_holds_the_lock(tmp_path, shared):
     with path.open("rb") as other_node:
         fcntl.flock(other_node, fcntl.LOCK_EX)
         append.start()
-        append.join(0.3 if shared else PATIENCE)
+        append.join(0.3 if shared else WAIT_TIMEOUT_S)
         assert (path.read_bytes() == b"") == shared == (answers == [])
-    append.join(PATIENCE)
+    append.join(WAIT_TIMEOUT_S)
     assert answers == [(200, b"")] and path.read_bytes().startswith(b"7 ")
     with path.open("rb") as other_node:  # the lock has been released
         fcntl.flock(other_node, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -134,18 +134,18 @@ def test_records_are_acknowledged_and_read_back(tmp_path, port):
         eventually((tmp_path / "pid").exists, "the daemon to begin")
         assert Path(f"/proc/{daemon.pid}/comm").read_text() == "ledger\n"  # the name by which a fault finds it
         client.start()
-        log.wait_for(lambda event: event.kind == "append" and event.data["ok"] and event.data["id"] >= 3, PATIENCE,
+        log.wait_for(lambda event: event.kind == "append" and event.data["ok"] and event.data["id"] >= 3, WAIT_TIMEOUT_S,
                      "records")
         assert client.read_back("web")
         read = next(event for event in log.events() if event.kind == "ledger.read")
         assert [record[0] for record in read.data["records"]][:3] == [1, 2, 3]
         daemon.kill()
-        daemon.wait(PATIENCE)
-        log.wait_for(lambda event: event.kind == "append" and not event.data["ok"], PATIENCE, "a failure")
+        daemon.wait(WAIT_TIMEOUT_S)
+        log.wait_for(lambda event: event.kind == "append" and not event.data["ok"], WAIT_TIMEOUT_S, "a failure")
         assert not client.read_back("web")
     finally:
         daemon.kill()
-        daemon.wait(PATIENCE)
+        daemon.wait(WAIT_TIMEOUT_S)
         client.stop()
         loop.stop()
     assert log.events()[-1].kind in ("ledger.unread", "append")

@@ -15,7 +15,7 @@ from paramiko.common import MSG_CHANNEL_REQUEST
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, MachineError, Timeout
 from fenceline.guest.ssh import Session, make_key
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 
 class Guest(paramiko.ServerInterface):
@@ -183,7 +183,7 @@ class LastMoment:
 @pytest.mark.parametrize("stderr", [False, True])
 def test_output_that_arrives_with_the_end_is_not_lost(stderr):
     """Regression: the result was "" with status 0."""
-    got = Session._collect(LastMoment(stderr), time.monotonic() + PATIENCE, "true", HOST_CLOCK)
+    got = Session._collect(LastMoment(stderr), time.monotonic() + WAIT_TIMEOUT_S, "true", HOST_CLOCK)
     assert got == (("", "all of it") if stderr else ("all of it", ""))
 
 
@@ -245,7 +245,7 @@ def test_a_guest_that_rejects_the_key(make):
 def test_an_unreachable_guest(make, server):
     server.close()
     with pytest.raises(MachineError, match="rs-01: no SSH: .*refused"):
-        make().run("true", within=PATIENCE)
+        make().run("true", within=WAIT_TIMEOUT_S)
 
 
 def test_a_port_without_an_ssh_server(keys):
@@ -261,25 +261,25 @@ def test_closing_does_not_wait_for_a_connect(keys, server):
 
     def connect(within):
         trying.set()
-        assert go_on.wait(PATIENCE)
+        assert go_on.wait(WAIT_TIMEOUT_S)
         return socket.create_connection(server.address, within)
     session = Session("rs-01", connect, *keys)
     results = []
-    thread = threading.Thread(target=lambda: results.append(session.run("true", within=PATIENCE)))
+    thread = threading.Thread(target=lambda: results.append(session.run("true", within=WAIT_TIMEOUT_S)))
     thread.start()
     try:
-        assert trying.wait(PATIENCE)
+        assert trying.wait(WAIT_TIMEOUT_S)
         closer = threading.Thread(target=session.close, daemon=True)
         closer.start()
-        closer.join(PATIENCE)
+        closer.join(WAIT_TIMEOUT_S)
         assert not closer.is_alive(), "close() waits for the connect"
     finally:
         go_on.set()
-        thread.join(PATIENCE)
+        thread.join(WAIT_TIMEOUT_S)
     # A connection begun before the close may lead to a machine that is now off, so it is dropped.
     assert results[0].ok
     dropped, used = server.transports
-    dropped.join(PATIENCE)  # ends when its server sees that the connection is closed
+    dropped.join(WAIT_TIMEOUT_S)  # ends when its server sees that the connection is closed
     assert not dropped.is_active() and used.is_active()
     session.close()
 
@@ -289,18 +289,18 @@ def test_waiting_for_another_threads_connect_respects_the_timeout(keys):
 
     def connect(within):
         trying.set()
-        go_on.wait(PATIENCE)
+        go_on.wait(WAIT_TIMEOUT_S)
         raise ConnectionRefusedError(111, "Connection refused")
     session = Session("rs-01", connect, *keys)
     thread = threading.Thread(target=lambda: pytest.raises(MachineError, session.run, "true"))
     thread.start()
     try:
-        assert trying.wait(PATIENCE)
+        assert trying.wait(WAIT_TIMEOUT_S)
         with pytest.raises(MachineError, match="another command is still connecting"):
             session.run("true", within=0.1)
     finally:
         go_on.set()
-        thread.join(PATIENCE)
+        thread.join(WAIT_TIMEOUT_S)
 
 
 def test_waiting_for_a_guest(keys, server):
@@ -311,7 +311,7 @@ def test_waiting_for_a_guest(keys, server):
             raise ConnectionRefusedError(111, "Connection refused")
         return socket.create_connection(server.address, within)
     session = Session("rs-01", connect, *keys)
-    assert 0.3 < session.wait(PATIENCE) < PATIENCE
+    assert 0.3 < session.wait(WAIT_TIMEOUT_S) < WAIT_TIMEOUT_S
     session.close()
 
 

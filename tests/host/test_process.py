@@ -16,7 +16,7 @@ import pytest
 
 from fenceline.core.errors import MachineError
 from fenceline.host import process
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.test_imports import MODULES
 
 
@@ -53,7 +53,7 @@ def test_a_command_whose_name_looks_like_the_fields_after_it(start, tmp_path):
 
 def test_dead_processes_and_zombies_have_no_start_time(start):
     child = start("true")
-    assert process.wait_exit(child.pid, PATIENCE)
+    assert process.wait_exit(child.pid, WAIT_TIMEOUT_S)
     assert process.start_time(child.pid) is None  # not waited for yet: a zombie
     child.wait()
     assert process.start_time(child.pid) is None
@@ -85,7 +85,7 @@ def test_a_stopped_group_ends_too(start):
     child = start("sleep", "100")
     os.killpg(child.pid, signal.SIGSTOP)
     process.kill_group(child.pid)
-    assert child.wait(PATIENCE) == -signal.SIGKILL
+    assert child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL
 
 
 #: Three threads that work, and one that waits for them.
@@ -129,7 +129,7 @@ def test_a_process_is_killed_only_if_its_start_time_matches(start):
     assert process.kill(child.pid, None) is False
     assert child.poll() is None
     assert process.kill(child.pid, started) is True
-    assert child.wait(PATIENCE) == -signal.SIGKILL
+    assert child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL
     assert process.kill(child.pid, started) is False
 
 
@@ -144,7 +144,7 @@ def test_a_process_that_reused_a_listed_pid_is_not_killed(start):
     mine, stranger = start("sleep", "100"), start("sleep", "100")
     lists = iter([[mine.pid, stranger.pid], [mine.pid], []])  # the unrelated process's pid was listed a moment ago
     assert process.kill_all(lambda: next(lists)) == [mine.pid]
-    assert mine.wait(PATIENCE) == -signal.SIGKILL and stranger.poll() is None
+    assert mine.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and stranger.poll() is None
 
 
 def test_survivors_are_an_error(start, monkeypatch):
@@ -196,8 +196,8 @@ def test_waiting_for_an_end(start):
     assert time.monotonic() - begun >= 0.09
     timer = threading.Timer(0.1, child.kill)
     timer.start()
-    assert process.wait_exit(child.pid, 2 * PATIENCE) is True
-    assert time.monotonic() - begun < PATIENCE
+    assert process.wait_exit(child.pid, 2 * WAIT_TIMEOUT_S) is True
+    assert time.monotonic() - begun < WAIT_TIMEOUT_S
     timer.join()
     child.wait()
     assert process.wait_exit(child.pid, 0) is True  # gone for good
@@ -231,7 +231,7 @@ assert other.wait() == 1, "what runs something else is left to who started it"
 
 
 def test_orphans_of_a_child_can_be_reaped():
-    done = subprocess.run([sys.executable, "-c", ORPHAN], capture_output=True, text=True, timeout=2 * PATIENCE,
+    done = subprocess.run([sys.executable, "-c", ORPHAN], capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S,
                           check=False)
     assert (done.stdout, done.stderr) == ("reaped\n", "")
 
@@ -244,19 +244,19 @@ def test_a_child_that_ended_gets_no_signal_any_more(start):
     process.signal_group(ended, signal.SIGKILL)
     assert child.poll() is None and number != child.pid
     process.signal_child(child, signal.SIGTERM)
-    assert child.wait(PATIENCE) == -signal.SIGTERM
+    assert child.wait(WAIT_TIMEOUT_S) == -signal.SIGTERM
 
 
 def test_the_group_of_a_child_gets_a_signal(family):
     process.signal_group(family, signal.SIGKILL)
-    assert family.wait(PATIENCE) == -signal.SIGKILL
+    assert family.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL
     process.kill_group(family.pid)
 
 
 def test_send_checks_the_identity(start):
     child = start("sleep", "100")
     assert process.send(child.pid, signal.SIGTERM, lambda: False) is False and child.poll() is None
-    assert process.send(child.pid, signal.SIGTERM, lambda: True) is True and child.wait(PATIENCE) == -signal.SIGTERM
+    assert process.send(child.pid, signal.SIGTERM, lambda: True) is True and child.wait(WAIT_TIMEOUT_S) == -signal.SIGTERM
     assert process.send(child.pid, signal.SIGTERM, lambda: True) is False
 
 

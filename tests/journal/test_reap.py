@@ -22,7 +22,7 @@ from fenceline.machines.reaper import reap, reap_journal
 from fenceline.host import process
 from fenceline.machines.network.fabric import Fabric
 from fenceline.model.load import load_topology
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 
 NETNS = Path("/var/run/netns")
 needs_netns = pytest.mark.skipif(os.geteuid() != 0 or shutil.which("ip") is None or shutil.which("nft") is None,
@@ -91,7 +91,7 @@ def test_a_living_run_is_left_alone(folder, tmp_path, child):
     journal.close(remove=False)
     found, = reap(folder)
     assert not found.alive and len(found.undone) == 2
-    assert not mine.exists() and child.wait(PATIENCE) == -signal.SIGKILL and not (folder / "a.jsonl").exists()
+    assert not mine.exists() and child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and not (folder / "a.jsonl").exists()
 
 
 def test_a_fully_undone_journal_is_removed(folder):
@@ -210,7 +210,7 @@ def test_an_unrelated_process_with_the_same_pid_survives(folder, child):
 def test_a_single_process(folder, child):
     path = dead_journal(folder, ("process", {"pid": child.pid, "start_time": process.start_time(child.pid)}))
     assert reap_journal(path).undone == (f"process {child.pid}",)
-    assert child.wait(PATIENCE) == -signal.SIGKILL
+    assert child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL
 
 
 def test_a_group_whose_leader_has_gone(folder):
@@ -322,7 +322,7 @@ def test_killed_at_every_step_nothing_is_left(folder, tmp_path):
             child = context.Process(target=_run_until_killed,
                                     args=(str(folder), str(tmp_path), identity, kill_at, True))
             child.start()
-            child.join(PATIENCE)
+            child.join(WAIT_TIMEOUT_S)
             assert child.exitcode == -signal.SIGKILL, f"point {kill_at}: {child.exitcode}"
             made = [(NETNS / f"fl-{identity}").exists(), bool(sleepers_of(identity)),
                     (tmp_path / f"fl-{identity}").exists()]
@@ -350,7 +350,7 @@ def test_killed_without_a_namespace_its_folder_is_still_removed(folder, tmp_path
         # Stop before the process: without a namespace the reaper could not find it.
         child = context.Process(target=_run_until_killed, args=(str(folder), str(tmp_path), identity, kill_at, False))
         child.start()
-        child.join(PATIENCE)
+        child.join(WAIT_TIMEOUT_S)
         assert child.exitcode == -signal.SIGKILL
         assert sleepers_of(identity) == [] and not any(found.problems for found in reap(folder))
         assert not (tmp_path / f"fl-{identity}").exists() and list(folder.iterdir()) == []
@@ -366,7 +366,7 @@ def test_a_process_in_the_namespace_is_found_without_a_journal_entry(folder):
     try:
         found = reap_journal(dead_journal(folder, ("netns", {"name": f"fl-{identity}"})))
         assert found.problems == () and not (NETNS / f"fl-{identity}").exists()
-        assert inside.wait(PATIENCE) == -signal.SIGKILL
+        assert inside.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL
         assert outside.poll() is None
     finally:
         for one in (inside, outside):

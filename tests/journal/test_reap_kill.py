@@ -24,7 +24,7 @@ from fenceline.machines.reaper import reap
 from fenceline.host import process
 from fenceline.machines.network.fabric import Fabric
 from fenceline.model.load import load_topology
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 
 TOPOLOGY = Path(__file__).parents[2] / "topologies" / "web-iscsi.yaml"
 RANDOM_KILLS = 300  # of runs without a fabric: some 10 ms each
@@ -142,7 +142,7 @@ def leftovers(identity: str) -> list[str]:
 
 
 def reaped_clean(state: Path, identity: str) -> None:
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + WAIT_TIMEOUT_S
     # A child that the run was forking when it died briefly holds the journal's lock, so the run still looks alive.
     while True:
         done = reap(state)

@@ -8,7 +8,7 @@ import pytest
 
 from fenceline.core.errors import ClusterError
 from fenceline.lab.main_thread import MainThread
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 
 def test_a_call_runs_on_the_main_thread_and_raises_in_the_caller():
@@ -22,7 +22,7 @@ def test_a_call_runs_on_the_main_thread_and_raises_in_the_caller():
     caller = threading.Thread(target=make_calls)
     caller.start()
     main.serve()
-    caller.join(PATIENCE)
+    caller.join(WAIT_TIMEOUT_S)
     assert results == [threading.current_thread()]
     with pytest.raises(ClusterError, match="taken down"):
         main.call(lambda: None)

@@ -22,7 +22,7 @@ from fenceline.lab.launch import ClusterSpec, launch
 from fenceline.lab.main_thread import MainThread
 from fenceline.lab.server import _Handler
 from fenceline.lab.supervisor import Supervisor
-from tests.clocks import PATIENCE, FakeClock, eventually
+from tests.clocks import WAIT_TIMEOUT_S, FakeClock, eventually
 from tests.fakecluster import COMMAND, ROOT
 from tests.judge.logs import topology
 
@@ -140,7 +140,7 @@ def test_a_signal_at_the_start_of_the_wait_does_not_deadlock():
     supervisor._end, supervisor._main, supervisor._is_building = threading.Event(), MainThread(), False
     with supervisor._end._cond:  # ``wait`` holds this lock briefly
         supervisor._on_signal(signal.SIGTERM, None)
-    assert supervisor._end.wait(PATIENCE)
+    assert supervisor._end.wait(WAIT_TIMEOUT_S)
 
 
 def test_a_long_step_does_not_keep_a_cluster_from_being_taken_down():
@@ -200,7 +200,7 @@ def up_process(tmp_path: Path, behaviour: str) -> tuple[subprocess.Popen, contro
 def test_ctrl_c_during_up_takes_everything_down(tmp_path, state):
     child, entry = up_process(tmp_path, "slow")
     child.send_signal(signal.SIGINT)
-    assert child.wait(PATIENCE) != 0
+    assert child.wait(WAIT_TIMEOUT_S) != 0
     eventually(lambda: is_gone(entry.pid), "the supervisor to end")
     assert (Path(entry.run) / "down").exists()
     assert list((state / "clusters").iterdir()) == []
@@ -220,7 +220,7 @@ def test_a_request_during_startup_is_refused(tmp_path):
     with pytest.raises(control.ControlError, match="still coming up"):
         control.request(entry, "status")
     child.send_signal(signal.SIGINT)
-    child.wait(PATIENCE)
+    child.wait(WAIT_TIMEOUT_S)
     eventually(lambda: is_gone(entry.pid), "the supervisor to end")
 
 
@@ -372,7 +372,7 @@ def test_concurrent_down_requests_get_the_same_answer(tmp_path):
     for thread in threads:
         thread.start()
     for thread in threads:
-        thread.join(PATIENCE)
+        thread.join(WAIT_TIMEOUT_S)
     assert len(results) == 2 and results[0] == results[1]
 
 

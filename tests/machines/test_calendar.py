@@ -30,7 +30,7 @@ from fenceline.machines.virtual.time_travel import (
     START,
     WAIT,
 )
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 FOREVER = 2**63 - 1
 
@@ -47,7 +47,7 @@ class Kernel(threading.Thread):
         self.first, self.answers, self.ran, self.free = first, [], [], []
 
     def rest(self):
-        self.slow.wait(PATIENCE) if isinstance(self.slow, threading.Event) else time.sleep(self.slow)
+        self.slow.wait(WAIT_TIMEOUT_S) if isinstance(self.slow, threading.Event) else time.sleep(self.slow)
 
     def run(self):
         with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
@@ -81,7 +81,7 @@ class Kernel(threading.Thread):
 
 @pytest.fixture
 def world(tmp_path):
-    made = Calendar(tmp_path / "clock", epoch=10**18, turn_limit_s=PATIENCE)
+    made = Calendar(tmp_path / "clock", epoch=10**18, turn_limit_s=WAIT_TIMEOUT_S)
     yield made
     made.close()
 
@@ -270,7 +270,7 @@ def test_an_unknown_message_is_an_error(world):
 
 
 def trace(path, slow, wish=170):
-    world = Calendar(path, turn_limit_s=PATIENCE)
+    world = Calendar(path, turn_limit_s=WAIT_TIMEOUT_S)
     begin(world, 1, [100, wish, 300], slow=slow)
     begin(world, 2, [100, 200], slow=slow / 2)
     world.at(150, lambda: None)
@@ -322,7 +322,7 @@ def test_side_by_side_an_interrupt_waits_for_the_next_tick_and_for_the_end_of_a_
 
 def test_machines_on_two_cpus_run_at_once(world):
     world.side_by_side(1000, ONE_MORE)
-    both, cpus = threading.Barrier(2, timeout=PATIENCE), {}
+    both, cpus = threading.Barrier(2, timeout=WAIT_TIMEOUT_S), {}
 
     def kicked(number):
         both.wait()
@@ -338,12 +338,12 @@ def test_machines_on_two_cpus_run_at_once(world):
 
 def test_the_trace_is_independent_of_cpus_and_finishing_order(tmp_path):
     def played(cpus, last):
-        world, done, other_is_done = Calendar(tmp_path / "clock", turn_limit_s=PATIENCE), [], threading.Event()
+        world, done, other_is_done = Calendar(tmp_path / "clock", turn_limit_s=WAIT_TIMEOUT_S), [], threading.Event()
         world.side_by_side(1000, cpus)
 
         def kicked(number):
             if number == last:
-                assert other_is_done.wait(PATIENCE)
+                assert other_is_done.wait(WAIT_TIMEOUT_S)
             world.at(500, lambda began=world.now: done.append((number, began)))
             other_is_done.set()
         for number in (1, 2):

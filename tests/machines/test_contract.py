@@ -29,7 +29,7 @@ from fenceline.machines.virtual.driver import VirtualDriver
 from fenceline.machines.virtual.network.fabric import VirtualFabric
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.fabrics import real_fabric, skip_unless
 from tests.fakes import FakeMachine, fake_image
 
@@ -180,7 +180,7 @@ class World:
         """Return the times at which the guest wrote, if it knows them. Drain the stream first."""
         return [int(line) for line in self._heard.split(b"\n")[:-1] if line.isdigit()]
 
-    def until(self, condition, within: float = PATIENCE) -> None:
+    def until(self, condition, within: float = WAIT_TIMEOUT_S) -> None:
         deadline = self.clock.now() + within
         while not condition():
             assert self.clock.now() < deadline, "did not happen"

@@ -25,7 +25,7 @@ from fenceline.machines.uml import kernel as uml_kernel
 from fenceline.machines.uml.kernel import UmlKernelError
 from fenceline.model.guest import Guest
 from tests.checks import assert_shell
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 
 
 @pytest.fixture
@@ -182,7 +182,7 @@ def test_the_second_builder_waits_and_takes_the_first_ones_image(cache, monkeypa
         second.start()
         eventually(lambda: said, "it to wait")
         finished(cache, recipe_key())
-    second.join(PATIENCE)
+    second.join(WAIT_TIMEOUT_S)
     assert "waiting" in said[0]
     assert got[0].key == recipe_key()
 
@@ -308,7 +308,7 @@ def test_the_image_has_room_and_no_keys(built):
 
 def test_the_kernel_runs(built):
     kernel = uml_kernel.kernel_in(built)
-    asked = subprocess.run([kernel.binary, "--version"], capture_output=True, text=True, timeout=PATIENCE)
+    asked = subprocess.run([kernel.binary, "--version"], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S)
     assert asked.stdout.strip() == kernel.version
 
 

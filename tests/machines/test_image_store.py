@@ -13,7 +13,7 @@ from fenceline.cli.commands.host import image_prune
 from fenceline.machines.image.guest_image import GuestImage, ImageError, recipe_key
 from fenceline.machines.image.store import using_image, is_in_use, prune, list_images
 from fenceline.model.guest import Guest
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakes import fake_image
 
 
@@ -85,7 +85,7 @@ def test_a_builder_and_a_pruner_take_turns(store):
                 pruner.wait(2)
             assert image.rootfs.exists()
             fcntl.flock(lock, fcntl.LOCK_UN)
-            assert pruner.wait(PATIENCE) == 0
+            assert pruner.wait(WAIT_TIMEOUT_S) == 0
     assert not image.rootfs.exists()
 
 

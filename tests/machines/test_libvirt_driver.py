@@ -16,7 +16,7 @@ from fenceline.machines.libvirt import support as libvirt_run
 from fenceline.machines.libvirt.driver import LibvirtDriver, undefine_domain  # noqa: E402
 from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power  # noqa: E402
 from tests.clocks import eventually  # noqa: E402
-from tests.fakes import heard  # noqa: E402
+from tests.fakes import read_chunk  # noqa: E402
 
 FAKE = "test:///default"
 
@@ -156,7 +156,7 @@ def test_a_guest_that_resets_itself_is_seen_and_starts_again(world, machine, wor
     assert [(event[1], event[3]) for event in world.events] == [
         ("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]
     assert machine.power() is Power.ON
-    assert heard(first) == b""  # the new boot has a new agent stream
+    assert read_chunk(first) == b""  # the new boot has a new agent stream
     first.close()
 
 
@@ -190,15 +190,15 @@ def test_agent_stream_is_new_at_every_start_and_ends_with_the_machine(machine):
     first = machine.agent_stream()
     with (machine.spec.folder / "agent").open("wb") as guest:
         guest.write(b'{"kind": "tick"}\n')
-    assert heard(first) == b'{"kind": "tick"}\n'
+    assert read_chunk(first) == b'{"kind": "tick"}\n'
     machine.power_off()
-    assert heard(first) == b""
+    assert read_chunk(first) == b""
     machine.start()
     with (machine.spec.folder / "agent").open("wb") as guest:
         guest.write(b"second")
     second = machine.agent_stream()
-    assert heard(second) == b"second"
-    assert heard(first) == b""
+    assert read_chunk(second) == b"second"
+    assert read_chunk(first) == b""
     first.close()
     second.close()
 

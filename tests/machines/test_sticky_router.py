@@ -14,7 +14,7 @@ from scapy.layers.l2 import ARP, Ether
 
 from fenceline.machines.network.sticky_router import StickyRouter
 from fenceline.model.load import load_topology
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fabrics import arp_answer, plugged, real_fabric, skip_unless
 
 TOPOLOGY = Path(__file__).parents[2] / "topologies" / "web-iscsi.yaml"
@@ -62,7 +62,7 @@ def world(tmp_path):
 
 def send_until(sender, cards, done, every=0.02) -> bool:
     """Send to the VIP until ``done()``, and return whether that happened."""
-    deadline, due = time.monotonic() + PATIENCE, 0.0
+    deadline, due = time.monotonic() + WAIT_TIMEOUT_S, 0.0
     while time.monotonic() < deadline:
         if time.monotonic() >= due:
             sender.sendto(b"x", (VIP, 9))

@@ -26,8 +26,8 @@ from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power
 from fenceline.machines.uml.driver import UmlDriver
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
-from tests.clocks import PATIENCE, eventually
-from tests.fakes import fake_image, heard
+from tests.clocks import WAIT_TIMEOUT_S, eventually
+from tests.fakes import fake_image, read_chunk
 
 #: Prints its arguments, ticks once on its agent's line, and keeps running with a child.
 KERNEL = """#!/bin/bash
@@ -161,13 +161,13 @@ def test_the_kernel_gets_our_console_and_nothing_of_our_environment(machine, mon
 def test_the_agents_line(machine):
     machine.start()
     first = machine.agent_stream()
-    assert heard(first) == b"tick\n"
+    assert read_chunk(first) == b"tick\n"
     machine.power_off()
-    assert heard(first) == b""  # it ends with the machine
+    assert read_chunk(first) == b""  # it ends with the machine
     first.close()
     machine.start()
     second = machine.agent_stream()
-    assert heard(second) == b"tick\n"
+    assert read_chunk(second) == b"tick\n"
     second.close()
 
 
@@ -344,7 +344,7 @@ def test_panic(machine, world, mconsole):
     assert (machine.spec.folder / "asked").read_text() == f"{machine.spec.folder}/rs-01/mconsole sysrq c\n"
     assert reported(world)[-1] == ("power.off", {"why": "panic"})
     assert process.group_members(pid) == []
-    watcher.join(PATIENCE)
+    watcher.join(WAIT_TIMEOUT_S)
     # it is not reported again
     assert not watcher.is_alive() and [kind for kind, _ in reported(world)].count("power.off") == 1
 

@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
-from tests.clocks import World
+from tests.clocks import SimulatedClock
 
 
 @pytest.fixture
@@ -31,7 +31,7 @@ def loop(log, monkeypatch):
 @pytest.fixture
 def world():
     """A ``loop`` with its ``log`` on a fake ``clock``, so that timing is exact."""
-    clock = World()
+    clock = SimulatedClock()
     log = EventLog(clock=clock)
     loop = ObserverLoop(log)
     yield SimpleNamespace(clock=clock, log=log, loop=loop)

@@ -22,7 +22,7 @@ import pytest
 from fenceline.guest import agent
 from fenceline.observe.host import waited_ns
 from fenceline.stacks.pacemaker.model import Pacemaker
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 MOUNTINFO = """\
 21 1 254:0 / / rw,noatime shared:1 - ext4 /dev/root rw
@@ -291,7 +291,7 @@ class RunningAgent:
     def wait(self, kind: str, **data) -> float:
         """Read lines up to one of ``kind`` with ``data``. Return the seconds taken, without waits for a host CPU."""
         begin, waited = time.monotonic(), self.waited()
-        while time.monotonic() - begin < PATIENCE:
+        while time.monotonic() - begin < WAIT_TIMEOUT_S:
             for index, line in enumerate(self.lines):
                 if line["kind"] == kind and all(line["data"][key] == value for key, value in data.items()):
                     del self.lines[:index + 1]

@@ -15,7 +15,7 @@ from fenceline.observe import client as client_module
 from fenceline.observe import targets
 from fenceline.observe.client import ClientObserver, RoutedClientObserver
 from fenceline.observe.dialogue import Answer, HttpResponse
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 
 class Server:
@@ -93,7 +93,7 @@ def replies(log):
 def several(log, number, kind="reply"):
     """Wait until the log has this many events of ``kind``."""
     seen = []
-    log.wait_for(lambda event: event.kind == kind and (seen.append(event) or len(seen) == number), PATIENCE,
+    log.wait_for(lambda event: event.kind == kind and (seen.append(event) or len(seen) == number), WAIT_TIMEOUT_S,
                  f"{number} answers")
 
 
@@ -222,7 +222,7 @@ def test_a_refused_connection_is_recorded_at_once(log, loop, monkeypatch):
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
     with observing(port, log, loop):
-        event, _ = log.wait_for(lambda e: e.kind == "reply", PATIENCE, "a refusal")
+        event, _ = log.wait_for(lambda e: e.kind == "reply", WAIT_TIMEOUT_S, "a refusal")
     assert not event.data["ok"]
     assert event.data["error"] == "Connection refused"
     assert event.data["status"] is None and event.data["from"] is None
@@ -231,7 +231,7 @@ def test_a_refused_connection_is_recorded_at_once(log, loop, monkeypatch):
 def test_other_answers_are_not_ok(log, loop, server):
     server.answer = b"HTTP/1.1 503 Service Unavailable\r\nX-Node: n2\r\n\r\n"
     with observing(server, log, loop):
-        event, _ = log.wait_for(lambda e: e.kind == "reply", PATIENCE, "an answer")
+        event, _ = log.wait_for(lambda e: e.kind == "reply", WAIT_TIMEOUT_S, "an answer")
     assert (event.data["ok"], event.data["status"], event.data["from"]) == (False, 503, "n2")
     assert event.data["error"] == "status 503"
 
@@ -239,7 +239,7 @@ def test_other_answers_are_not_ok(log, loop, server):
 def test_an_answer_that_is_cut_short_is_not_ok(log, loop, server):
     server.answer = b"HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nhalf"
     with observing(server, log, loop):
-        event, _ = log.wait_for(lambda e: e.kind == "reply", PATIENCE, "an answer")
+        event, _ = log.wait_for(lambda e: e.kind == "reply", WAIT_TIMEOUT_S, "an answer")
     assert not event.data["ok"]
     assert "after 4 of 100 bytes" in event.data["error"]
 
@@ -248,7 +248,7 @@ def test_a_silent_server_differs_from_an_absent_one(log, loop, server, monkeypat
     monkeypatch.setattr(client_module, "PATIENCE", 0.2)
     server.answer = None
     with observing(server, log, loop):
-        event, _ = log.wait_for(lambda e: e.kind == "reply" and "no connection" not in e.data["error"], PATIENCE,
+        event, _ = log.wait_for(lambda e: e.kind == "reply" and "no connection" not in e.data["error"], WAIT_TIMEOUT_S,
                                 "a time-out")
     assert event.data["error"] == "connected, but no answer within 0.2 s"
     assert round_trip(event) >= 0.2
@@ -257,7 +257,7 @@ def test_a_silent_server_differs_from_an_absent_one(log, loop, server, monkeypat
 def test_a_slow_answer_counts(log, loop, server):
     server.delay = 0.2
     with observing(server, log, loop) as observer:
-        observer.wait_answering("web", PATIENCE)
+        observer.wait_answering("web", WAIT_TIMEOUT_S)
     assert round_trip(next(event for event in replies(log) if event.data["ok"])) >= 0.2
 
 
@@ -292,9 +292,9 @@ def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, serv
         observer = ClientObserver(None, both, log, loop, lambda: socket.socket(socket.AF_INET, socket.SOCK_STREAM))
     observer.start()
     try:
-        observer.wait_answering("farm", PATIENCE)
-        observer.wait_answering("farm", PATIENCE, node="n1")
-        log.wait_for(lambda event: event.kind == "reply" and event.data["to"] == "n2", PATIENCE, "a refusal")
+        observer.wait_answering("farm", WAIT_TIMEOUT_S)
+        observer.wait_answering("farm", WAIT_TIMEOUT_S, node="n1")
+        log.wait_for(lambda event: event.kind == "reply" and event.data["to"] == "n2", WAIT_TIMEOUT_S, "a refusal")
         with pytest.raises(Timeout, match=r'"farm" to answer at 127.0.0.2:.*; last: Connection refused'):
             observer.wait_answering("farm", 0.05, since_ns=0, node="n2")
     finally:
@@ -305,10 +305,10 @@ def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, serv
 
 def test_wait_answering_does_not_take_an_old_answer(log, loop, server):
     with observing(server, log, loop) as observer:
-        observer.wait_answering("web", PATIENCE)
+        observer.wait_answering("web", WAIT_TIMEOUT_S)
         server.close()
         refused, _ = log.wait_for(lambda event: event.kind == "reply" and event.data["error"] == "Connection refused",
-                                  PATIENCE, "a refusal")
+                                  WAIT_TIMEOUT_S, "a refusal")
         with pytest.raises(Timeout, match="Connection refused"):
             observer.wait_answering("web", 0.05, refused.data["sent_ns"])
 

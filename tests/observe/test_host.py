@@ -13,7 +13,7 @@ import pytest
 from fenceline.observe import host
 from fenceline.observe.host import HostObserver, waited_ns, waited_s
 from fenceline.observe.log import EventLog
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 
 def task(proc: Path, pid: int, thread: int, waited: int, children: str = "") -> None:
@@ -59,13 +59,13 @@ def test_tasks_that_share_a_cpu_wait_for_it(monkeypatch):
     try:
         observer.start()
         event, _ = log.wait_for(lambda event: event.kind == "host.waited" and event.data["seconds"]["busy"] > 0.1
-                                and event.data["seconds"]["idle"] < 0.05, PATIENCE, "a wait")
+                                and event.data["seconds"]["idle"] < 0.05, WAIT_TIMEOUT_S, "a wait")
         assert event.data["over"] >= 0.3 and event.source == "host"
     finally:
         observer.stop()
         for one in (*busy, idle):
             one.kill()
-            one.wait(PATIENCE)
+            one.wait(WAIT_TIMEOUT_S)
     assert not [thread for thread in threading.enumerate() if thread.name == "fenceline-host"]
 
 
@@ -82,6 +82,6 @@ def test_no_event_without_waiting(monkeypatch):
     log = EventLog()
     observer = HostObserver(tasks, log)
     observer.start()
-    assert looked.wait(PATIENCE)
+    assert looked.wait(WAIT_TIMEOUT_S)
     observer.stop()
     assert log.events() == []

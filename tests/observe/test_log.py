@@ -15,7 +15,7 @@ import pytest
 from fenceline.core.errors import HostError, Timeout
 from fenceline.model.event import Event
 from fenceline.observe.log import EventLog
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 
 
 def test_each_event_is_in_memory_at_once_and_soon_in_the_file(log):
@@ -30,7 +30,7 @@ def test_a_slow_disk_does_not_make_an_observer_late(tmp_path, monkeypatch):
 
     def slow(fd, raw):
         if raw.startswith(b"{"):
-            assert may_write.wait(PATIENCE)
+            assert may_write.wait(WAIT_TIMEOUT_S)
         return write(fd, raw)
     log = EventLog(tmp_path / "events.jsonl")
     monkeypatch.setattr("fenceline.observe.log_file.os.write", slow)
@@ -46,7 +46,7 @@ def test_a_hung_disk_ends_the_log(tmp_path, monkeypatch):
 
     def stuck(fd, raw):
         if b"listen" in raw:
-            may_write.wait(PATIENCE)
+            may_write.wait(WAIT_TIMEOUT_S)
             return len(raw)  # its file is closed by then
         return write(fd, raw)
     log = EventLog(tmp_path / "events.jsonl")
@@ -93,7 +93,7 @@ def test_wait_for_survives_a_switch(log):
         log.switch(None)
         log.record("guest", "n2", "quorum")
     threading.Timer(0.1, later).start()
-    assert log.wait_for(lambda e: e.kind == "quorum", PATIENCE, "quorum")[0].node == "n2"
+    assert log.wait_for(lambda e: e.kind == "quorum", WAIT_TIMEOUT_S, "quorum")[0].node == "n2"
 
 
 def test_many_threads_lose_nothing(log):

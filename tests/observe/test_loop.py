@@ -10,7 +10,7 @@ import pytest
 
 from fenceline.core.errors import HostError
 from fenceline.observe.loop import ObserverLoop
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 
 def test_a_ready_file_triggers_its_callback(loop):
@@ -18,7 +18,7 @@ def test_a_ready_file_triggers_its_callback(loop):
     got = threading.Event()
     loop.add(right, lambda: (right.recv(10), got.set()))
     left.send(b"x")
-    assert got.wait(PATIENCE)
+    assert got.wait(WAIT_TIMEOUT_S)
     loop.remove(right)
     got.clear()
     left.send(b"x")
@@ -34,7 +34,7 @@ def test_a_closed_descriptors_number_may_be_reused(loop, log):
         got = threading.Event()
         loop.add(read, lambda read=read, got=got: (hits.append(os.read(read, 1)), got.set()))
         os.write(write, b"x")
-        assert got.wait(PATIENCE)
+        assert got.wait(WAIT_TIMEOUT_S)
         os.close(read)  # without remove
         os.close(write)
     assert len(hits) == 3
@@ -51,7 +51,7 @@ def test_a_failing_callback_is_reported_once_and_the_loop_continues(loop, log):
             done.set()
         raise ValueError("bad")
     loop.every(0.01, fail)
-    assert done.wait(PATIENCE)
+    assert done.wait(WAIT_TIMEOUT_S)
     broken = [event for event in log.events() if event.kind == "broken"]
     assert len(broken) == 1
     assert "ValueError('bad')" in broken[0].data["reason"]

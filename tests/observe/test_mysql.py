@@ -20,7 +20,7 @@ from fenceline.observe.dialogue import Answer
 from fenceline.observe.append_client import AppendClient
 from fenceline.observe.sql_writer import SqlWriter, open_connection
 from fenceline.observe.mysql import MysqlDialogue, packet
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 # recorded on node1 of mysql-iscsi
 GREETING = bytes.fromhex(
@@ -169,13 +169,13 @@ def test_the_client_probes_a_database_every_10_ms(log, loop, database):
     observer = ClientObserver(_Host(), topology(database.port), log, loop)
     observer.start()
     try:
-        observer.wait_answering("mysql", PATIENCE)
+        observer.wait_answering("mysql", WAIT_TIMEOUT_S)
         count = itertools.count(1)
-        log.wait_for(lambda event: event.kind == "reply" and event.data["ok"] and next(count) >= 40, PATIENCE,
+        log.wait_for(lambda event: event.kind == "reply" and event.data["ok"] and next(count) >= 40, WAIT_TIMEOUT_S,
                      "40 answers")
         database.close()
         # an earlier probe may still have been answered
-        refused, _ = log.wait_for(lambda event: "refused" in (event.data.get("error") or ""), PATIENCE, "a refusal")
+        refused, _ = log.wait_for(lambda event: "refused" in (event.data.get("error") or ""), WAIT_TIMEOUT_S, "a refusal")
         with pytest.raises(Timeout, match="Connection refused"):
             observer.wait_answering("mysql", 0.05, refused.data["sent_ns"])
     finally:
@@ -198,13 +198,13 @@ def test_rows_are_committed_and_read_back(log, loop, database):
     assert client.services == ("mysql",)
     client.start()
     try:
-        log.wait_for(lambda event: event.kind == "append" and event.data["id"] >= 3, PATIENCE, "rows")
+        log.wait_for(lambda event: event.kind == "append" and event.data["id"] >= 3, WAIT_TIMEOUT_S, "rows")
         assert client.read_back("mysql")
         read = next(event for event in log.events() if event.kind == "ledger.read")
         assert read.data["records"][:3] == [[1, "node1", 1], [2, "node1", 2], [3, "node1", 3]]
         assert read.node == read.data["from"] == "node1"
         database.close()
-        log.wait_for(lambda event: event.kind == "append" and not event.data["ok"], PATIENCE, "a failure")
+        log.wait_for(lambda event: event.kind == "append" and not event.data["ok"], WAIT_TIMEOUT_S, "a failure")
         assert not client.read_back("mysql")
         assert "refused" in next(event for event in log.events() if event.kind == "ledger.unread").data["error"]
     finally:
@@ -218,28 +218,28 @@ def test_a_silent_database_times_out_and_is_disconnected(log, loop, database, mo
     client = AppendClient(_Host(), topology(database.port), log, loop)
     client.start()
     try:
-        log.wait_for(lambda event: event.kind == "append" and event.data["ok"], PATIENCE, "a row")
+        log.wait_for(lambda event: event.kind == "append" and event.data["ok"], WAIT_TIMEOUT_S, "a row")
         database.silent = True
         event, _ = log.wait_for(lambda event: event.kind == "append" and not event.data["ok"]
-                                and "timed out" in event.data["error"], PATIENCE, "a failure")
+                                and "timed out" in event.data["error"], WAIT_TIMEOUT_S, "a failure")
         database.silent = False
         log.wait_for(lambda later: later.kind == "append" and later.data["ok"] and later.data["id"] > event.data["id"],
-                     PATIENCE, "another")
+                     WAIT_TIMEOUT_S, "another")
     finally:
         client.stop()
 
 
 def test_the_end_does_not_wait_for_a_silent_database(log, loop, database, monkeypatch):
-    monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 2 * PATIENCE)
+    monkeypatch.setattr("fenceline.observe.sql_writer.APPEND_TIMEOUT_S", 2 * WAIT_TIMEOUT_S)
     client = AppendClient(_Host(), topology(database.port), log, loop)
     client.start()
     try:
-        log.wait_for(lambda event: event.kind == "append" and event.data["ok"], PATIENCE, "a row")
+        log.wait_for(lambda event: event.kind == "append" and event.data["ok"], WAIT_TIMEOUT_S, "a row")
         database.silent = True
         begun = time.monotonic()
     finally:
         client.stop()
-    assert time.monotonic() - begun < PATIENCE
+    assert time.monotonic() - begun < WAIT_TIMEOUT_S
 
 
 def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, monkeypatch):
@@ -251,7 +251,7 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
         if not made:
             made.append(None)
             trying.set()
-            assert go_on.wait(PATIENCE)
+            assert go_on.wait(WAIT_TIMEOUT_S)
         made.append(socket.create_connection(("127.0.0.1", database.port), 5))
         return made[-1]
     numbers = iter(range(1, 10_000))
@@ -259,17 +259,17 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
     writer = SqlWriter(("127.0.0.1", database.port), Thing(
         next=lambda: next(numbers), ended=lambda *row: (ended.append(row), done.set())), connect, HOST_CLOCK)
     writer.start()
-    assert trying.wait(PATIENCE)
+    assert trying.wait(WAIT_TIMEOUT_S)
     late = next(thread for thread in threading.enumerate() if thread.name == "fenceline-sql")
     writer.stop()
     writer.start()
-    assert done.wait(PATIENCE)  # the second one writes
+    assert done.wait(WAIT_TIMEOUT_S)  # the second one writes
     go_on.set()
-    late.join(PATIENCE)
+    late.join(WAIT_TIMEOUT_S)
     assert not late.is_alive()
     last, = [thread for thread in threading.enumerate() if thread.name == "fenceline-sql"]
     writer.stop()
-    last.join(PATIENCE)
+    last.join(WAIT_TIMEOUT_S)
     assert all(sock.fileno() == -1 for sock in made if sock)  # nothing is left open
     assert [row[0] for row in ended] == [row[0] for row in ended if row[2]] and 1 not in database.rows
 
@@ -278,5 +278,5 @@ def test_a_login_is_the_same_from_every_process(database, monkeypatch):
     target = ("127.0.0.1", database.port)
     for pid in (9999, 10000):
         monkeypatch.setattr("os.getpid", lambda pid=pid: pid)
-        open_connection(target, socket.create_connection(target), PATIENCE)._force_close()
+        open_connection(target, socket.create_connection(target), WAIT_TIMEOUT_S)._force_close()
     assert len(database.logins) == 2 and len(set(database.logins)) == 1

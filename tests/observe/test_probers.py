@@ -13,7 +13,7 @@ from fenceline.observe.client import ClientObserver
 from fenceline.observe.dialogue import Answer, HttpDialogue
 from fenceline.observe.pgsql import PgsqlDialogue, message
 from fenceline.observe.redis import RedisDialogue
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.observe.test_mysql import run_dialogue
 
 READY = message(b"Z", b"I")
@@ -88,7 +88,7 @@ def test_a_tcp_probe_only_connects(log, loop):
                                   loop)
         observer.start()
         try:
-            observer.wait_answering("x", PATIENCE)
+            observer.wait_answering("x", WAIT_TIMEOUT_S)
         finally:
             observer.stop()
     assert not [event for event in log.events() if event.kind == "broken"]
@@ -108,7 +108,7 @@ def test_a_command_probe(log, loop, line, ok, node, error):
     observer = ClientObserver(inside, Thing(services={"x": service}, nodes={"rs-02": 1}), log, loop)
     observer.start()
     try:
-        event, _ = log.wait_for(lambda event: event.kind == "reply", PATIENCE, "an answer")
+        event, _ = log.wait_for(lambda event: event.kind == "reply", WAIT_TIMEOUT_S, "an answer")
     finally:
         observer.stop()
     assert (event.data["ok"], event.data["from"], event.data["error"]) == (ok, node, error)

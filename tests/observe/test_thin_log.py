@@ -14,7 +14,7 @@ from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
 from fenceline.observe.thin_log import SAMPLE_INTERVAL_NS, KEEP_AROUND_NS, ThinLog
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.judge import logs
 
 MS = 1_000_000
@@ -174,14 +174,14 @@ def test_a_wait_gets_every_event():
         waiting.set()
         got.append(event)
         return event.kind == "stop"
-    thread = threading.Thread(target=lambda: log.wait_for(predicate, PATIENCE, "the end", last.t_ns))
+    thread = threading.Thread(target=lambda: log.wait_for(predicate, WAIT_TIMEOUT_S, "the end", last.t_ns))
     thread.start()
-    assert waiting.wait(PATIENCE)
+    assert waiting.wait(WAIT_TIMEOUT_S)
     more = steady(30, 35)
     for event in more:
         log.emit(event)
     log.record("scenario", None, "stop", t_ns=logs.ns(35))
-    thread.join(PATIENCE)
+    thread.join(WAIT_TIMEOUT_S)
     assert {id(event) for event in more} <= {id(event) for event in got}
 
 

@@ -14,7 +14,7 @@ from scapy.layers.l2 import ARP, Ether
 from fenceline.machines.network.sockets import kernel_timestamp_ns
 from fenceline.model.load import load_topology
 from fenceline.observe.wire import ArpClaim, Throttle, WireObserver, dissect, who_has
-from tests.clocks import PATIENCE, eventually, now_ns
+from tests.clocks import WAIT_TIMEOUT_S, eventually, now_ns
 from tests.fabrics import plugged, real_fabric, skip_unless
 
 TOPOLOGY = Path(__file__).parents[2] / "topologies" / "web-iscsi.yaml"
@@ -98,7 +98,7 @@ def test_an_owner_and_its_moves_are_seen(fabric, log, loop):
         guests = [socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0) for _ in range(2)]
     for index, guest in enumerate(guests):
         guest.bind((f"g{index}", 0x0806))
-        guest.settimeout(PATIENCE)
+        guest.settimeout(WAIT_TIMEOUT_S)
     observer = WireObserver(fabric, topology, log, loop)
     observer.start()
     try:
@@ -108,19 +108,19 @@ def test_an_owner_and_its_moves_are_seen(fabric, log, loop):
         before = now_ns()
         guests[0].send(bytes(Ether(src=one, dst=asked.src) / ARP(
             op=2, hwsrc=one, psrc=VIP, hwdst=asked.src, pdst=CLIENT)))
-        event, _ = log.wait_for(lambda e: e.kind == "arp", PATIENCE, "the answer")
+        event, _ = log.wait_for(lambda e: e.kind == "arp", WAIT_TIMEOUT_S, "the answer")
         assert (event.node, event.data) == ("rs-01", {"ip": VIP, "mac": one, "how": "reply"})
         assert before <= event.t_ns <= now_ns()
         for _ in range(5):
             guests[1].send(bytes(Ether(src=two, dst=ALL) / ARP(op=1, hwsrc=two, psrc=VIP, pdst=VIP)))
-        event, _ = log.wait_for(lambda e: e.kind == "arp" and e.node == "rs-02", PATIENCE, "the move")
+        event, _ = log.wait_for(lambda e: e.kind == "arp" and e.node == "rs-02", WAIT_TIMEOUT_S, "the move")
         assert event.data["how"] == "gratuitous"
         # between two guests: the host's stack would never see it
         guests[0].send(bytes(Ether(src=one, dst=two) / ARP(op=2, hwsrc=one, psrc=VIP, pdst="192.168.98.12")))
-        log.wait_for(lambda e: e.kind == "arp" and e.node == "rs-01", PATIENCE, "the unicast", event.t_ns + 1)
+        log.wait_for(lambda e: e.kind == "arp" and e.node == "rs-01", WAIT_TIMEOUT_S, "the unicast", event.t_ns + 1)
         log.switch(None)
         guests[0].send(bytes(Ether(src=one, dst=ALL) / ARP(op=1, hwsrc=one, psrc=VIP, pdst=VIP)))
-        log.wait_for(lambda e: e.kind == "arp", PATIENCE, "the owner in the new segment")
+        log.wait_for(lambda e: e.kind == "arp", WAIT_TIMEOUT_S, "the owner in the new segment")
         assert not [e for e in log.events() if e.kind == "broken"]
     finally:
         observer.stop()
@@ -137,7 +137,7 @@ def test_an_announcement_is_seen_on_the_cable_although_the_switch_drops_it(fabri
         os.write(fd, bytes(Ether(src=mac, dst=ALL) / ARP(hwsrc=mac, psrc=VIP, **arp)))
     observer.start()
     try:
-        log.wait_for(lambda e: e.kind == "wire.watch" and e.data == {"addresses": [VIP]}, PATIENCE,
+        log.wait_for(lambda e: e.kind == "wire.watch" and e.data == {"addresses": [VIP]}, WAIT_TIMEOUT_S,
                      "the watch to begin")
         with plugged(fabric, "rs-01", "service"), plugged(fabric, "rs-02", "service") as two:
             def is_passed_on():  # not until the bridge has seen the carrier of a cable just plugged in
@@ -149,13 +149,13 @@ def test_an_announcement_is_seen_on_the_cable_although_the_switch_drops_it(fabri
             fabric.run(["nft", "-f", "-"], "table bridge deaf { chain in {\ntype filter hook prerouting priority 0\n"
                                            f"arp saddr ip {VIP} drop\n}}\n}}\n")
             say(two, op=2, pdst=VIP)
-            event, _ = log.wait_for(lambda e: e.kind == "arp.sent", PATIENCE, "the announcement on the cable")
+            event, _ = log.wait_for(lambda e: e.kind == "arp.sent", WAIT_TIMEOUT_S, "the announcement on the cable")
             assert (event.node, event.data) == ("rs-02", {"ip": VIP, "mac": mac})
             fabric.run(["nft", "delete", "table", "bridge", "deaf"])
             log.switch(None)
-            log.wait_for(lambda e: e.kind == "wire.watch", PATIENCE, "the watch in the new segment")
+            log.wait_for(lambda e: e.kind == "wire.watch", WAIT_TIMEOUT_S, "the watch in the new segment")
             say(two, op=1, pdst=VIP)
-            log.wait_for(lambda e: e.kind == "arp" and e.data["how"] == "gratuitous", PATIENCE,
+            log.wait_for(lambda e: e.kind == "arp" and e.data["how"] == "gratuitous", WAIT_TIMEOUT_S,
                          "it on the bridge")
             sent = [e.node for e in log.events() if e.kind == "arp.sent"]
             assert sent == ["rs-02"]  # not rs-01, to which it was forwarded

@@ -18,7 +18,7 @@ from fenceline.host import process
 from fenceline.machines.image import rootfs
 from fenceline.model.guest import Guest
 from fenceline.observe.command import CommandDialogue
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.sandbox.conftest import SECRET
 
 TOOLS = find_tools()
@@ -60,7 +60,7 @@ def test_a_probe_command_sees_neither_host_files_nor_the_environment(markers):
     probe = CommandDialogue("web", f"bash -c {shlex.quote(markers.attack())}")
     # A stub for the fabric would leave the probe in the host's network, so this test does not look at that.
     with probe.start(SimpleNamespace(entered=contextlib.nullcontext), ("127.0.0.1", 7)) as answer:
-        answer.settimeout(PATIENCE)
+        answer.settimeout(WAIT_TIMEOUT_S)
         output = answer.makefile().read()
     probe.close()
     assert "ADDRESS=127.0.0.1" in output

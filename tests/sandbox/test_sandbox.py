@@ -17,7 +17,7 @@ from fenceline.host import sandbox as module
 from fenceline.host.sandbox import SANDBOX_ID, Sandbox, program_pid
 from fenceline.host import process
 from fenceline.observe.log import EventLog
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.sandbox.conftest import SECRET
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
@@ -26,7 +26,7 @@ _RUN = "import sys; from fenceline.host.sandbox import Sandbox; print(Sandbox().
 
 
 def bash(script: str, **access) -> str:
-    return Sandbox(**access).run(["bash", "-c", script], PATIENCE).stdout
+    return Sandbox(**access).run(["bash", "-c", script], WAIT_TIMEOUT_S).stdout
 
 
 @pytest.mark.parametrize("access", [{}, {"shares_pids": True}, pytest.param({"acts_as_root": True}, marks=needs_root)])
@@ -37,7 +37,7 @@ def test_the_host_is_out_of_reach(markers, access):
 def test_the_host_is_out_of_reach_for_an_ordinary_user(markers):
     script = f"grep CapEff /proc/self/status; {markers.attack()}"
     done = subprocess.run([*_AS_ORDINARY_USER, sys.executable, "-c", _RUN, "bash", "-c", script], capture_output=True,
-                          text=True, timeout=PATIENCE, check=True)
+                          text=True, timeout=WAIT_TIMEOUT_S, check=True)
     markers.assert_untouched(done.stdout)
     assert "CapEff:\t0000000000000000" in done.stdout
 
@@ -80,7 +80,7 @@ def test_only_granted_files_are_seen(tmp_path):
 
 def test_processes_and_memory_are_limited():
     forks = "import os, time\nfor n in range(20):\n  os.fork() or time.sleep(60)\nprint('all started')"
-    assert "BlockingIOError" in Sandbox(processes=10).run(["python3", "-c", forks], PATIENCE).stdout
+    assert "BlockingIOError" in Sandbox(processes=10).run(["python3", "-c", forks], WAIT_TIMEOUT_S).stdout
     assert "MemoryError" in bash("python3 -c 'bytearray(2**28)'", memory_bytes=2**27)
     assert "No space left" in bash("head -c 20M /dev/zero >/dev/shm/fill", memory_bytes=2**24)
 

@@ -8,12 +8,12 @@ from fenceline.core.errors import ClusterError, FaultError
 from fenceline.model.event import Event
 from fenceline.observe.log import EventLog
 from fenceline.scenario.anchors import ANCHOR_EVENTS, AnchoredAction, anchor_predicate
-from tests.clocks import World
+from tests.clocks import SimulatedClock
 
 
 @pytest.fixture
 def log():
-    world = World()
+    world = SimulatedClock()
     yield EventLog(clock=world)
     world.end()
 
@@ -109,5 +109,5 @@ def test_a_replica_that_is_not_far_enough_behind():
 
 
 def test_an_unknown_anchor_event():
-    with pytest.raises(FaultError, match="no moment"):
+    with pytest.raises(FaultError, match="not an event that a step can wait for"):
         anchor_predicate("the moon is full", str)

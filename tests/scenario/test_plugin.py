@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.scenario.result_output import reraise_interrupt
-from tests.clocks import PATIENCE, eventually
+from tests.clocks import WAIT_TIMEOUT_S, eventually
 
 CHECKOUT = Path(__file__).resolve().parents[2]
 
@@ -27,7 +27,7 @@ import json, pathlib, pytest
 from pytest_bdd import given, then, when, parsers
 import fenceline.report.timeline, fenceline.scenario.ending, fenceline.scenario.pool, fenceline.scenario.run
 from fenceline.core.errors import ClusterError, FaultError, HostError
-from fenceline.model.verdict import Finding, Judgement, Outage, Verdict
+from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
 from tests.clocks import World
 from tests.fakes import FakeCluster
 
@@ -52,7 +52,7 @@ def judge(events, topology):
         verdict = Verdict.BROKEN
     figures = {} if "bare" in tags else real.figures
     outages = (Outage("web", 0, 10**9, 1.0 * len(topology.nodes), 0.1),) if "away" in tags else ()
-    return Judgement(verdict, (Finding("single mount", verdict, "as the tag says"),), outages, figures)
+    return Judgement(verdict, (CheckResult("single mount", verdict, "as the tag says"),), outages, figures)
 
 fenceline.scenario.pool.Cluster = make
 fenceline.scenario.pool.make_clock = lambda *_: World()
@@ -251,14 +251,14 @@ def test_a_scenario_that_passes(run):
 
 def test_a_violated_invariant_is_a_failed_assertion(run):
     report = run.phase("fails")
-    assert (report["outcome"], report["kind"], report["assertion"]) == ("failed", "PromiseBroken", True)
+    assert (report["outcome"], report["kind"], report["assertion"]) == ("failed", "InvariantViolated", True)
     assert "verdict FAIL: single mount: as the tag says" in report["text"]
     assert "judge it again: fenceline judge " in report["text"]
 
 
 def test_a_reporting_error_does_not_change_the_verdict(run):
     """The tables and the history fail, because they get no measurements."""
-    assert run.phase("not_to_be_shown")["kind"] == "PromiseBroken"
+    assert run.phase("not_to_be_shown")["kind"] == "InvariantViolated"
     assert "the result could not be reported: " in run.output
 
 
@@ -472,7 +472,7 @@ def test_sigterm_takes_the_cluster_down_like_ctrl_c(tmp_path, options):
     child = started(tmp_path, options)
     eventually(lambda: (tmp_path / "waiting").exists() or child.poll() is not None, "it to take long")
     child.send_signal(signal.SIGTERM)
-    output, _ = child.communicate(timeout=PATIENCE)
+    output, _ = child.communicate(timeout=WAIT_TIMEOUT_S)
     eventually((tmp_path / "down").exists, output)  # a worker ends a moment after the process that has it
     assert child.returncode == pytest.ExitCode.INTERRUPTED, output
 

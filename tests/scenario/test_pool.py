@@ -13,7 +13,7 @@ from fenceline.model.load import load_topology
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement, Verdict
 from fenceline.scenario import pool as pool_module
 from fenceline.scenario.pool import ClusterPool, reset_placement
-from tests.clocks import World
+from tests.clocks import SimulatedClock
 from tests.fakes import FakeCluster
 
 OPTIONS = ClusterOptions("uml")
@@ -45,7 +45,7 @@ def world(tmp_path, web, monkeypatch):
 
         def said(self, text):
             return any(text in line for line in self.lines)
-    made, clock = Clusters(), World()
+    made, clock = Clusters(), SimulatedClock()
     monkeypatch.setattr(pool_module, "Cluster", made.make)
     monkeypatch.setattr(pool_module, "make_clock", lambda *_: clock)
     yield made

@@ -11,7 +11,7 @@ from fenceline.judge.invariants.membership import status_timeout_s
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.steps.assertions import invariant_violated
-from tests.fakes import make_cluster, make_scene
+from tests.fakes import make_cluster, make_context
 
 SILENT = ClusterSilent("no member reports the cluster's state", "rs-01: `crm_mon` did not end", ("rs-01", "rs-02"))
 
@@ -19,7 +19,7 @@ SILENT = ClusterSilent("no member reports the cluster's state", "rs-01: `crm_mon
 @pytest.fixture
 def scene(tmp_path):
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
-        yield make_scene(cluster, tmp_path, "web")
+        yield make_context(cluster, tmp_path, "web")
 
 
 def kinds(scene, *wanted):

@@ -9,7 +9,7 @@ from fenceline.guest.seed import Seed
 from fenceline.model.load import TopologyError, load_topology, merged, parse_topology
 from fenceline.stacks.keepalived import config
 from fenceline.stacks.keepalived.stack import KeepalivedStack
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakes import FakeSession
 
 
@@ -56,7 +56,7 @@ def test_notify_script_keeps_the_last_state(tmp_path):
                                    'INSTANCE "web" BACKUP 200\nINSTANCE "web" BACKUP_PRIORITY 190\n')
     script = tmp_path / "notify"
     script.write_text(config.NOTIFY_SCRIPT.replace(config.RUN, str(tmp_path)))
-    subprocess.run(["sh", script, tmp_path / "fifo"], check=True, timeout=PATIENCE)
+    subprocess.run(["sh", script, tmp_path / "fifo"], check=True, timeout=WAIT_TIMEOUT_S)
     actual = {path.name: path.read_text() for path in tmp_path.glob("vrrp-*")}
     assert actual == {"vrrp-web": "BACKUP\n", "vrrp-mail": "FAULT\n"}
     for node in ("lb1", "lb2"):

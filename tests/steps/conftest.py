@@ -1,16 +1,16 @@
-"""What happened before a step is asked."""
+"""Fixtures that prepare the event log for a step."""
 
 from __future__ import annotations
 
 import pytest
 
-from tests.fakes import make_cluster, make_scene
+from tests.fakes import make_cluster, make_context
 from tests.judge import logs
 
 
 @pytest.fixture
 def say(stage):
-    """Puts an event into the log, by default now."""
+    """Return a function that records an event, by default at the current time."""
     def go(node, kind, seconds_ago=0.0, **data):
         return stage.run.log.record("test", node, kind, data, t_ns=stage.clock.ago(seconds_ago))
     return go
@@ -18,7 +18,7 @@ def say(stage):
 
 @pytest.fixture
 def reply(stage):
-    """An answer to, or a failure of, a question that was asked now (or ``asked`` s ago)."""
+    """Return a function that records a reply or a failed request, sent now or ``asked`` seconds ago."""
     def go(node=None, ok=True, service="web", asked=0.0, kind="reply"):
         stage.run.log.record("client", node, kind, {
             "service": service, "ok": ok, "sent_ns": stage.clock.ago(asked), "from": node,
@@ -28,7 +28,7 @@ def reply(stage):
 
 @pytest.fixture
 def judged(tmp_path):
-    """A scene whose log holds what the judge's tests wrote."""
+    """Return a function that fills the scenario context's log with a log from the judge's tests."""
     made = []
 
     def go(log: logs.Log):
@@ -37,8 +37,8 @@ def judged(tmp_path):
         manager = make_cluster(log.topology, folder)
         cluster = manager.__enter__()
         made.append(manager)
-        scene = make_scene(cluster, folder, "web")
-        cluster.log.switch(None)  # asking the owner wrote a state
+        scene = make_context(cluster, folder, "web")
+        cluster.log.switch(None)  # querying the owner recorded a state event
         for event in log.events:
             cluster.log.emit(event)
         return scene

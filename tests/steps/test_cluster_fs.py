@@ -1,4 +1,4 @@
-"""The steps of cluster file systems, green and red."""
+"""The steps of cluster file systems, passing and failing."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.steps import cluster_fs
-from tests.fakes import make_cluster, make_scene
+from tests.fakes import make_cluster, make_context
 from tests.judge import logs
 from tests.judge.logs import A, B
 from tests.steps.colours import green, red
@@ -17,7 +17,7 @@ BOTH = [[1, A, 1], [2, B, 1]]
 
 @pytest.fixture
 def farm(tmp_path):
-    """A scene on two nodes that write to one ledger, both well; its ``read`` is what is read through each."""
+    """Return a context with two healthy nodes that append to one workload. ``read`` holds the records of each node."""
     class Client:
         services = ("web",)
 
@@ -27,7 +27,7 @@ def farm(tmp_path):
                     "service": service, "sent_ns": scene.clock.now_ns(), "from": node, "to": node, "records": records})
 
     with make_cluster(logs.farm(), tmp_path) as cluster:
-        scene = make_scene(cluster, tmp_path, "web")
+        scene = make_context(cluster, tmp_path, "web")
         scene.read = {A: BOTH, B: BOTH}
         cluster.append_client = Client()
         for node in (A, B):
@@ -57,9 +57,9 @@ def lose(scene, seconds_ago=0.0):
     said(scene, A, "quorum", seconds_ago, quorate=True, members=[A])
 
 
-def test_nobody_is_the_active_one(farm):
+def test_no_node_is_the_active_one(farm):
     assert [farm.node(words) for words in (FIRST, "the second node", "the storage host")] == [A, B, logs.SAN]
-    with pytest.raises(ClusterError, match="is no node here"):
+    with pytest.raises(ClusterError, match="is not a node of this topology"):
         farm.node("the active node")
 
 
@@ -86,7 +86,7 @@ def test_written_again(farm):
 
 
 def test_written_again_after_a_fault_was_healed(farm):
-    """The loss was before that; what was written before the healing is no going on."""
+    """The loss preceded the heal. Records from before the heal do not count."""
     lose(farm, 3)
     farm.moments.mark_fault()
     red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01: not within")
@@ -98,7 +98,7 @@ def test_written_again_after_a_fault_was_healed(farm):
     red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="rs-01 to lose another node: not within")
 
 
-def test_what_is_written_again_after_fencing_by_hand(farm):
+def test_written_again_after_manual_fencing(farm):
     lose(farm, 2)
     farm.moments.mark_fault()
     farm.run.log.record("fault", None, "fault.begin", {"id": 2, "fault": "manual-fencing", "targets": [B],
@@ -114,12 +114,12 @@ def test_frozen(farm):
         green(cluster_fs.frozen, farm, "web", FIRST, "0.2")
 
 
-def test_what_is_written_is_not_frozen(farm):
+def test_node_that_writes_is_not_frozen(farm):
     farm.clock.soon(4.9, write, farm, A)
     red(cluster_fs.frozen, farm, "web", FIRST, "5", match="web is not frozen on rs-01: record .* was acknowledged")
 
 
-def test_what_was_written_while_the_lock_manager_heard_of_the_loss_has_frozen(farm):
+def test_writes_before_the_lock_manager_reacts_are_allowed(farm):
     lose(farm)
     farm.clock.soon(0.1, lambda: write(farm, A))
     farm.clock.soon(1.1, write, farm, A, False)
@@ -127,12 +127,12 @@ def test_what_was_written_while_the_lock_manager_heard_of_the_loss_has_frozen(fa
         green(cluster_fs.frozen, farm, "web", FIRST, "0.2")
 
 
-def test_what_nobody_tried_to_write_has_not_frozen(farm):
+def test_freeze_needs_a_write_attempt(farm):
     write(farm, B, ok=False)
-    red(cluster_fs.frozen, farm, "web", FIRST, "0.1", match="no record was given to rs-01")
+    red(cluster_fs.frozen, farm, "web", FIRST, "0.1", match="no record was sent to rs-01")
 
 
-def test_a_node_that_does_not_answer_is_dead_and_not_frozen(farm):
+def test_unresponsive_node_is_not_frozen(farm):
     farm.clock.soon(0.05, write, farm, A, False)
     red(cluster_fs.frozen, farm, "web", FIRST, "0.2", match="web answered by rs-01")
 

@@ -1,4 +1,4 @@
-"""DRBD's sentences, green and red."""
+"""The DRBD steps, passing and failing."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ import pytest
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.model.load import load_topology
 from fenceline.steps import drbd
-from tests.fakes import make_cluster, make_scene
-from tests.steps.colours import green, promise, red
+from tests.fakes import make_cluster, make_context
+from tests.steps.colours import green, invariant_holds, red
 
 A, B = "the active node", "the standby"
 
@@ -16,7 +16,7 @@ A, B = "the active node", "the standby"
 @pytest.fixture
 def replicas(tmp_path):
     with make_cluster(load_topology("ledger-drbd"), tmp_path) as made:
-        yield make_scene(made, tmp_path, "ledger")
+        yield make_context(made, tmp_path, "ledger")
 
 
 @pytest.fixture
@@ -28,7 +28,7 @@ def says(replicas):
 
 @pytest.fixture
 def ledger(replicas):
-    """Appends records; ``there`` are those that are read back."""
+    """Append records. ``there`` lists those that are read back."""
     class Client:
         services = ("ledger",)
         names_in: tuple = ()
@@ -37,7 +37,7 @@ def ledger(replicas):
         def read_back(self, service):
             replicas.run.log.record("client", None, "ledger.read", {
                 "service": service, "sent_ns": replicas.clock.now_ns(), "from": "node2",
-                "records": [[number, "node1", number] for number in self.names_in]})
+                "records": [[number, "node1", number] for number in self.there]})
             return self.is_read
 
         def append(self, number, node):
@@ -54,16 +54,16 @@ def test_both_replicas_are_the_same(replicas):
     red(drbd.in_sync, replicas, "r0", "0.2", match="both replicas of r0 to be up to date")
 
 
-def test_a_split_brain_is_told(replicas, says):
+def test_split_brain_is_reported(replicas, says):
     says("drbd.helper", "node1", helper="fence-peer", status=None)
-    red(drbd.split_brain_reported, replicas, "r0", "0.1", match="DRBD telling of a split brain of r0: not within")
-    green(promise("no split brain"), replicas)
+    red(drbd.split_brain_reported, replicas, "r0", "0.1", match="DRBD reporting a split brain of r0: not within")
+    green(invariant_holds("no split brain"), replicas)
     says("drbd.helper", "node1", helper="split-brain", status=None)
     green(drbd.split_brain_reported, replicas, "r0", "5")
-    red(promise("no split brain"), replicas, match="the replicas of r0 had two histories")
+    red(invariant_holds("no split brain"), replicas, match="the replicas of r0 had diverged")
 
 
-def test_who_is_primary(replicas, says):
+def test_primary_role(replicas, says):
     says("drbd.role", "node1", role="Primary")
     says("drbd.role", "node2", role="Secondary")
     red(drbd.becomes_primary, replicas, B, "r0", "0.1", match="node2 primary of r0: not within")
@@ -83,28 +83,28 @@ def test_an_outdated_replica(replicas, says):
 def test_lost_at_most(replicas, ledger):
     for number in (1, 2, 3):
         ledger.append(number, "node1")
-    ledger.names_in = (1, 2, 3)
+    ledger.there = (1, 2, 3)
     green(drbd.lost_at_most, replicas, "0", "ledger")
-    ledger.names_in = (1,)
+    ledger.there = (1,)
     red(drbd.lost_at_most, replicas, "1", "ledger", match="2 acknowledged records of ledger are lost, at most 1")
-    # few enough, and still more than protocol C allows
+    # within the step's limit, but more than protocol C allows
     red(drbd.lost_at_most, replicas, "2", "ledger", match="protocol C may lose none")
     ledger.is_read = False
     red(drbd.lost_at_most, replicas, "2", "ledger", match="could not be read")
 
 
-def test_whose_records_are_lost(replicas, ledger):
+def test_writer_of_lost_records(replicas, ledger):
     ledger.append(1, "node1")
     ledger.append(2, "node2")
-    ledger.names_in = (1, 2)
+    ledger.there = (1, 2)
     red(drbd.lost_by, replicas, "ledger", B, match="no acknowledged record of ledger is lost")
-    ledger.names_in = (1,)
+    ledger.there = (1,)
     green(drbd.lost_by, replicas, "ledger", B)
-    ledger.names_in = ()
+    ledger.there = ()
     red(drbd.lost_by, replicas, "ledger", B, match="some were acknowledged by node1")
 
 
-def test_what_is_waited_for(replicas, says):
+def test_waiting_steps(replicas, says):
     says("drbd.oos", "node1", kib=16)
     drbd.is_behind(replicas, "4", "0.1")
     with pytest.raises(FaultError, match="a replica to be 5 blocks behind"):
@@ -120,6 +120,6 @@ def test_what_is_waited_for(replicas, says):
         drbd.is_secondary(replicas, A, "r0", "0.1")
 
 
-def test_a_split_brain_that_nobody_forced_is_repaired_too(replicas):
+def test_split_brain_that_was_not_injected_is_repaired_too(replicas):
     drbd.split_brain_repaired(replicas, "r0", B)
     assert "--discard-my-data" in replicas.cluster.session("node2").commands[-1]

@@ -10,7 +10,7 @@ import pytest
 from fenceline.core.clock import Flag
 from fenceline.core.errors import MachineError
 from fenceline.machines.virtual.clock import VirtualClock
-from tests.clocks import PATIENCE
+from tests.clocks import WAIT_TIMEOUT_S
 
 
 @pytest.fixture
@@ -114,7 +114,7 @@ def test_ending_the_simulation_releases_waiters_and_stops_time(clock):
     thread = clock.thread(lambda: clock.sleep(100), "sleeper")
     clock.sleep(1)
     clock.end()
-    threading.Thread.join(thread, PATIENCE)
+    threading.Thread.join(thread, WAIT_TIMEOUT_S)
     assert not threading.Thread.is_alive(thread)
     clock.sleep(5)
     assert clock.now() == 1

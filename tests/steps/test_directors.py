@@ -1,0 +1,84 @@
+"""Real servers behind a director."""
+
+from __future__ import annotations
+
+from fenceline.model.load import load_topology
+from fenceline.steps import assertions
+from fenceline.steps import directors
+from tests.fakes import make_cluster, make_context
+from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
+
+
+def test_all_answered(stage, reply):
+    with keep(stage, reply, None, ok=False):
+        red(directors.all_answered, stage, "web", SOON, match="web to answer every client: not within 0.2 s")
+    fault_was(stage, 0)
+    with keep(stage, reply, "rs-02"):
+        green(directors.all_answered, stage, "web", SOON)
+        fault_was(stage, 0)
+        with keep(stage, reply, None, ok=False, kind="reply.routed"):  # must not pass merely because those clients were ignored
+            red(directors.all_answered, stage, "web", SOON, match="web to answer every client: not within 0.2 s")
+
+
+def test_all_answered_waits_for_the_last_request(stage, reply):
+    """A client times out after a second, so its last failure is not logged yet at the deadline."""
+    fault_was(stage, 0)
+    with keep(stage, reply, "rs-02"), keep(stage, reply, None, ok=False, asked=1.0):
+        red(directors.all_answered, stage, "web", SOON, match="web to answer every client: not within 0.2 s")
+
+
+def test_only_answers(stage, reply):
+    with keep(stage, reply, "rs-02"):
+        green(directors.only_answers, stage, B, "web", "5")
+        reply("rs-01")  # before the step began
+        green(directors.only_answers, stage, B, "web", "5")
+    with keep(stage, reply, "rs-01"):
+        red(directors.only_answers, stage, B, "web", "5", match="web was answered by another machine than rs-02")
+
+
+def test_silence_is_no_answer(stage):
+    red(directors.only_answers, stage, B, "web", "0.05", match="web answered by rs-02")
+
+
+def test_director_answers_if_it_has_the_vip(tmp_path):
+    """The replies come from a real server or from an NFS server's client, so the step could never pass otherwise."""
+    with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
+        scene = make_context(cluster, tmp_path, "web")
+        red(directors.machine_answers, scene, B, "web", SOON, match="web answered by way of lb2: not within")
+        cluster.log.record("guest", "lb2", "address", {"ip": "192.168.70.200", "device": "eth1", "present": True})
+        cluster.log.record("client", "www1", "reply", {"service": "web", "ok": True, "from": "www1", "status": 200,
+                                                       "sent_ns": scene.clock.now_ns(), "error": None})
+        green(directors.machine_answers, scene, B, "web", "5")
+        red(directors.only_answers, scene, B, "web", "0.05", match="lb2 does not have 192.168.70.200")
+
+
+def test_resumed_director_still_has_the_vip(tmp_path):
+    """A director that resumes and serves again never adds the address anew. "relocates to" must still pass."""
+    with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
+        scene = make_context(cluster, tmp_path, "web")
+
+        def happens(kind, node, **data):
+            cluster.log.record("test", node, kind, data)
+
+        def has(node, present):
+            happens("address", node, ip="192.168.70.200", device="eth1", present=present)
+            happens("reply", "www1", service="web", ok=True, status=200, sent_ns=scene.clock.now_ns(), error=None,
+                    **{"from": "www1"})
+        happens("address", "lb1", ip="192.168.70.200", device="eth1", present=True)
+        happens("power.paused", "lb1")
+        red(assertions.relocates, scene, "web", A, SOON, match="web answered by way of lb1: not within")
+        has("lb2", True)
+        green(assertions.relocates, scene, "web", B, "5")
+        red(assertions.relocates, scene, "web", A, SOON)
+        happens("power.resumed", "lb1")
+        has("lb2", False)
+        green(assertions.relocates, scene, "web", A, "5")
+
+
+def test_machine_answers(stage, reply):
+    reply("rs-01")
+    reply("rs-02", asked=60)
+    reply("rs-02", ok=False)
+    red(directors.machine_answers, stage, B, "web", SOON, match="web answered by rs-02: not within")
+    reply("rs-02")
+    green(directors.machine_answers, stage, B, "web", "5")

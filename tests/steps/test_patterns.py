@@ -1,0 +1,306 @@
+"""Each step text of the features matches exactly one definition, and its arguments are converted correctly."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+from pytest_bdd.feature import get_feature
+from pytest_bdd.steps import step_function_context_registry
+
+from fenceline.core.errors import ClusterError, FaultError
+from fenceline.machines.protocol import Power
+from fenceline.scenario.feature_checks import step_problems, title_problems
+from fenceline.steps import actions, faults, preconditions  # noqa: F401 - importing a module registers its steps
+from fenceline.steps.scheduling import step_for
+from fenceline.steps.patterns import phrase
+
+FEATURES = Path(__file__).parents[2] / "features"
+FILES = sorted(FEATURES.rglob("*.feature"))
+
+
+def contexts():
+    found = {id(context): context for context in step_function_context_registry.values()}.values()
+    return [context for context in found if context.step_func.__module__.startswith("fenceline.steps.")]
+
+
+def takers(sentence: str, kind: str) -> set[str]:
+    return {context.step_func.__name__ for context in contexts()
+            if context.type in (None, kind) and context.parser.is_matching(sentence)}
+
+
+@pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
+def test_every_step_of_the_features_matches_one_definition(path):
+    feature = get_feature(str(path.parent), path.name)
+    assert feature.scenarios
+    assert list(step_problems(path, feature)) == []
+    assert list(title_problems(path)) == []
+
+
+def test_there_are_features():
+    assert len(FILES) >= 7
+
+
+@pytest.mark.parametrize(("sentence", "kind", "taker"), [
+    ("nobody is fenced", "then", "nobody_fenced"),
+    ("nobody is fenced for 8 seconds", "then", "nobody_fenced_for"),
+    ("the active node is fenced within 20 seconds", "then", "is_fenced"),
+    ("the active node is fenced within 1 second", "then", "is_fenced"),
+    ("somebody is fenced within 20 seconds", "then", "somebody_fenced"),
+    ("the active node is not fenced for 2.5 seconds", "then", "is_not_fenced"),
+    ('"web" answers within 3 seconds', "then", "answers"),
+    ('"web" does not answer for 3 seconds', "then", "stays_down"),
+    ('"web" stops answering within 3 seconds', "then", "stops_answering"),
+    ('the active node stops "web" within 3 seconds', "then", "node_stops"),
+    ("the power of the active node is cut", "when", "power-off"),
+    ("as many of the packets on the heartbeat network are dropped as the cluster tolerates", "when",
+     "as_many_dropped_as_tolerated"),
+    ("the storage network of node rs-01 is cut", "when", "network-cut"),
+    ("the ping node client answers no ping", "when", "ping-lost"),
+    ('the ping node "client" answers no ping', "when", "ping-lost"),
+    ('the network "storage" of node rs-01 is cut', "when", "network-cut"),
+    ("all networks of the active node are cut", "when", "network-cut"),
+    ("the storage network of node rs-01 is restored", "when", "heal network-cut"),
+    ("the heartbeat network of the active node is cut for 2 seconds", "when", "cut_for_a_while"),
+    ("the cluster has recovered within 9 seconds", "when", "has_recovered"),
+    ("the cluster has recovered within 9 seconds", "then", "has_recovered"),
+    ("the fencing device of the standby does not answer", "given", "fence-device-dead"),
+    ('the topology "x" is up and "web" is answering', "given", "topology_is_up"),
+    ('the topology "x" is up and "web" is answering, with', "given", "changed_topology_is_up"),
+    ("failed actions are cleaned up", "when", "cleaned_up"),
+    ("the standby has lost sight of the active node within 10 seconds", "when", "lost_sight"),
+])
+def test_text_matches_the_expected_step(sentence, kind, taker):
+    assert takers(sentence, kind) == {taker}
+
+
+@pytest.mark.parametrize(("sentence", "kind"), [
+    ("the active node is fenced", "then"),
+    ("the active node is fenced within 20 s", "then"),
+    ("the active node is fenced within soon seconds", "then"),
+    ("the active node is fenced within -1 seconds", "then"),
+    ("the active node is fenced within 20 seconds or so", "then"),
+    ("the active node is not fenced", "then"),
+    ("nobody is fenced at all", "then"),
+    ("the beat network of the active node is cut", "when"),
+    ("the power of the active node is cut", "then"),
+    ("the active node is fenced within 20 seconds", "when"),
+    ("web answers within 3 seconds", "then"),
+])
+def test_invalid_text_matches_no_step(sentence, kind):
+    assert takers(sentence, kind) == set()
+
+
+def test_step_patterns_do_not_overlap():
+    """Each pattern, once filled in, matches only its own step."""
+    words = {"<node>": "the active node", "<other>": "the standby", "<seconds>": "5 seconds", "<service>": '"web"',
+             "<network>": 'network "ring-a"'}
+    for context in contexts():
+        sentence = _filled(context.parser.name, words)
+        assert takers(sentence, context.type or "given") == {context.step_func.__name__}, sentence
+
+
+def _filled(pattern: str, words: dict[str, str]) -> str:
+    for word, value in words.items():
+        taken = re.escape(phrase(word).name.removesuffix("$"))
+        pattern = re.sub(taken.replace(re.escape(word), r"<\w+>"), lambda _, value=value: value, pattern)
+    pattern = re.sub(r'\(\?P<\w+>\[\^"\]\+\)', "x", pattern)                           # anything in quotes
+    pattern = re.sub(r"\(\?P<\w+>\\d\+(\(\?:\\\.\\d\+\)\?)?\)", "10", pattern)  # a number
+    pattern = re.sub(r"\(\?P<\w+>(\[a-z\]\[A-Za-z0-9-\]\*|\[a-z-\]\+)\)", "one-word", pattern)    # a name
+    pattern = re.sub(r"\(\?P<\w+>([a-z-]+)(\|[a-z-]+)+\)", r"\1", pattern)              # a choice
+    pattern = re.sub(r"\(\?P<\w+>(\.|\[\^:\])\+\)", "so be it", pattern)                  # anything
+    return pattern.replace("seconds?", "seconds").replace('"?', "").removesuffix("$")
+
+
+@pytest.mark.parametrize(("words", "node", "seconds"), [
+    ("the active node is fenced within 20 seconds", "the active node", "20"),
+    ("node rs-01 is fenced within 1.5 seconds", "node rs-01", "1.5"),
+    ('the node "rs-01" is fenced within 1 second', 'the node "rs-01"', "1"),
+    ("the node that holds the VIP is fenced within 3 seconds", "the node that holds the VIP", "3"),
+    ("the second standby is fenced within 3 seconds", "the second standby", "3"),
+    ("the node that serves now is fenced within 3 seconds", "the node that serves now", "3"),
+    ('the node that serves "web" now is fenced within 3 seconds', 'the node that serves "web" now', "3"),
+    ("the member with the connection to node web-1 is fenced within 3 seconds",
+     "the member with the connection to node web-1", "3"),
+])
+def test_arguments_are_parsed(words, node, seconds):
+    assert phrase(r"<node> is fenced within <seconds>").parse_arguments(words) == {"node": node, "seconds": seconds}
+
+
+# -- faults that When steps inject ---------------------------------------------------------------------------------
+
+
+@pytest.fixture
+def injected(stage, monkeypatch):
+    """Record injections and heals without performing them."""
+    done = []
+    monkeypatch.setattr(stage.faults, "inject", lambda name, **parameters: done.append(("inject", name, parameters)))
+    monkeypatch.setattr(stage.faults, "heal_any", lambda wanted: done.extend(("heal", *one) for one in wanted))
+    return done
+
+
+NETWORKS = ("heartbeat", "service", "storage", "management")
+SENTENCES = {
+    "the storage network of the standby is cut": ("inject", "network-cut", {"node": "rs-02", "networks": ("storage",)}),
+    'the network "heartbeat" of the active node is cut': (
+        "inject", "network-cut", {"node": "rs-01", "networks": ("heartbeat",)}),
+    "all networks of the active node are cut": ("inject", "network-cut", {"node": "rs-01", "networks": NETWORKS}),
+    "the networks of the active node are restored": ("heal", "network-cut", {"node": "rs-01"}),
+    "the power of the active node is cut": ("inject", "power-off", {"node": "rs-01"}),
+    "the active node is switched on": [
+        ("heal", name, {"node": "rs-01"}) for name in ("panic", "power-off", "shutdown")],
+    "the active node panics": ("inject", "panic", {"node": "rs-01"}),
+    "the active node hangs": ("inject", "hang", {"node": "rs-01"}),
+    "the active node wakes up": ("heal", "hang", {"node": "rs-01"}),
+    "12.5 % of the packets on the heartbeat network are dropped": (
+        "inject", "packet-drop", {"network": "heartbeat", "percent": 12.5}),
+    "the CPU of the active node is overloaded for 60 seconds": (
+        "inject", "cpu-overload", {"node": "rs-01", "seconds": 60.0}),
+    'the daemon "corosync" is killed on the standby': (
+        "inject", "daemon-kill", {"node": "rs-02", "daemon": "corosync"}),
+    'all processes of the daemon "corosync" are killed on the standby': (
+        "inject", "daemon-kill", {"node": "rs-02", "daemon": "corosync", "processes": "all"}),
+    'the process of "web" is killed': ("inject", "service-kill", {"node": "rs-01", "service": "web"}),
+    '"web" is moved to the standby': ("inject", "move", {"service": "web", "node": "rs-02"}),
+    "the active node is put into standby": ("inject", "standby", {"node": "rs-01"}),
+    "the active node is taken out of standby": ("heal", "standby", {"node": "rs-01"}),
+    "the fencing device of the active node stops answering": ("inject", "fence-device-dead", {"node": "rs-01"}),
+}
+
+
+@pytest.mark.parametrize("sentence", SENTENCES)
+def test_step_injects_or_heals_the_expected_fault(stage, injected, sentence):
+    context = next(context for context in contexts()
+                   if context.type == "when" and context.parser.is_matching(sentence))
+    context.step_func(stage, **context.parser.parse_arguments(sentence))
+    meant = SENTENCES[sentence]
+    assert injected == (meant if isinstance(meant, list) else [meant])
+
+
+def test_unmet_wait_is_not_a_cluster_failure(stage):
+    stage.run.log.record("guest", "rs-02", "quorum", {"quorate": True, "members": ["rs-01", "rs-02"]})
+    with pytest.raises(FaultError, match="rs-02 to lose sight of rs-01"):
+        actions.lost_sight(stage, "the standby", "the active node", "0.1")
+    stage.run.log.record("guest", "rs-02", "quorum", {"quorate": True, "members": ["rs-02"]})
+    actions.lost_sight(stage, "the standby", "the active node", "0.1")
+
+
+def test_heal_all_heals_or_names_the_failures(stage):
+    stage.moments.last_fault_ns = 0
+    stage.faults.inject("standby", node="rs-01")
+    began = stage.clock.now_ns()
+    actions.all_healed(stage)
+    assert stage.cluster.faults.active == [] and stage.moments.last_fault_ns > began
+    stage.faults.inject("network-cut", node="rs-01", networks=("storage",))
+    stage.cluster.machines["rs-01"].stuck = "link"
+    with pytest.raises(ClusterError, match="could not be healed: network-cut: the cables of rs-01 in storage"):
+        actions.all_healed(stage)
+
+
+def test_only_matching_faults_are_healed(stage):
+    stage.faults.inject("network-cut", node="rs-01", networks=("storage",))
+    stage.faults.inject("network-cut", node="rs-02", networks=("storage",))
+    stage.faults.heal("network-cut", node="rs-01")
+    assert [active.fault.node for active in stage.cluster.faults.active] == ["rs-02"]
+    with pytest.raises(ClusterError, match="no fault network-cut is active, so there is nothing to heal"):
+        stage.faults.heal("network-cut", node="rs-01")
+
+
+@pytest.mark.parametrize("why", ["power-off-several", "shutdown", "fence"])
+def test_switch_on_works_for_any_cause_of_power_off(stage, why):
+    machine = stage.cluster.machine("rs-01")
+
+    def tick() -> None:
+        if machine.power() is Power.ON:
+            stage.run.log.record("guest", "rs-01", "tick", {})
+    with stage.clock.every(0.25, tick):
+        if why == "power-off-several":
+            stage.faults.inject(why, nodes=("rs-01", "rs-02"))
+        elif why == "shutdown":
+            stage.clock.soon(0.1, machine.power_off, why)
+            stage.faults.inject(why, node="rs-01")
+        else:
+            machine.power_off(why)
+        switch_on = step_for(stage, "the active node is switched on")
+        switch_on()
+        assert machine.power() is Power.ON
+        switch_on()  # the node is already on
+
+
+def test_switching_on_a_node_that_was_never_off_is_an_error(stage):
+    with pytest.raises(ClusterError, match="is active, so there is nothing to heal"):
+        step_for(stage, "the standby is switched on")()
+
+
+def test_one_component_is_started_where_all_were_stopped(stage):
+    step_for(stage, "corosync is started again on the standby")()
+    assert stage.cluster.session("rs-02").commands == [["systemctl", "start", "corosync.service"]]
+
+
+def test_deadlines_start_before_the_injection(stage):
+    stage.moments.last_fault_ns = 0
+    began = stage.clock.now_ns()
+    active = stage.faults.inject("standby", node="rs-01")
+    assert began <= stage.moments.last_fault_ns <= active.begun_ns
+
+
+# -- Given ---------------------------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("text", ["a: [1", "- 1", "just words", ""])
+def test_topology_changes_must_be_a_mapping(stage, text):
+    with pytest.raises(FaultError, match="the changes to topology 'web-iscsi' are not"):
+        preconditions.changed_topology_is_up(stage, "web-iscsi", "web", text)
+
+
+def test_expectation_is_recorded_or_refused(stage):
+    preconditions.violation_expected(stage, "single mount")
+    preconditions.violation_allowed(stage, "one instance")
+    preconditions.outage_expected(stage, "web", "so be it")
+    assert [event.data for event in stage.run.log.events() if event.kind == "expect"] == [
+        {"break": "single mount"}, {"break": "one instance", "always": False}, {"outage": "web", "why": "so be it"}]
+    for step in (preconditions.violation_expected, preconditions.violation_allowed):
+        with pytest.raises(FaultError, match="no promise 'peace'; there are .*single mount"):
+            step(stage, "peace")
+
+
+def test_bring_up_changes_the_topology_and_knows_the_roles(stage, monkeypatch):
+    stage._cluster = None
+    with pytest.raises(ClusterError, match="needs a Given step"):
+        _ = stage.cluster
+    got = []
+
+    def acquire(topology, begin, consoles, seed):
+        got.append(topology)
+        begin()
+        return cluster
+    pool = stage.pool
+    cluster = pool._cluster
+    monkeypatch.setattr(pool, "acquire", acquire)
+    preconditions.changed_topology_is_up(stage, "web-iscsi", "web", "fencing: {delay: {rs-01: 4s, rs-02: 4s}}")
+    assert got[0].fencing.delay == {"rs-01": 4.0, "rs-02": 4.0}
+    assert got[0].stack.token == 1.0  # other settings are unchanged
+    assert [event.kind for event in stage.run.log.events()][-1] == "ready"
+    with pytest.raises(ClusterError, match="has no service 'mail'; it has web"):
+        preconditions.topology_is_up(stage, "web-iscsi", "mail")
+
+
+def test_second_standby_role(tmp_path):
+    from fenceline.model.load import load_topology
+    from tests.fakes import make_cluster, make_context
+    with make_cluster(load_topology("web-iscsi-3"), tmp_path) as cluster:
+        scene = make_context(cluster, tmp_path, "webservice")
+        assert [scene.node(words) for words in ("the active node", "the standby", "the second standby")] == [
+            "node1", "node2", "node3"]
+        cluster.owners["webservice"] = "node2"
+        scene._assign_roles(cluster.topology, "webservice")
+        assert [scene.node(words) for words in ("the active node", "the standby")] == ["node2", "node1"]
+        assert cluster.machines["node1"].power() is Power.ON
+
+
+def test_tolerated_loss_follows_from_the_corosync_settings(stage, monkeypatch):
+    asked = []
+    monkeypatch.setattr(stage.faults, "inject", lambda name, **parameters: asked.append((name, parameters)))
+    actions.as_many_dropped_as_tolerated(stage, "heartbeat network")
+    assert asked == [("packet-drop", {"network": "heartbeat", "percent": 1.1})]
