@@ -1,2 +1,1 @@
-"""Nothing but the root of what pytest collects: the plugin is fenceline.plugin (see pyproject.toml), and it brings the
-steps."""
+"""Marks pytest's root folder. The plugin ``fenceline.plugin`` (see pyproject.toml) provides the steps and fixtures."""

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# R4 without shared storage: DRBD with both nodes primary, one GFS2 on it, mounted and written to by both.
+# GFS2 on dual-primary DRBD, without shared storage. Both nodes mount it and write to it.
 name: gfs2-drbd
 description: Two nodes; a ledger on GFS2 (DLM) on dual-primary DRBD, active on both; Pacemaker, fence_ipmilan
 
@@ -15,7 +15,7 @@ networks:
 
 storage:
   drbd:
-    # a primary that loses its peer waits until that one is fenced, as GFS2 does
+    # Like GFS2, a primary that loses its peer waits until the peer is fenced.
     - {name: shared, size: 128M, filesystem: gfs2, protocol: C, dual_primary: true, fencing: resource-and-stonith,
        timeout: 2s, connect_int: 3s, ping_int: 3s, resync_rate: 20M}
 
@@ -23,7 +23,7 @@ stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: two_node, without_quorum: freeze}
-  dlm: {post_join_delay: 3s}  # the 30 s of its own are for clusters whose nodes start one by one
+  dlm: {post_join_delay: 3s}  # the default of 30 s is for nodes that start one by one
 
 fencing:
   method: ipmi

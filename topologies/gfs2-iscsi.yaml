@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# R4: both nodes mount one GFS2 and write to one ledger on it; whoever loses the other freezes until it is fenced.
+# Both nodes mount one GFS2 and append to one file. A node that loses its peer freezes until the peer is fenced.
 name: gfs2-iscsi
 description: Two nodes and a storage host; a ledger on GFS2 (DLM) on iSCSI, active on both; Pacemaker, fence_ipmilan
 
@@ -24,7 +24,7 @@ stack:
   kind: pacemaker
   token: 1s
   quorum: {policy: two_node, without_quorum: freeze}
-  dlm: {post_join_delay: 3s}  # the 30 s of its own are for clusters whose nodes start one by one
+  dlm: {post_join_delay: 3s}  # the default of 30 s is for nodes that start one by one
 
 fencing:
   method: ipmi

@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
-# A highly available NFS server: the export, what the server remembers of its clients, and the address move together.
-# A machine mounts it, hard, and writes a ledger there.
+# A highly available NFS server. The export, the client state and the address move together. A client writes records to
+# a hard mount.
 name: ha-nfs
 description: Two nodes, a storage host, a client; NFS server, export on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 
@@ -36,7 +36,7 @@ services:
   nfs:
     group:
       - {kind: filesystem, lun: data, mountpoint: /srv/nfs}
-      # a look at it takes the agent a second of CPU here
+      # Each monitor operation costs the resource agent a second of CPU time.
       - {kind: daemon, name: nfs-server, monitor: 5s}
       - {kind: export}
       - {kind: vip, address: 192.168.72.244}

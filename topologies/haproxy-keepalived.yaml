@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# R8, with HAProxy in the place of IPVS: the proxy runs on both directors, keepalived moves the address.
+# A load balancer pair. HAProxy runs on both directors, and keepalived moves the address.
 name: haproxy-keepalived
 description: Two directors with HAProxy and two real servers; VIP by VRRP, preempting, multicast; keepalived
 

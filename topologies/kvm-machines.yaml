@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
-# R3 in full: OCFS2 on all hosts (DLM, Pacemaker's stack), and on it the disk images of virtual machines that are cluster
-# resources. If a host fails, its machines start elsewhere; one that is moved goes on running meanwhile.
+# Virtual machines as cluster resources, with their disk images on OCFS2 (DLM, Pacemaker). If a host fails, its machines
+# start on another host. A planned move is a live migration.
 name: kvm-machines
 description: Two hosts and a storage host; OCFS2 (DLM) on iSCSI on both, a virtual machine each; Pacemaker, fence_ipmilan
 
@@ -26,7 +26,7 @@ stack:
   token: 1s
   quorum: {policy: two_node, without_quorum: freeze}
   dlm: {post_join_delay: 3s}
-  operation_defaults: {timeout: 90s}             # for the moves, too: as VirtualDomain's own description advises
+  operation_defaults: {timeout: 90s}             # also for migrations, as VirtualDomain's metadata advises
 
 fencing:
   method: ipmi
@@ -37,11 +37,11 @@ services:
   images:
     active: all
     group:
-      # OCFS2 has no barriers by default: what the target's cache held would be lost with its power
+      # OCFS2 has no barriers by default, so a power cut would lose the target's cached writes.
       - {kind: filesystem, lun: images, mountpoint: /srv/images, monitor_depth: 0, options: barrier=1}
   guest-1:
     group:
-      - {kind: vip, address: 192.168.87.201}     # the machine's own
+      - {kind: vip, address: 192.168.87.201}     # the virtual machine's address
       - {kind: daemon, name: ledger, agent: "ocf:heartbeat:VirtualDomain", document_root: /srv/images, port: 8081,
          monitor: 10s, extra: &machine {meta: {allow-migrate: true},
                                         operations: {start: {timeout: 90s}, stop: {timeout: 90s}}}}

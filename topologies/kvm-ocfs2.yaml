@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
-# R3 as far as it goes without nested virtualisation: OCFS2 on all hosts (DLM, Pacemaker's stack), and on it the roots of
-# containers that are cluster resources: if a host fails, its containers start elsewhere.
+# Containers as cluster resources, with their root directories on OCFS2 (DLM, Pacemaker). If a host fails, its
+# containers start on another host. Unlike kvm-machines, this needs no nested virtualisation.
 name: kvm-ocfs2
 description: Two hosts and a storage host; OCFS2 (DLM) on iSCSI on both, a container each; Pacemaker, fence_ipmilan
 
@@ -36,7 +36,7 @@ services:
   images:
     active: all
     group:
-      # OCFS2 has no barriers by default: what the target's cache held would be lost with its power
+      # OCFS2 has no barriers by default, so a power cut would lose the target's cached writes.
       - {kind: filesystem, lun: images, mountpoint: /srv/images, monitor_depth: 0, options: barrier=1}
   guest-1:
     group:

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# Two nodes without shared storage: the ledger is on DRBD 8.4, mirrored synchronously (protocol C).
+# Two nodes without shared storage. The records are on DRBD 8.4, replicated synchronously (protocol C).
 name: ledger-drbd
 description: Two nodes; a ledger on ext4 on DRBD (protocol C), VIP; Pacemaker, fence_ipmilan
 
@@ -15,7 +15,7 @@ networks:
 
 storage:
   drbd:
-    # the times of drbd.conf's defaults would be 6, 10 and 10 s
+    # The defaults of drbd.conf are 6, 10 and 10 s.
     - {name: r0, size: 64M, filesystem: ext4, protocol: C, resync_rate: 10M, timeout: 2s, connect_int: 3s,
        ping_int: 3s}
 
@@ -36,5 +36,5 @@ services:
       - {kind: vip, address: 192.168.75.244}
       - {kind: daemon, name: ledger, agent: "ocf:fenceline:ledger"}
     domain: {nodes: [node1, node2], ordered: true, failback: false}
-    # the node that was shot is back within 3 s here, and its start holds up the group's
+    # A fenced node reboots within 3 s here, and its rejoining delays the start of the group.
     failover_budget: 45s

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# web-iscsi with a daemon that writes: every record is on the shared disk before it is acknowledged.
+# web-iscsi with an application that writes. Every record is on the shared disk before it is acknowledged.
 name: ledger-iscsi
 description: Two nodes and a storage host; a ledger on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# R8: a front-end load balancer pair, keepalived with IPVS (direct routing), and two web servers behind it.
+# A load balancer pair, keepalived with IPVS (direct routing), in front of two web servers.
 name: lvs-keepalived
 description: Two directors and two real servers; VIP by VRRP, IPVS with health checks; keepalived
 

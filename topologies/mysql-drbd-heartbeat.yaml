@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
-# R5: a MySQL pair as its author had it: heartbeat with haresources, DRBD with protocol C and a shared secret, a ping
-# group with ipfail, no STONITH; no fail-back, so that one failure is not two outages.
+# A classic MySQL pair: Heartbeat with haresources, DRBD with protocol C and a shared secret, a ping group with ipfail,
+# and no STONITH. Failback is off, so that one failure does not cause two outages.
 name: mysql-drbd-heartbeat
 description: Two nodes; MariaDB on ext3 on DRBD (protocol C), VIP; heartbeat (haresources), ping group, no fencing
 
@@ -36,7 +36,7 @@ fencing:
 services:
   mysql:
     group:
-      # R5: vm01 drbddisk::r Filesystem::/dev/drbd0::/data::ext3 VIP mysql
+      # In haresources: vm01 drbddisk::r Filesystem::/dev/drbd0::/data::ext3 VIP mysql
       - {kind: filesystem, drbd: r, mountpoint: /data}
       - {kind: vip, address: 192.168.63.150}
       - {kind: daemon, name: mariadb, agent: "lsb:mariadb"}

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# R5 on Pacemaker: a MySQL pair with its data on DRBD (protocol C), as it would be built today.
+# A MySQL pair on Pacemaker, with its data on DRBD (protocol C).
 name: mysql-drbd
 description: Two nodes; MariaDB on ext4 on DRBD (protocol C), VIP; Pacemaker, fence_ipmilan
 
@@ -15,8 +15,8 @@ networks:
 
 storage:
   drbd:
-    # Who is behind must not be promoted, also when the other one leaves in good order: Pacemaker is told by DRBD. The
-    # times of drbd.conf's defaults would be 6, 10 and 10 s.
+    # DRBD tells Pacemaker not to promote an outdated replica, even after the peer has left cleanly. The defaults of
+    # drbd.conf for the times are 6, 10 and 10 s.
     - {name: r, size: 256M, filesystem: ext4, protocol: C, fencing: resource-and-stonith, timeout: 2s, connect_int: 3s,
        ping_int: 3s}
 
@@ -37,5 +37,5 @@ services:
       - {kind: vip, address: 192.168.62.150}
       - {kind: daemon, name: mariadb}
     domain: {nodes: [node1, node2], ordered: true, failback: false}
-    # as in ledger-drbd: a fenced node that is back within seconds lengthens the recovery
+    # As in ledger-drbd, a fenced node that rejoins within seconds delays the recovery.
     failover_budget: 45s

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# R6: a MySQL pair with its data on an iSCSI disk, as it would be built today.
+# A MySQL pair on Pacemaker, with its data on an iSCSI disk.
 name: mysql-iscsi
 description: Two nodes and a storage host; MariaDB on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# PostgreSQL that a declaration describes (harness/fenceline/daemons/postgresql.yaml), its data on an iSCSI disk.
+# PostgreSQL with its data on an iSCSI disk. The application is declared in harness/fenceline/daemons/postgresql.yaml.
 name: pgsql-iscsi
 description: Two nodes and a storage host; PostgreSQL on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 
@@ -35,7 +35,7 @@ services:
     group:
       - {kind: filesystem, lun: data, mountpoint: /srv/pgsql}
       - {kind: vip, address: 192.168.92.150}
-      # the first start on a new disk makes its tables
+      # The first start on a new disk creates the tables.
       - {kind: resource, daemon: postgresql}
     domain: {nodes: [db-01, db-02], ordered: true, failback: false}
     failover_budget: 45s

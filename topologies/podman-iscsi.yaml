@@ -1,5 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
-# A container of Podman that a declaration describes (harness/fenceline/daemons/podman.yaml), its pages on an iSCSI disk.
+# A Podman container with its site on an iSCSI disk. The application is declared in
+# harness/fenceline/daemons/podman.yaml.
 name: podman-iscsi
 description: Two nodes and a storage host; a container of Podman on ext4 on iSCSI, VIP; Pacemaker, fence_ipmilan
 

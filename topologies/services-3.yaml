@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# Two services on three nodes, without a shared disk: what binds them to each other is said by the scenario.
+# Two services on three nodes, without a shared disk. Scenarios add the constraints between the services.
 name: services-3
 description: Three nodes, majority quorum, two web services without a shared disk; Pacemaker, fence_ipmilan
 

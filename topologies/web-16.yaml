@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# Sixteen members, as Corosync's own users have at most: what one node does, fifteen hear.
+# Sixteen members, which is about the largest Corosync cluster in common use.
 name: web-16
 description: Sixteen nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, fence_ipmilan
 
@@ -36,12 +36,12 @@ storage:
 
 stack:
   kind: pacemaker
-  # Corosync's own, without its 650 ms for each node beyond two. knet pings four times a token and wants two answers:
-  # with 12 s a member that returns is alone for six, and makes itself DC.
+  # Corosync's default, without the 650 ms for each node beyond two. knet pings four times per token timeout and needs
+  # two replies. With 12 s, a returning member would be alone for 6 s and elect itself DC.
   token: 3s
   dc_deadtime: 3s
-  join: 500ms  # by default fifteen that miss one send each other 4500 messages a second
-  # of two halves the one with rs-01 goes on
+  join: 500ms  # with the default, fifteen nodes that miss one member exchange 4500 messages a second
+  # In an even split, the half with rs-01 keeps quorum.
   quorum: {policy: majority, auto_tie_breaker: lowest}
 
 fencing:
@@ -53,6 +53,6 @@ services:
     group:
       - {kind: filesystem, lun: www, mountpoint: /srv/www}
       - {kind: vip, address: 192.168.76.244}
-      - {kind: daemon, name: nginx, every: 50ms}  # close enough, for a budget of 75 s
+      - {kind: daemon, name: nginx, every: 50ms}  # precise enough for a budget of 75 s
     domain: {nodes: [rs-01, rs-02, rs-03, rs-16], ordered: true, failback: false}
     failover_budget: 75s

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# R7: three nodes and majority quorum, two heartbeat networks; the site on an iSCSI disk.
+# Three nodes with majority quorum and two heartbeat networks. The site is on an iSCSI disk.
 name: web-iscsi-3
 description: Three nodes, majority quorum, two corosync links, a storage host; Pacemaker, fence_ipmilan
 

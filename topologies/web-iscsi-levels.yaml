@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
-# web-iscsi with a second way to fence: the BMC is tried first, but has no power when its node has none. Each node has two
-# power supplies, at two units: both outlets must be off.
+# web-iscsi with two fencing levels. The BMC is tried first, but it loses power with its node. Each node has two power
+# supplies on separate PDUs, and both outlets must be off.
 name: web-iscsi-levels
 description: Two nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, fencing levels of BMC and two PDUs
 
@@ -35,11 +35,11 @@ fencing:
   pdus:
     pdu-a: {outlets: {1: rs-01, 2: rs-02}}
     pdu-b: {outlets: {1: rs-01, 2: rs-02}}
-  # A BMC that is dead is given up after so long, not after the whole stonith-timeout.
+  # Give up on a dead BMC after this time, instead of the full stonith-timeout.
   timeout: 20s
   extra:
     ipmi: {login_timeout: 2, power_timeout: 5, pcmk_reboot_retries: 1, pcmk_off_retries: 1}
-  # In a split both shoot: who runs the service has the head start.
+  # In a split both nodes fence. The delay favours the node that runs the service.
   priority_delay: 4s
 
 services:

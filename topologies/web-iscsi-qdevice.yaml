@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# Two nodes and a quorum device: in a split the node that the device votes for goes on, the other has no quorum.
+# Two nodes and a quorum device. In a split, only the node that gets the device's vote keeps quorum.
 name: web-iscsi-qdevice
 description: Two nodes, corosync-qnetd on a third machine, a storage host; Pacemaker, fence_ipmilan
 

@@ -1,6 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# web-iscsi fenced by SBD: the node that is to go finds a pill on the shared disk, and a watchdog waits for those that
-# can no longer look.
+# web-iscsi with SBD fencing. The victim reads a poison pill from the shared disk. If it cannot, its watchdog resets it.
 name: web-iscsi-sbd
 description: Two nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, SBD over the same iSCSI target, softdog
 
@@ -29,9 +28,9 @@ stack:
 
 fencing:
   method: sbd
-  # A machine that boots faster than its pill is forgotten (msgwait, 10 s) else hears of its own fencing, and stops.
+  # Otherwise a node that boots within msgwait (10 s) learns of its own fencing and stops.
   sbd: {luns: [sbd], watchdog_timeout: 5s, delay_start: 15s}
-  # In a split both shoot. The standby has the head start: the node that was cut off with the disk loses.
+  # In a split both nodes fence. The delay favours the standby, so the node that holds the disk is fenced.
   delay: {rs-02: 2s}
   timeout: 20s
 

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# R1: two web servers with the site on an iSCSI disk, as it would be built today.
+# Two web servers on Pacemaker, with the site on an iSCSI disk.
 name: web-iscsi
 description: Two nodes and a storage host; ext4 on iSCSI, VIP, nginx; Pacemaker, fence_ipmilan
 
@@ -28,7 +28,7 @@ stack:
 fencing:
   method: ipmi
   action: reboot
-  # In a split both shoot. The standby has the head start: the node that was cut off with the disk loses.
+  # In a split both nodes fence. The delay favours the standby, so the node that holds the disk is fenced.
   delay: {rs-02: 4s}
 
 services:

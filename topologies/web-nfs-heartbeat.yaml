@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=topology.schema.json
-# R2: two web servers with the site on an NFS export that only the active one mounts; heartbeat with the
-# configuration of old (ha.cf, haresources), no STONITH, a ping node that decides for two.
+# Two web servers with the site on an NFS export that only the active node mounts. The stack is classic Heartbeat
+# (ha.cf, haresources), with a ping node as tie breaker and no STONITH.
 name: web-nfs-heartbeat
 description: Two nodes and an NFS server; export, VIP, nginx; heartbeat (haresources), ping node, no fencing
 
@@ -24,7 +24,7 @@ storage:
 
 stack:
   kind: heartbeat
-  # R2 has 1500ms, 3 and 6 s
+  # The cluster that this one is modelled on has 1500 ms, 3 s and 6 s.
   keepalive: 500ms
   warntime: 1500ms
   deadtime: 3s

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# As many machines as a farm has, with three that decide: only these vote, and each holds the connections to some others.
+# A server farm of three members and thirty remote nodes. Only the members vote, and they share the remote connections.
 name: web-remote-30
 description: Three members and thirty pacemaker_remote nodes; no shared disk; Pacemaker, fence_ipmilan
 

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# Two members and a remote node: it runs the service and has no vote; a member holds the connection to it.
+# Two members and a remote node. The remote node runs the service and has no vote. A member holds the connection to it.
 name: web-remote
 description: Two members and a pacemaker_remote node that runs the service; no shared disk; Pacemaker, fence_ipmilan
 

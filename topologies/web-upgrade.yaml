@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=topology.schema.json
-# A web site on an iSCSI disk whose nodes are upgraded one after the other, from Debian 12 to 13: Pacemaker 2 to 3.
+# A web site on an iSCSI disk, for rolling upgrades from Debian 12 to 13 (Pacemaker 2 to 3).
 name: web-upgrade
 description: web-iscsi, to be upgraded from Debian 12 to 13 (Pacemaker 2 to 3)
 

@@ -1,4 +1,4 @@
-# Every push and pull request, and a longer run each night. What it needs and does: docs/ci.md of Fenceline.
+# Runs the features on every push and pull request, and a longer job each night. See @DOCS@/how-to/ci.md
 name: fenceline
 on:
   push:
@@ -10,10 +10,10 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: debian:12
-      options: --privileged  # namespaces and taps; nothing leaves the network namespace of a run
+      options: --privileged  # for namespaces and taps; no traffic leaves a run's network namespace
     timeout-minutes: 180
     env:
-      FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # what pip installs: a wheel, git+https://...
+      FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # any pip requirement: a wheel, git+https://...
       DEBIAN_FRONTEND: noninteractive
     steps:
       - uses: actions/checkout@v4
@@ -24,36 +24,36 @@ jobs:
           python3 -m venv .venv
           .venv/bin/pip install "$FENCELINE"
           echo "$PWD/.venv/bin" >> "$GITHUB_PATH"
-          echo "FENCELINE_CACHE=$PWD/.fenceline" >> "$GITHUB_ENV"  # github.workspace is a path outside of the container
-      - name: The guest image's key
+          echo "FENCELINE_CACHE=$PWD/.fenceline" >> "$GITHUB_ENV"  # github.workspace is a path outside the container
+      - name: Compute the guest image's key
         id: image
         run: echo "key=$(fenceline image key)" >> "$GITHUB_OUTPUT"
-      - name: The guest image, if it was built before
+      - name: Restore the guest image
         id: cache
         uses: actions/cache/restore@v4
         with:
           path: .fenceline/images
           key: fenceline-${{ steps.image.outputs.key }}
-      - name: The guest image, if it was not
+      - name: Build the guest image if it is missing
         run: fenceline image build
-      - name: Keep it, whatever becomes of the features
+      - name: Cache the guest image before running the features
         if: steps.cache.outputs.cache-hit != 'true'
         uses: actions/cache/save@v4
         with:
           path: .fenceline/images
           key: fenceline-${{ steps.image.outputs.key }}
-      - name: What this host can do
+      - name: Check the host
         run: fenceline doctor
       - name: Features
         if: github.event_name != 'schedule'
         run: pytest --junitxml=junit.xml --alluredir=allure-results
-      - name: Features, several times, for the distribution of failover times
+      - name: Repeat the features to measure the spread of failover times
         if: github.event_name == 'schedule'
         run: pytest --fenceline-repeat=5 --fenceline-seed="$GITHUB_RUN_NUMBER" --junitxml=junit.xml --alluredir=allure-results
       - name: Chaos
         if: github.event_name == 'schedule' && !cancelled()
         run: fenceline chaos nightly nightly.yaml --seed "$GITHUB_RUN_NUMBER"
-      - name: A page of all runs
+      - name: Write the report
         if: always()
         run: fenceline report
       - uses: actions/upload-artifact@v4

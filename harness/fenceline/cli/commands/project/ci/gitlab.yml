@@ -1,23 +1,23 @@
-# Every push, and a longer run where a schedule asks for one. What it needs and does: docs/ci.md of Fenceline.
+# Runs the features on every push, and longer jobs in scheduled pipelines. See @DOCS@/how-to/ci.md
 variables:
-  FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # what pip installs: a wheel, git+https://...
+  FENCELINE: vendor/pytest_fenceline-@VERSION@-py3-none-any.whl  # any pip requirement: a wheel, git+https://...
   FENCELINE_CACHE: $CI_PROJECT_DIR/.fenceline
   DEBIAN_FRONTEND: noninteractive
 
 workflow:
   rules:
-    - if: $CI_PIPELINE_SOURCE == "merge_request_event"  # its branch has a pipeline already
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event"  # the branch already has a pipeline
       when: never
     - when: always
 
 .fenceline:
   image: debian:12
-  tags: [privileged]  # a runner whose config.toml says privileged = true: namespaces and taps
+  tags: [privileged]  # namespaces and taps need privileged = true in the runner's config.toml
   timeout: 3h
   cache:
-    key: fenceline-@VERSION@  # a new recipe of the guest image comes with a new version
+    key: fenceline-@VERSION@  # the guest image's recipe changes only with the version
     paths: [.fenceline/images]
-    when: always  # whatever becomes of the features
+    when: always  # even if a scenario fails
   before_script:
     - apt-get update
     - apt-get install -y --no-install-recommends @PACKAGES@ git ca-certificates
@@ -42,7 +42,7 @@ features:
   script:
     - pytest --junitxml=junit.xml --alluredir=allure-results
 
-# Build, Pipeline schedules, New schedule: once a night.
+# Create a nightly schedule under Build > Pipeline schedules > New schedule.
 nightly:
   extends: .fenceline
   rules:
