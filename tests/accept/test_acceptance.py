@@ -53,7 +53,7 @@ def test_report_has_summary_scenarios_and_diagnostics(project):
     assert report.summary in page.replace("&#39;", "'")
     assert "pacemaker" in page and "2.1.5" in page
     assert "crm.txt:19" in page and "cli-ban-g-on-two" in page
-    assert "Stood in for" in page and "The active node loses power" in page
+    assert "Replaced by stubs" in page and "The active node loses power" in page
     assert "<script" not in page and "http://" not in page.replace("http://www.w3.org", "")
     assert not report.accepted  # The configuration has a problem.
 
@@ -91,7 +91,7 @@ def row(verdict, outage=None, name="The node hangs", expected=False):
     return Row(name, verdict, "because", outage, expected=expected)
 
 
-@pytest.mark.parametrize(("rows", "planned", "findings", "words"), [
+@pytest.mark.parametrize(("rows", "planned", "problems", "expected"), [
     ([row(Verdict.PASS, 12.3)], 1, 0, "pair survives what it must: all 1 scenarios were survived, the longest outage "
                                       "was 12.3 s of 45 s, and no mistake can be seen in its configuration."),
     ([row(Verdict.PASS)], 1, 0, "no client saw an outage"),
@@ -103,8 +103,8 @@ def row(verdict, outage=None, name="The node hangs", expected=False):
     ([row(Verdict.PASS)], 3, 0, "is not accepted yet: 2 of 3 were not run"),
     ([row(Verdict.PASS)], 1, 2, "survived all 1 scenarios, no client saw an outage; but 2 mistakes"),
 ])
-def test_the_verdict_is_one_sentence(rows, planned, findings, words):
-    assert words in summary_sentence("pair", rows, planned, findings, 45.0)
+def test_the_verdict_is_one_sentence(rows, planned, problems, expected):
+    assert expected in summary_sentence("pair", rows, planned, problems, 45.0)
 
 
 def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
@@ -119,16 +119,16 @@ def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
         acceptance.read_adoption(tmp_path)
 
 
-@pytest.mark.parametrize(("words", "side_by_side"), [
+@pytest.mark.parametrize(("arguments", "xdist_options"), [
     (["--driver=virtual"], ["-n", "3", "--dist=worksteal"]), (["--driver=virtual", "--jobs=1"], []),
     (["--driver=uml"], []), (["--driver=uml", "-j2"], ["-n", "2", "--dist=worksteal"])])
-def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, words, side_by_side):
+def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, arguments, xdist_options):
     passed = []
     monkeypatch.chdir(project)
     monkeypatch.setattr("os.sched_getaffinity", lambda pid: {0, 1, 5})
     monkeypatch.setattr(acceptance, "run_scenarios", lambda project, folder, options: passed.extend(options))
-    assert main(["accept", *words]) == 2
-    assert passed[2:] == side_by_side
+    assert main(["accept", *arguments]) == 2
+    assert passed[2:] == xdist_options
 
 
 def test_adopt_prints_diagnostics_and_the_path_of_adoption_md(tmp_path, monkeypatch, capsys):

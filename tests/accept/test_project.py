@@ -317,7 +317,7 @@ def test_folders_and_archives_are_read(tmp_path):
     ({"haproxy.cfg": "backend x\n  server a 10.1.1.1:80 check\n"}, "the input has only haproxy.cfg: the definition of the cluster's services"),
     ({"x.txt": ""}, "empty"),
     ({"crm.txt": "node 1: {{ name }}\n"}, "template"),
-    ({"cib.xml": "<cib><configuration>"}, "not whole"),
+    ({"cib.xml": "<cib><configuration>"}, "the file is incomplete"),
     ({"cib.xml": "<html/>"}, "neither"),
     ({"cib.xml": "<cib/>"}, "no <configuration>"),
     ({"cib.xml": "<cib><configuration><resources/></configuration></cib>"}, "no resources"),

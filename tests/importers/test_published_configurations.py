@@ -120,7 +120,7 @@ def test_cman_two_node_needs_two_nodes():
     text = PCMK.format('<rm><service name="s"><ip address="10.0.0.200"/></service></rm>')
     topology, draft = imported(source("c", text.replace("<clusternodes>", '<clusternodes><clusternode name="c"/>')))
     assert topology.stack.quorum.policy == "majority"
-    assert any("two_node=1 with 3 nodes" in note for note in draft.notes)
+    assert any("two_node 1: " in note and "3 nodes" in note for note in draft.notes)
 
 
 RULES = "location l x rule 200: #uname eq db1 rule 100: #uname eq db2\n"

@@ -101,7 +101,7 @@ class CibWriter:
                 if missing or (element.tag in _MAY_HAVE_RULES and not is_convertible(element)):
                     parent.children.remove(element)
                     self._dispositions.record(self._cib.at(element), "left out", f"{element.tag} {element.get('id')}: " + (
-                        f"{missing[0]} is no resource" if missing else f"{missing[0]} is not a resource"))
+                        f"{missing[0]} is not a resource" if missing else "the built-in parser does not support its rule"))
                 else:
                     prune(element)
         prune(root)

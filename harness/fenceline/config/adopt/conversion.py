@@ -32,10 +32,10 @@ def converted_topology(config: SourceConfig, name: str, budget: Budget, disposit
         dispositions.record(file.name, "translated", "converted to the topology, from which the running configuration is generated")
     for note in draft.notes:
         location, _, text = note.partition(": ")
-        is_left_out = any(word in text for word in ("not expressed", "left out", "not read"))
+        is_left_out = any(phrase in text for phrase in ("not expressed", "left out", "not read"))
         dispositions.record(location, "left out" if is_left_out else "stood in", text)
-    for file in draft.raw["services"].values():
-        file["failover_budget"] = format_duration(budget.total)
+    for service in draft.raw["services"].values():
+        service["failover_budget"] = format_duration(budget.total)
     draft.raw["boot_time"] = format_duration(BOOT_TIME_S)
     if config.keepalived:
         _copy_vrrp_settings(config, draft.raw)

@@ -20,7 +20,7 @@ def failover_domain(config: SourceConfig, layout: Layout, resources: list[Primit
     banned = {name for name in members if node_scores.get(name, 0) < 0}
     colocated = {(target, is_promoted_role(constraint.get("with-rsc-role"))) for constraint in config.cib.constraints("rsc_colocation")
               if score_or_zero(constraint.get("score", "INFINITY")) >= INFINITY
-              for mine, target in config.cib.dependencies(constraint) if mine in top_level_ids}
+              for dependent, target in config.cib.dependencies(constraint) if dependent in top_level_ids}
     for clone, is_promoted in sorted(colocated):
         names = {clone, *(resource.id for resource in config.cib.primitives_in.get(clone, ()))}
         any_role_scores, role_scores = location_scores(config, names), location_scores(config, names, promoted=is_promoted)

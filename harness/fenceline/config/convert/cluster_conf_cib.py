@@ -166,7 +166,7 @@ class CibTranslation:
         for node in self._members:
             entry = entries.get(node)
             if entry is not None:
-                priority = int(entry.get("priority")) if entry.get("priority").isdigit() else 0
+                priority = int(entry.get("priority")) if entry.get("priority").isdecimal() else 0
                 score = str(1000 - 10 * priority if is_flag_set(domain, "ordered") else 1000)
             elif is_flag_set(domain, "restricted"):
                 score = "-INFINITY"
@@ -222,7 +222,7 @@ def _meta_attributes(service: Element, domain: Element | None) -> list[tuple[str
     if service.get("recovery") == "relocate":
         meta += [("migration-threshold", "1"), ("failure-timeout", "60s")]
     elif max_restarts != "0":
-        meta += [("migration-threshold", str(int(max_restarts) + 1 if max_restarts.isdigit() else 1)),
+        meta += [("migration-threshold", str(int(max_restarts) + 1 if max_restarts.isdecimal() else 1)),
                  ("failure-timeout", f"{service.get('restart_expire_time', '0')}s")]
     if booleans.RGMANAGER.is_false(service.get("autostart", "1")):
         meta.append(("target-role", "Stopped"))

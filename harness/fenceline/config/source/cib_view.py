@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from fenceline.config.source.typos import intended_name
 from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
 from fenceline.config.formats import booleans
-from fenceline.config.formats.cib.values import Settings, is_true, resolve_references, parse_seconds, read_settings
+from fenceline.config.formats.cib.values import canonical_property, merged_section, Settings, is_true, resolve_references, parse_seconds, read_settings
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
@@ -145,7 +145,7 @@ class Cib:
         return self.source.at(element.line)
 
     def _section(self, tag: str) -> list[Element]:
-        return [child for block in self.root.all(tag) for child in block.children]
+        return merged_section(self.root, tag).children
 
     def settings(self, element: Element, tag: str) -> Settings:
         """Return the effective name-value pairs of the ``tag`` sets in ``element``."""
@@ -154,12 +154,8 @@ class Cib:
     @functools.cached_property
     def properties(self) -> Settings:
         """The cluster properties, under their Pacemaker 2 names."""
-        whole = Element("crm_config", {}, 1, self._section("crm_config"))
-        found = {}
-        for name, told in self.settings(whole, "cluster_property_set").items():
-            word = name.replace("_", "-")
-            found["stonith-" + word.removeprefix("fencing-") if word.startswith("fencing-") else word] = told
-        return found
+        settings = self.settings(merged_section(self.root, "crm_config"), "cluster_property_set")
+        return {canonical_property(name): setting for name, setting in settings.items()}
 
     def is_on(self, name: str, default: bool) -> bool:
         """Return the value of a boolean cluster property."""
@@ -174,12 +170,12 @@ class Cib:
     @functools.cached_property
     def defaults(self) -> Settings:
         """The resource defaults (rsc_defaults)."""
-        return self.settings(Element("rsc_defaults", {}, 1, self._section("rsc_defaults")), "meta_attributes")
+        return self.settings(merged_section(self.root, "rsc_defaults"), "meta_attributes")
 
     @functools.cached_property
     def op_defaults(self) -> Settings:
         """The operation defaults (op_defaults)."""
-        return self.settings(Element("op_defaults", {}, 1, self._section("op_defaults")), "meta_attributes")
+        return self.settings(merged_section(self.root, "op_defaults"), "meta_attributes")
 
     @functools.cached_property
     def nodes(self) -> dict[str, Element]:
@@ -285,7 +281,7 @@ class Cib:
             return
         if not blocks:
             dependents, targets = (self.tags.get(constraint.get(attribute), [constraint.get(attribute)]) for attribute in attributes)
-            yield from ((self.top_level_id_of(name), self.top_level_id_of(its)) for name in dependents for its in targets)
+            yield from ((self.top_level_id_of(name), self.top_level_id_of(target)) for name in dependents for target in targets)
         previous_set: list[str] = []
         for block in blocks:
             names = [self.top_level_id_of(resource_id) for ref in block.all("resource_ref")

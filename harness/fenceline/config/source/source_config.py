@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from typing import TypeGuard
 
 from fenceline.config.source.allow_lists import check_names
 from fenceline.config.source.cib_view import Cib
@@ -135,6 +136,17 @@ class SourceConfig:
     def is_two_node(self) -> bool:
         """Whether the cluster has two members and no quorum device to break a tie."""
         return len(self.members) == 2 and not self.has_quorum_device
+
+
+class CibConfig(SourceConfig):
+    """The type of a ``SourceConfig`` that has a CIB. It is for annotations only: test for it with ``has_cib``."""
+
+    cib: Cib
+
+
+def has_cib(config: SourceConfig) -> TypeGuard[CibConfig]:
+    """Return whether the configuration has a CIB, that is, whether Pacemaker runs the services."""
+    return config.cib is not None
 
 
 class IncompleteConfigError(FencelineError):
@@ -379,8 +391,8 @@ def _check_complete(config: SourceConfig) -> None:
         for file in config.files if config.ha_cf else ():
             if file.basename == "haresources":
                 raise FencelineError(f"{file.name} has only comments: it defines no service")
-        there = ", ".join(file.name for file in config.files if file.kind != SERVICE_FILE)
-        raise FencelineError(f"the input has only {there}: give ha.cf and haresources together, preferably from each node")
+        names = ", ".join(file.name for file in config.files if file.kind != SERVICE_FILE)
+        raise FencelineError(f"the input has only {names}: give ha.cf and haresources together, preferably from each node")
     if config.corosync is not None:
         raise MembershipOnlyError(_describe_corosync_only(config), config)
     raise FencelineError(missing_services_message([file.name for file in config.files]) + _describe_tool_output(config))

@@ -170,7 +170,7 @@ def read_with_pcs(tools: Tools, source: Source, calls: list[PcsCall], members: l
                              "calls.json": json.dumps([list(call.words) for call in submitted])})
     root = _configuration(outputs.get("cib.xml", ""))
     if root is None or "told.json" not in outputs:
-        raise ToolsError("pcs: " + (outputs["said"].strip()[-300:] or "it made no configuration"))
+        raise ToolsError("pcs: " + (outputs["said"].strip()[-300:] or "it produced no configuration"))
     lines: dict[str, int] = {}
     refused = []
     for call, (status, output, new_ids) in zip(submitted, json.loads(outputs["told.json"]), strict=True):

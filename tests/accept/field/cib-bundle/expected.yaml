@@ -1,3 +1,3 @@
 findings: []
 says:
-- [cib.xml:8, left out, "the bundle httpd: there are no containers here"]
+- [cib.xml:8, left out, "bundle httpd: containers are not supported"]

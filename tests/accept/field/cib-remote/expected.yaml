@@ -1,3 +1,3 @@
 findings: []
 says:
-- [cib.xml:10, left out, pacemaker_remote]
+- [cib.xml:10, left out, Pacemaker Remote]

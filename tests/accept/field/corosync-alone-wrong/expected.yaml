@@ -1,3 +1,3 @@
 refused:
   - "Missing: resources, constraints and fencing"
-  - "corosync.conf:27: two_node with 3 nodes"
+  - "corosync.conf:27: two_node is set with 3 nodes"

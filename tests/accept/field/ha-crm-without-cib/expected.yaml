@@ -1,1 +1,1 @@
-refused: ["leaves the resources to Pacemaker", "cibadmin --query", "ha.cf along"]
+refused: ["leaves the resources to Pacemaker", "cibadmin --query", "together with ha.cf"]

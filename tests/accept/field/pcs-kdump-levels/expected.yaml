@@ -1,6 +1,6 @@
 findings: []
 says:
-- [pcs.sh:2, kept, no node here sends a kernel dump]
+- [pcs.sh:2, kept, no node sends a kernel dump]
 made:
   adopted/cib.xml: ['type="fence_kdump"', 'devices="kdump"', 'devices="rhev"']
-  topologies/c3.yaml: [a kernel dump that is waited for in vain]
+  topologies/c3.yaml: [the kdump timeout]

@@ -1,3 +1,3 @@
 findings: []
 says:
-- [pcs.sh:11, left out, httpd-bundle is no resource]
+- [pcs.sh:11, left out, httpd-bundle is not a resource]

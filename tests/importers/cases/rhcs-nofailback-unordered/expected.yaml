@@ -2,5 +2,5 @@ topology:
   services.web.domain.nodes:
   - beta
   - alpha
-  services.web.domain.restricted: true
+  services.web.domain.restricted: false  # the domain has all nodes
   services.web.domain.failback: false

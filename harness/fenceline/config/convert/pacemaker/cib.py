@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import (
-    NODE_STATES,
+    canonical_property, merged_section, NODE_STATES,
     Settings,
     node_attribute_note,
     convert_duration,
@@ -66,11 +66,11 @@ def import_cib(draft: Draft, source: Source, root: Element,
     links = import_corosync(draft, *corosync, ids) if corosync else 1
     if not draft.cluster_nodes:
         raise draft.error_with_notes(f"{source.name} names no node: export it from a running cluster (cibadmin --query), or also give a corosync.conf with a nodelist")
-    raw_properties = read_settings(draft, source, _merged_section(configuration, "crm_config"), "cluster_property_set")
-    spelling = {_canonical_property(name): name for name in raw_properties}
+    raw_properties = read_settings(draft, source, merged_section(configuration, "crm_config"), "cluster_property_set")
+    spelling = {canonical_property(name): name for name in raw_properties}
     properties = {key: raw_properties[name] for key, name in spelling.items()}
     defaults = {name.replace("_", "-"): setting for name, setting in read_settings(
-        draft, source, _merged_section(configuration, "rsc_defaults"), "meta_attributes").items()}
+        draft, source, merged_section(configuration, "rsc_defaults"), "meta_attributes").items()}
     _import_properties(draft, properties, defaults, spelling)
     if corosync is None:
         quorum = draft.raw["stack"].setdefault("quorum", {})
@@ -84,7 +84,7 @@ def import_cib(draft: Draft, source: Source, root: Element,
         if section.tag not in _SECTIONS and not is_converted:
             for element in (element for element in section.children if element.tag != "tag" or element.get("id") not in used_tags):
                 draft.note(source.at(element.line), f"<{section.tag}>: {_describe(element)}: not expressed")
-    for name, (value, location) in read_settings(draft, source, _merged_section(configuration, "op_defaults"), "meta_attributes").items():
+    for name, (value, location) in read_settings(draft, source, merged_section(configuration, "op_defaults"), "meta_attributes").items():
         if not is_default(DEFAULT_SETTINGS, name, value):
             draft.note(location, f"op_defaults {name}={value}: not expressed: operations use Fenceline's defaults")
     return draft.finish(links)
@@ -96,11 +96,6 @@ def _describe(element: Element) -> str:
         return element.get("id") or element.tag
     nodes = element.get("target") or element.get("target-pattern") or f"{element.get('target-attribute')}={element.get('target-value')}"
     return f"level {element.get('index')} of {nodes}: {element.get('devices')}"
-
-
-def _merged_section(configuration: Element, tag: str) -> Element:
-    """Merge all ``tag`` sections into one element."""
-    return Element(tag, {}, 1, [element for block in configuration.all(tag) for element in block.children])
 
 
 def _import_nodes(draft: Draft, source: Source, configuration: Element) -> dict[str, str]:
@@ -153,12 +148,6 @@ def transient_node_states(root: Element) -> Iterator[tuple[str, str, str, int]]:
             if element.tag == "nvpair" and element.get("name") in NODE_STATES and is_true(
                     {"it": (element.get("value"), "")}, "it", False):
                 yield state.get("uname"), element.get("name"), element.get("value"), element.line
-
-
-def _canonical_property(name: str) -> str:
-    """Return the name that the property had before Pacemaker 3."""
-    key = name.replace("_", "-")
-    return "stonith-" + key.removeprefix("fencing-") if key.startswith("fencing-") else key
 
 
 def _import_properties(draft: Draft, properties: Settings, defaults: Settings, spelling: dict[str, str]) -> None:

@@ -160,3 +160,14 @@ def parse_score(notes: NoteCollector, text: str, location: str) -> int:
         return -INFINITY if normalised.startswith("-") else INFINITY
     magnitude = min(notes.parse_number(text.strip().lstrip("+-") or "0", location), INFINITY)
     return -magnitude if normalised.startswith("-") else magnitude
+
+
+def merged_section(configuration: Element, tag: str) -> Element:
+    """Merge all ``tag`` sections into one element."""
+    return Element(tag, {}, 1, [element for block in configuration.all(tag) for element in block.children])
+
+
+def canonical_property(name: str) -> str:
+    """Return the name that the property had before Pacemaker 3."""
+    key = name.replace("_", "-")
+    return "stonith-" + key.removeprefix("fencing-") if key.startswith("fencing-") else key

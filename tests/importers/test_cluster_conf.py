@@ -1,4 +1,4 @@
-"""cluster.conf of cman and rgmanager (R6, R7) as a topology on Corosync and Pacemaker."""
+"""Import of a cluster.conf of cman and rgmanager."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.importers.files import DATA, imported, line_of, source
 TEXT = (DATA / "cluster.conf").read_text()
 
 
-def test_r7():
+def test_three_nodes_with_two_services():
     topology, draft = imported("cluster.conf")
     assert topology.cluster_nodes == ("node1", "node2", "node3")
     assert (topology.stack.token, topology.stack.quorum.policy) == (20.0, "majority")
@@ -17,30 +17,30 @@ def test_r7():
     # rgmanager starts siblings by type: file system, address, script
     assert [part.kind for part in web.group] == ["filesystem", "vip", "daemon"]
     assert (web.domain.nodes, web.domain.ordered, web.domain.restricted, web.domain.failback) == (
-        ("node2", "node1"), True, False, False)
+        ("node2", "node1", "node3"), True, False, False)
     ftp = topology.services["ftp"]
     assert (web.recovery, ftp.recovery) == ("relocate", "restart-disable")
     assert [part.kind for part in ftp.group] == ["vip", "filesystem"]  # a child starts after its parent
     assert (ftp.domain.nodes, ftp.domain.restricted, ftp.domain.failback) == (("node1", "node3"), True, True)
-    for word in ('method name="san"', 'name="node3.example.com"', "post_fail_delay", 'name="xvm" domain', "node9",
+    for marker in ('method name="san"', 'name="node3.example.com"', "post_fail_delay", 'name="xvm" domain', "node9",
                  'ref="nowhere"', "vsftpd", 'autostart="0"', "<vm ", "self_fence"):
-        place = line_of("cluster.conf", word)
-        assert any(note.startswith(f"{place}: ") for note in draft.notes), place
+        location = line_of("cluster.conf", marker)
+        assert any(note.startswith(f"{location}: ") for note in draft.notes), location
     assert not any("notARealSecret" in note for note in draft.notes)
 
 
-def test_r6():
+def test_quorum_disk_and_database():
     topology, draft = imported("r6-cluster.conf")
     assert (topology.stack.quorum.policy, topology.stack.quorum.device) == ("qdevice", "quorum-host")
     service = topology.services["mysql"]
     assert (service.filesystem.lun, service.filesystem.mountpoint) == ("sda1", "/var/lib/mysql")
     assert (service.daemon.name, service.daemon.port, service.recovery) == ("mariadb", 3306, "relocate")
     assert topology.storage.iscsi.luns[0].size == 256 * 2**20
-    assert service.domain.restricted
+    assert (service.domain.nodes, service.domain.restricted) == (("node1", "node2"), False)  # The domain has all nodes.
     assert service.domain.failback
     notes = "\n".join(draft.notes)
-    for words in ("quorum disk qdisk", "heuristic ping", "fence_virt (fence_virt)"):
-        assert words in notes
+    for phrase in ("quorum disk qdisk", "heuristic ping", "fence_virt: fence_virt: replaced by a virtual BMC"):
+        assert phrase in notes
 
 
 def test_two_nodes_without_a_quorum_disk():
@@ -51,59 +51,60 @@ def test_two_nodes_without_a_quorum_disk():
     assert topology.stack.quorum.policy == "two_node"
 
 
-def test_without_fence_devices_nobody_is_fenced():
+def test_no_fence_devices_disables_fencing():
     start, end = TEXT.index("  <fencedevices>"), TEXT.index("</fencedevices>") + len("</fencedevices>")
     topology, draft = imported(source("c", TEXT[:start] + TEXT[end:]))
     assert topology.fencing.method == "none"
-    assert "c: there is no fencedevice: nobody is fenced" in draft.notes
+    assert "c: there is no fencedevice: nodes are not fenced" in draft.notes
 
 
-@pytest.mark.parametrize(("text", "words"), [
+@pytest.mark.parametrize(("text", "phrase"), [
     ("<cluster/>", "c names no clusternode"),
     ('<cluster><clusternodes><clusternode name="a"/></clusternodes></cluster>', "c has no service in <rm>"),
-    ("<cluster>\n<rm>\n", r"c:\d: .*not whole"),
+    ("<cluster>\n<rm>\n", r"c:\d: .*the file is incomplete"),
     ("<!DOCTYPE x [<!ENTITY a 'b'>]>\n<cluster/>", r"c:1: a document type"),
-    (TEXT.replace('token="20000"', 'token="long"'), r"c:5: 'long' is no number")])
-def test_bad_files_have_one_message_with_their_place(text, words):
-    with pytest.raises(FencelineError, match=words):
+    (TEXT.replace('token="20000"', 'token="long"'), r"c:5: 'long' is not a number")])
+def test_invalid_file_gives_one_error_with_its_location(text, phrase):
+    with pytest.raises(FencelineError, match=phrase):
         imported(source("c", text))
 
 
-def test_a_node_that_is_there_twice_is_said():
+def test_duplicate_node_is_noted():
     topology, draft = imported(source("c", TEXT.replace("node3.example.com", "node1.example.com").replace(
         'votes="2"', 'votes="1"')))
     assert topology.cluster_nodes == ("node1", "node2")
-    assert any("node1.example.com is there twice" in note for note in draft.notes)
+    assert any("node1.example.com is listed twice" in note for note in draft.notes)
 
 
-def test_what_no_service_has_is_said():
+def test_unused_domain_is_noted():
     text = TEXT.replace("<failoverdomains>", '<failoverdomains><failoverdomain name="idle"/>').replace(
         "<cman ", '<quorumd label="q"><heuristic program="ping a" score="1" tko="3"/></quorumd>\n<cman ', 1)
     _, draft = imported(source("c", text))
-    for words in ("<failoverdomain> idle: no service has it", "heuristic ping a, score 1, tko 3: not expressed"):
-        assert any(words in note for note in draft.notes), draft.notes
+    for phrase in ("<failoverdomain> idle: no service uses it", "heuristic ping a, score 1, tko 3: not expressed"):
+        assert any(phrase in note for note in draft.notes), draft.notes
 
 
-def test_what_a_service_says_of_a_shared_resource_is_said():
-    _, draft = imported(source("c", (
+def test_status_action_on_a_reference_sets_the_monitor():
+    topology, draft = imported(source("c", (
         '<cluster><clusternodes><clusternode name="a"><multicast addr="239.0.0.1"/></clusternode>'
         '<clusternode name="b"/></clusternodes><rm>'
         '<resources><ip address="192.168.50.200"/></resources><service name="s">'
-        '<ip ref="192.168.50.200"><action name="status" interval="60"/></ip></service></rm></cluster>')))
-    for words in ("192.168.50.200: action interval=60 name=status: not expressed", "<multicast> of a"):
-        assert any(words in note for note in draft.notes), draft.notes
+        '<ip ref="192.168.50.200"><action name="status" interval="60" depth="10"/></ip></service></rm></cluster>')))
+    assert topology.services["s"].vip.monitor == 60
+    for phrase in ("192.168.50.200: action depth=10: not expressed", "<multicast> of a"):
+        assert any(phrase in note for note in draft.notes), draft.notes
 
 
-def test_services_that_depend_on_each_other_are_a_topology_all_the_same():
+def test_dependency_cycle_is_broken_and_noted():
     topology, draft = imported(source("c", (
         '<cluster><clusternodes><clusternode name="a"/><clusternode name="b"/></clusternodes><rm>'
         '<service name="s" depend="service:t"><ip address="192.168.50.200"/></service>'
         '<service name="t" depend="service:s"><ip address="192.168.50.201"/></service></rm></cluster>')))
     assert (topology.services["s"].after, topology.services["t"].after) == (("t",), ())
-    assert any("t: depend=service:s: not expressed" in note for note in draft.notes), draft.notes
+    assert any("t after s: not expressed" in note for note in draft.notes), draft.notes
 
 
-def test_drbd_below_rgmanager_is_a_mirror():
+def test_drbd_element_becomes_a_drbd_resource():
     topology, draft = imported(source("c", (
         '<cluster><clusternodes><clusternode name="a"/><clusternode name="b"/></clusternodes><rm><service name="s">'
         '<drbd name="d" resource="r0"><fs name="f" device="/dev/drbd0" mountpoint="/srv" fstype="ext3"/></drbd>'
@@ -112,13 +113,43 @@ def test_drbd_below_rgmanager_is_a_mirror():
     assert not any("<drbd>" in note for note in draft.notes)
 
 
-def test_what_cman_has_below_pacemaker_is_said():
+def test_cman_settings_below_pacemaker_are_noted():
     text = ('<cluster><cman expected_votes="3" transport="udpu"/><quorumd tko="20" label="q">'
             '<heuristic program="ping a"/></quorumd><clusternodes><clusternode name="a"/><clusternode name="b"/>'
             '</clusternodes><fencedevices><fencedevice name="p" agent="fence_pcmk"/></fencedevices>'
             '<fence_daemon post_join_delay="30"/></cluster>')
     _, draft = imported(source("cluster.conf", text),
                         source("crm", "node a\nnode b\nprimitive v IPaddr2 params ip=10.0.0.200\n"))
-    for words in ("cman transport=udpu", "dead after 20 s", "heuristic ping a", "post_join_delay=30"):
-        assert any(words in note for note in draft.notes), draft.notes
+    for phrase in ("cman transport=udpu", "dead after 20 s", "heuristic ping a", "post_join_delay=30"):
+        assert any(phrase in note for note in draft.notes), draft.notes
     assert not any("fence_pcmk" in note for note in draft.notes)
+
+
+def _with_domain(domain: str, services: str = '<service name="s" domain="d"><ip address="192.168.50.200"/></service>'):
+    nodes = "".join(f'<clusternode name="{name}.lan"/>' for name in "abc")
+    return imported(source("c", f"<cluster><clusternodes>{nodes}</clusternodes><rm><failoverdomains>{domain}"
+                                f"</failoverdomains>{services}</rm></cluster>"))
+
+
+def test_domain_matches_short_node_names_and_ignores_case():
+    topology, _ = _with_domain('<failoverdomain name="D" restricted="1"><failoverdomainnode name="b"/>'
+                               '<failoverdomainnode name="c"/></failoverdomain>')
+    assert (topology.services["s"].domain.nodes, topology.services["s"].domain.restricted) == (("b", "c"), True)
+
+
+def test_failback_into_a_domain_of_equal_nodes_is_noted():
+    topology, draft = _with_domain('<failoverdomain name="d"><failoverdomainnode name="a"/>'
+                                   '<failoverdomainnode name="b"/></failoverdomain>')
+    assert not topology.services["s"].domain.failback
+    assert any(note.startswith("c:1: s: ") and " c " in note for note in draft.notes), draft.notes
+
+
+def test_empty_service_is_noted():
+    _, draft = _with_domain("", '<service name="s"><ip address="192.168.50.200"/></service><service name="t"/>')
+    assert "c:1: t has no resources; left out" in draft.notes
+
+
+def test_settings_that_the_translation_adds_get_no_notes():
+    _, draft = imported("cluster.conf")
+    added = ("timeout", "migration-threshold", "stickiness", "on-fail")
+    assert [note for note in draft.notes if any(setting in note for setting in added)] == []
