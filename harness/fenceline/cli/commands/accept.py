@@ -29,12 +29,12 @@ def adopt(args: argparse.Namespace) -> int:
     folder = Path(args.into) if args.into else _default_folder(project.topology.name)
     project.write(folder)
     lines = unread_messages(file.source for file in files)
-    for diagnostic in project.findings:
+    for diagnostic in project.diagnostics:
         lines += [f"{diagnostic.location}: {'note: ' if diagnostic.is_note else ''}{diagnostic.message}",
                   f"    {diagnostic.rule}; {diagnostic.reference}; shown by: {diagnostic.shown_by}"]
-    lines += [f"{location}: {message}" for location, message in project.refused]
-    problems = sum(not diagnostic.is_note for diagnostic in project.findings)
-    replaced, left_out = (len(project.fates.all(kind)) for kind in ("stood in", "left out"))
+    lines += [f"{location}: {message}" for location, message in project.tool_messages]
+    problems = sum(not diagnostic.is_note for diagnostic in project.diagnostics)
+    replaced, left_out = (len(project.dispositions.all(kind)) for kind in ("stood in", "left out"))
     lines += [f"{problems or 'no'} problem{'s' * (problems != 1)}; {replaced} replaced, {left_out} left out, {len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
               f"failover budget: {project.budget.explanation()}"]
     print(mask("\n".join(map(one_line, lines))))
@@ -79,7 +79,7 @@ def accept(args: argparse.Namespace) -> int:
         options += ["-n", str(jobs), "--dist=worksteal"] if jobs > 1 else []
         run_scenarios(project, folder, [*options, *(["-k", args.only] if args.only else [])])
     acceptance = write_report(project, folder)
-    print(acceptance.sentence)
+    print(acceptance.summary)
     print(acceptance.page)
     if args.pdf:
         print(write_pdf(acceptance.page))
