@@ -134,7 +134,7 @@ def _as_step(function: Callable[..., None], cls: type, step_text: StepText, keyw
     context = inspect.Parameter("context", inspect.Parameter.POSITIONAL_OR_KEYWORD)
     function.__signature__ = inspect.Signature([context, *placeholder_parameters])
     function.__module__, function.__name__ = __name__, cls.name if faults else f"heal {cls.name}"
-    function.faults, function.needs_of, function.reads = faults, needs, display_text(cls, step_text, keyword)
+    function.faults, function.needs_of, function.display = faults, needs, display_text(cls, step_text, keyword)
 
     def understand(context: ScenarioContext, texts: dict[str, str]) -> None:
         """Resolve the step's arguments, and raise if the fault is incompatible with the topology."""

@@ -110,7 +110,7 @@ def _argument_checker(pattern: str | parsers.StepParser) -> Callable[[Any, Mappi
 def _step(keyword: str, pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
         if isinstance(pattern, parsers.re):
-            pattern.reads = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
+            pattern.display = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
         if not hasattr(function, "understand"):
             function.understand = _argument_checker(pattern)
         pytest_bdd.step(pattern, keyword, stacklevel=2)(_with_context_fixture(function))

@@ -85,5 +85,5 @@ def test_service_is_exempt_while_its_client_is_lost():
 def test_service_stop_fault_rejects_kernel_threads():
     class Cluster:
         topology = TOPOLOGY
-    with pytest.raises(FaultError, match="threads of the kernel"):
+    with pytest.raises(FaultError, match="kernel threads"):
         make_fault("service-stop", node="nfs-01", service="nfs").inject(Cluster)

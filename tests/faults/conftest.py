@@ -1,4 +1,4 @@
-"""A cluster of a real fabric, without machines."""
+"""A fixture with a real fabric and no machines."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ from tests.faults.tapnet import TapGuest
 
 
 class _Faults:
-    """Nobody else's; and to be referred to weakly."""
+    """A fault controller without active faults. It is a class because workers refer to it weakly."""
 
     @staticmethod
     def is_claimed_by_other(fault, claim):
         return False
 
 
-#: For how long (s) is looked here: guests that talk 200 times a second soon have said enough.
+#: Shorter measurement windows, in seconds. Guests that send 200 frames a second need no more.
 WINDOWS = ((partition, "_COUNT_WINDOW_S", 0.15), (partition, "_PROVOKED_WINDOW_S", 0.3), (traffic, "_MAX_FLOOD_S", 0.3),
            (traffic, "_ARP_TIMEOUT_S", 0.2))
 
 
 class PacedLog(EventLog):
-    """A log whose deadlines are ``pace`` of what they say: for what is not to come."""
+    """An event log whose timeouts are scaled by ``pace``, for tests that expect a timeout."""
 
     pace = 1.0
 
@@ -39,7 +39,7 @@ class PacedLog(EventLog):
 
 @pytest.fixture(scope="module")
 def net(tmp_path_factory):
-    """``cluster`` with a real fabric of web-iscsi-3 and tap guests; ``guests`` by (node, network)."""
+    """Yield ``cluster``, with a real fabric of web-iscsi-3, and its tap ``guests`` by (node, network)."""
     skip_unless("ip", "nft", "tc")
     with pytest.MonkeyPatch.context() as patch:
         for module, name, seconds in WINDOWS:
@@ -55,7 +55,7 @@ def _net(tmp_path_factory):
                   for network in topology.networks_of(node)}
 
         def spoken_to(node):
-            """Whatever ``node`` is told to run: it says something."""
+            """Return a session in which every command makes the node send frames."""
             def run(*_, **__):
                 for network in topology.networks_of(node):
                     guests[node, network].talk()

@@ -1,4 +1,4 @@
-"""What an administrator does: forbidden nodes, a configuration that is changed."""
+"""Administrative faults: bans, stopped services and configuration changes."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ from tests.fakes import make_cluster
 KEY = "cluster-recheck-interval"  # 60s in every topology
 
 
-def test_a_ban_drives_the_service_away(cluster):
+def test_ban_moves_the_service_away(cluster):
     active = cluster.faults.inject(make_fault("ban", service="web", node="rs-01"))
     assert cluster.stack.calls == ["ban web rs-01"] and active.evidence["runs_there"] is False
     cluster.faults.heal(active)
     assert cluster.stack.moves == {}
 
 
-def test_a_ban_that_the_cluster_does_not_know(cluster):
+def test_ban_that_the_cluster_does_not_report_is_unconfirmed(cluster):
     cluster.stack.deaf = True
     fault = make_fault("ban", service="web", node="rs-01")
     fault.inject(cluster)
-    with pytest.raises(FaultError, match="to say that web was moved"):
+    with pytest.raises(FaultError, match="to report that web was moved"):
         fault.confirm(cluster, 0)
 
 
-def test_a_service_that_stays_where_it_may_not(cluster):
+def test_ban_is_unconfirmed_if_the_service_stays(cluster):
     fault = make_fault("ban", service="web", node="rs-01")
     fault.inject(cluster)
     cluster.owners["web"] = "rs-01"
@@ -38,14 +38,14 @@ def test_a_service_that_stays_where_it_may_not(cluster):
         fault.confirm_healed(cluster)
 
 
-def test_a_service_is_stopped_until_it_is_told_to_run_again(cluster):
+def test_stopped_service_stays_stopped_until_healed(cluster):
     active = cluster.faults.inject(make_fault("service-stopped", service="web"))
     assert cluster.stack.calls == ["switch_service web False"] and active.evidence == {"runs_on": "no node"}
     cluster.faults.heal(active)
     assert not cluster.stack.switched_off
 
 
-def test_a_service_that_does_not_stop(cluster):
+def test_stop_is_unconfirmed_if_the_service_keeps_running(cluster):
     cluster.stack.deaf = True
     fault = make_fault("service-stopped", service="web")
     fault.inject(cluster)
@@ -53,7 +53,7 @@ def test_a_service_that_does_not_stop(cluster):
         fault.confirm(cluster, 0)
 
 
-def test_a_change_reaches_every_copy_of_the_configuration(cluster):
+def test_property_change_reaches_every_member(cluster):
     cluster.stack.properties[KEY] = "60s"
     fault = make_fault("config-change")
     fault.inject(cluster)
@@ -68,14 +68,14 @@ def test_a_change_reaches_every_copy_of_the_configuration(cluster):
     assert fault.confirm_healed(cluster) and cluster.stack.properties[KEY] == "60s"
 
 
-def test_a_remote_node_has_no_copy_of_the_configuration_to_ask_for(tmp_path, monkeypatch):
-    """Seen: its cibadmin failed, and the change could not be healed."""
+def test_property_change_does_not_query_remote_nodes(tmp_path, monkeypatch):
+    """A remote node has no CIB, so cibadmin fails there."""
     with make_cluster(load_topology("web-remote"), tmp_path) as cluster:
         monkeypatch.setattr(ClusterState, "online", lambda _: ("node1", "node2", "remote1"))
         assert cluster.faults.inject(make_fault("config-change")).evidence == {KEY: {"node1": "73s", "node2": "73s"}}
 
 
-def test_what_was_not_there_before_is_taken_out_again(cluster):
+def test_healing_deletes_a_property_that_was_unset(cluster):
     fault = make_fault("config-change", key="batch-limit", value="3")
     fault.inject(cluster)
     fault.heal(cluster)
@@ -84,7 +84,7 @@ def test_what_was_not_there_before_is_taken_out_again(cluster):
 
 @pytest.mark.parametrize(("name", "parameters"), [
     ("ban", {"service": "web", "node": "rs-01"}), ("config-change", {}), ("service-stopped", {"service": "web"})])
-def test_a_stack_that_knows_no_such_thing(cluster, name, parameters):
+def test_stack_without_the_capability_refuses_the_fault(cluster, name, parameters):
     class Old:
         name = "heartbeat"
     cluster.stack = Old()

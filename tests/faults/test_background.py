@@ -1,4 +1,4 @@
-"""The background work of faults: one that ended early is not healed as if all had been well."""
+"""Background workers: healing reports a worker that ended early."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def kinds(cluster) -> list[str]:
     return [event.kind for event in cluster.log.events()]
 
 
-def test_one_that_went_on_to_the_end_is_healed(cluster):
+def test_worker_that_ran_until_the_end_heals(cluster):
     begun = Flag(cluster.clock)
     fault = Busy()
     start_worker(cluster, fault, begun.set, 0.001)
@@ -54,11 +54,11 @@ def test_one_that_went_on_to_the_end_is_healed(cluster):
 @pytest.mark.parametrize(("error", "words"), [
     (FaultError("no such tap"), "no such tap"), (OSError(19, "No such device"), "No such device"),
     (KeyError("rs-09"), r"KeyError\('rs-09'\)"), (AttributeError("NoneType"), "AttributeError")])
-def test_one_that_ended_early_is_not_healed_as_if_all_was_well(cluster, error, words):
+def test_worker_that_ended_early_fails_the_heal(cluster, error, words):
     fault = Busy(error)
     fault.inject(cluster)
     ended(cluster, fault)
     with pytest.raises(FaultError, match=f"fault busy ended early: .*{words}"):
         fault.heal(cluster)
-    # a mistake of ours makes the run broken at once, whether anybody heals or not
+    # a bug in the harness makes the run BROKEN at once, even without healing
     assert kinds(cluster) == ([] if isinstance(error, (FaultError, OSError)) else ["broken"])

@@ -1,4 +1,4 @@
-"""Healing while a machine is still booting, after having been fenced or switched on again: it is waited for."""
+"""Healing waits for a machine that is still booting after it was fenced or switched on."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ CASES = [
 
 
 class Booting:
-    """A node's session that refuses every command until somebody has waited for it. It never comes up within 0 s."""
+    """A session that refuses every command until it has been waited for, with a timeout above 0."""
 
     def __init__(self, session, within: float = 0.05) -> None:
         self.session, self.boots_within, self.is_up, self.refused = session, within, False, 0
@@ -46,20 +46,20 @@ class Booting:
 
 @pytest.fixture(params=CASES, ids=[f"{case[1]}" for case in CASES])
 def healing(request, tmp_path):
-    """(cluster, fault, node) with the node booting."""
+    """Return (cluster, fault, node) with the node booting."""
     topology, name, parameters, node = request.param
     with make_cluster(load_topology(topology), tmp_path) as cluster:
         cluster.sessions[node] = Booting(cluster.sessions[node])
         yield cluster, make_fault(name, **parameters), node
 
 
-def test_a_node_that_boots_is_waited_for(healing):
+def test_healing_waits_for_a_booting_node(healing):
     cluster, fault, node = healing
     fault.heal(cluster)
     assert cluster.sessions[node].is_up and not cluster.sessions[node].refused
 
 
-def test_for_no_longer_than_booting_may_take(healing):
+def test_wait_is_limited_to_the_boot_deadline(healing):
     cluster, fault, node = healing
     cluster.sessions[node].boots_within = 9999.0
     with pytest.raises(Timeout, match="did not answer"):
@@ -67,7 +67,7 @@ def test_for_no_longer_than_booting_may_take(healing):
 
 
 @pytest.mark.parametrize("name", ["packet-delay", "target-stop"])
-def test_one_that_is_off_is_not_waited_for(name, tmp_path):
+def test_healing_does_not_wait_for_a_node_that_is_off(name, tmp_path):
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
         for node, machine in cluster.machines.items():
             machine.state = Power.OFF
@@ -76,14 +76,14 @@ def test_one_that_is_off_is_not_waited_for(name, tmp_path):
         assert not any(session.is_up or session.refused for session in cluster.sessions.values())
 
 
-def test_what_netem_left_is_looked_for_once_the_node_has_booted(tmp_path):
+def test_netem_is_checked_after_the_node_has_booted(tmp_path):
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
         cluster.sessions["rs-01"] = Booting(cluster.sessions["rs-01"])
         fault = make_fault("packet-delay", node="rs-01", network="service")
         assert fault.confirm_healed(cluster) == {"netem": "gone"}
 
 
-def test_the_initiators_of_a_target_are_waited_for(tmp_path):
+def test_healing_a_target_waits_for_its_initiators(tmp_path):
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
         cluster.sessions["rs-02"].answer = cluster.sessions["rs-01"].answer = lambda command: (0, "LOGGED_IN\n")
         cluster.sessions["rs-01"] = Booting(cluster.sessions["rs-01"])

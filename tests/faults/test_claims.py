@@ -1,4 +1,4 @@
-"""Two faults at once: what overlaps is refused, or each heals without taking anything from the other."""
+"""Concurrent faults: either the second is refused, or each heals without undoing the other."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from fenceline.model.load import load_topology
 from tests.clocks import FakeClock
 from tests.fakes import make_cluster
 
-#: A topology that a fault fits, and parameters; a second set, that overlaps with the first, where the fault has more
-#: than names. Of a fault that is not here, the first of FITS_ALL that it fits, and names from there.
+#: For each fault: a compatible topology, parameters, and optionally a second, overlapping set of parameters.
+#: Faults that are not listed use the first compatible topology of FITS_ALL, with names from it.
 EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "ban": ("web-iscsi", {"service": "web", "node": "rs-02"}, {"service": "web", "node": "rs-01"}),
     "clock-drift": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "percent": -5}),
@@ -119,7 +119,7 @@ FITS_ALL = ("web-iscsi", "web-iscsi-sbd", "ledger-drbd", "web-nfs-heartbeat", "l
 
 
 def derived(name: str) -> tuple[str, dict, None] | None:
-    """An example of the fault ``name``: the first names that the first topology has which it fits."""
+    """Return an example of a fault, with the first names of the first compatible topology."""
     for topology in map(load_topology, FITS_ALL):
         parameters, used = {}, set()
         for field, kind in types_of(FAULTS[name]).items():
@@ -136,12 +136,12 @@ def derived(name: str) -> tuple[str, dict, None] | None:
 EXAMPLES |= {name: example for name in REAL if name not in EXAMPLES and (example := derived(name)) is not None}
 
 
-def test_there_is_an_example_of_every_fault():
+def test_every_fault_has_an_example():
     assert sorted(EXAMPLES) == REAL
 
 
 def world(cluster) -> dict:
-    """What two faults could undo for each other, as far as the fakes have it."""
+    """Return the state of the fakes that one fault could undo for another."""
     return {"cut": {node: sorted(machine.cut) for node, machine in cluster.machines.items()},
             "power": {node: str(machine.state) for node, machine in cluster.machines.items()},
             "tables": sorted(cluster.tables), "devices": {node: cluster.bmcs.mode(node) for node in cluster.machines},
@@ -151,7 +151,7 @@ def world(cluster) -> dict:
 
 @pytest.fixture
 def make(tmp_path, monkeypatch):
-    """make(topology): a fake cluster whose fabric has nftables' tables, in which every fault is confirmed at once."""
+    """Yield a factory of fake clusters that track nftables tables and confirm every fault immediately."""
     for cls in FAULTS.values():
         monkeypatch.setattr(cls, "confirm", lambda self, cluster, since_ns: {})
         monkeypatch.setattr(cls, "confirm_healed", lambda self, cluster: {})
@@ -185,17 +185,17 @@ PAIRS = [(name, topology, first, second) for name, (topology, first, other) in s
 
 @pytest.mark.parametrize(("name", "topology", "first", "second"), PAIRS,
                          ids=[f"{name}-{number}" for number, (name, *_) in enumerate(PAIRS)])
-def test_a_fault_twice_is_refused_or_each_heals_by_itself(make, name, topology, first, second):
+def test_repeated_fault_is_refused_or_heals_independently(make, name, topology, first, second):
     cluster = make(topology)
     one, two = make_fault(name, **first), make_fault(name, **second)
     refusal = ClaimTracker(cluster.topology, [active_of(one)], list, HOST_CLOCK).conflict(two)
     if refusal is not None:
-        assert re.fullmatch(rf"fault 1 \({name}\) has the? ?.+ already: heal that one first", refusal), refusal
+        assert re.fullmatch(rf"fault 1 \({name}\) already holds the? ?.+: heal it first", refusal), refusal
         return
     if isinstance(one, OneShot):
         assert healing_takes_nothing_back(one, make, topology)
         return
-    # kept apart: with the first one healed all is as if there had been the second one only
+    # After the first is healed, the state equals that with only the second.
     alone = make(topology)
     alone.faults.inject(make_fault(name, **second))
     cluster.faults.heal_me = cluster.faults.inject(one)
@@ -213,7 +213,7 @@ def active_of(fault, clock=HOST_CLOCK):
 
 
 def healing_takes_nothing_back(fault, make, topology) -> bool:
-    """Whether healing ``fault`` starts, at most, what it had killed."""
+    """Return whether healing a fault at most restarts what it killed."""
     cluster = make(topology)
     before = world(cluster)
     fault.heal(cluster)
@@ -239,13 +239,13 @@ def healing_takes_nothing_back(fault, make, topology) -> bool:
      "the property maintenance-mode"),
     (("disk-delay", {"lun": "www"}), ("write-cache-lies", {"lun": "www"}), "the disk behind www"),
 ])
-def test_two_faults_that_want_the_same_thing(make, first, second, thing):
+def test_conflicting_claims_refuse_the_second_fault(make, first, second, thing):
     cluster = make("web-iscsi")
     cluster.faults.active.append(active_of(make_fault(first[0], **first[1]), cluster.clock))
-    with pytest.raises(FaultError, match=rf"fault 1 \({first[0]}\) has {thing} already: heal that one first"):
+    with pytest.raises(FaultError, match=rf"fault 1 \({first[0]}\) already holds {thing}: heal it first"):
         cluster.faults.inject(make_fault(second[0], **second[1]))
     kinds = [event.kind for event in cluster.log.events()]
-    assert kinds == ["fault.begin", "fault.unconfirmed"]  # the run is INVALID: what it asked for was not done
+    assert kinds == ["fault.begin", "fault.unconfirmed"]  # the run is INVALID, because a requested fault was not injected
     assert len(cluster.faults.active) == 1
 
 
@@ -262,14 +262,14 @@ def test_two_faults_that_want_the_same_thing(make, first, second, thing):
     (("service-kill", {"node": "rs-01", "service": "web"}), ("service-kill", {"node": "rs-01", "service": "web"})),
     (("packet-kind-drop", {"network": "heartbeat"}), ("packet-drop", {"network": "heartbeat", "percent": 5})),
 ])
-def test_what_has_nothing_to_do_with_each_other_is_not_refused(make, first, second):
+def test_unrelated_faults_do_not_conflict(make, first, second):
     cluster = make("web-iscsi")
     cluster.faults.active.append(active_of(make_fault(first[0], **first[1]), cluster.clock))
     assert cluster.faults.refusal_reason(make_fault(second[0], **second[1])) is None
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
-def test_a_cable_stays_out_until_the_last_one_that_cut_it_is_healed(make, order):
+def test_cable_stays_unplugged_until_the_last_cut_is_healed(make, order):
     cluster = make("web-iscsi")
     cuts = [cluster.faults.inject(make_fault(name, **parameters)) for name, parameters in (
         ("network-cut", {"node": "rs-01", "networks": "heartbeat,service"}),
@@ -285,7 +285,7 @@ def test_a_cable_stays_out_until_the_last_one_that_cut_it_is_healed(make, order)
         assert out == set().union(*(wanted[one] for one in left))
 
 
-def test_what_was_left_to_another_fault_is_said(make):
+def test_heal_event_names_the_remaining_holder(make):
     cluster = make("web-iscsi")
     first, second = (cluster.faults.inject(make_fault("network-cut", node="rs-01", networks=networks))
                      for networks in ("heartbeat", "heartbeat,service"))
@@ -293,19 +293,19 @@ def test_what_was_left_to_another_fault_is_said(make):
     assert cluster.log.events()[-1].data["evidence"] == {"left_to": [f"{second.id} (network-cut)"]}
 
 
-def test_power_is_given_up_when_the_machine_starts_anew(make):
+def test_restart_releases_the_power_claim(make):
     cluster = make("web-iscsi")
     first = cluster.faults.inject(make_fault("power-off", node="rs-01"))
     assert "the power of rs-01" in cluster.faults.refusal_reason(make_fault("hang", node="rs-01"))
-    cluster.machines["rs-01"].start()  # by its fencing device
+    cluster.machines["rs-01"].start()  # by its fence device
     again = cluster.faults.inject(make_fault("power-off", node="rs-01"))
-    cluster.faults.heal(first)  # that one is over: it must not switch on what the second one holds
+    cluster.faults.heal(first)  # the first fault is over, and must not switch on the node that the second holds
     assert str(cluster.machines["rs-01"].state) == "off"
     cluster.faults.heal(again)
     assert str(cluster.machines["rs-01"].state) == "on"
 
 
-def test_what_is_not_inside_of_the_machine_is_not_given_up_with_its_start(make):
+def test_restart_keeps_claims_outside_the_machine(make):
     cluster = make("web-iscsi")
     cluster.faults.inject(make_fault("fence-device-lies", node="rs-01"))
     cluster.machines["rs-01"].power_off()
@@ -314,7 +314,7 @@ def test_what_is_not_inside_of_the_machine_is_not_given_up_with_its_start(make):
     assert cluster.bmcs.mode("rs-01") != BmcMode.NORMAL
 
 
-def test_what_ended_by_itself_is_given_up(make):
+def test_time_limited_fault_releases_its_claims(make):
     cluster = make("web-iscsi")
     load = cluster.faults.inject(make_fault("io-load", node="rs-01", seconds=5))
     assert cluster.faults.refusal_reason(make_fault("io-load", node="rs-01")) is not None
@@ -323,14 +323,14 @@ def test_what_ended_by_itself_is_given_up(make):
         assert (cluster.faults.refusal_reason(make_fault("io-load", node="rs-01")) is None) is is_over
 
 
-def test_a_baseline_is_no_start(make):
+def test_baseline_power_event_is_not_a_restart(make):
     cluster = make("web-iscsi")
     cluster.faults.inject(make_fault("daemon-stop", node="rs-01", daemon="corosync"))
     cluster.log.record("machine", "rs-01", "power.on", {"baseline": True})
     assert cluster.faults.refusal_reason(make_fault("daemon-stop", node="rs-01", daemon="corosync")) is not None
 
 
-def test_a_class_that_claims_nothing_of_its_own_is_not_injected_twice_alike():
+def test_default_claim_refuses_an_identical_fault():
     @dataclasses.dataclass(frozen=True)
     class Plain:
         node: str
@@ -339,7 +339,7 @@ def test_a_class_that_claims_nothing_of_its_own_is_not_injected_twice_alike():
     assert claims_of(Plain("a"), topology) == claims_of(Plain("a"), topology) != claims_of(Plain("b"), topology)
 
 
-def test_what_is_shared_by_one_only_is_not_shared():
+def test_claim_is_shared_only_if_both_faults_share_it():
     topology = load_topology("web-iscsi")
 
     class Mine:
@@ -355,7 +355,7 @@ def test_what_is_shared_by_one_only_is_not_shared():
         assert (claims.conflict(Mine(mine)) is not None) is refused
 
 
-def test_a_heal_that_fails_keeps_its_claims(make, monkeypatch):
+def test_failed_heal_keeps_the_claims(make, monkeypatch):
     cluster = make("web-iscsi")
     cut = cluster.faults.inject(make_fault("link-flap", node="rs-01", networks="heartbeat"))
 

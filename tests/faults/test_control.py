@@ -1,4 +1,4 @@
-"""The one that injects and heals: what is on disk, and in the log, in which order."""
+"""FaultControl: the contents and order of journal entries and events."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from fenceline.model.load import load_with_overrides
 
 @dataclass(frozen=True)
 class Trouble:
-    """Goes wrong where ``bad`` says, and writes down what it saw."""
+    """A fault that fails in the stage named by ``bad``, and records what it observed."""
 
     bad: Annotated[str, Text("which part goes wrong")] = ""
     name: ClassVar[str] = "trouble"
@@ -65,7 +65,7 @@ def kinds(cluster):
     return [kind.removeprefix("fault.") for kind, _ in told(cluster)]
 
 
-def test_a_fault_from_its_begin_to_its_end(cluster):
+def test_fault_lifecycle(cluster):
     active = cluster.faults.inject(Trouble())
     assert cluster.faults.active == [active] == cluster.faults.active_by_name("trouble")
     assert active.evidence == {"since": active.begun_ns}
@@ -79,12 +79,12 @@ def test_a_fault_from_its_begin_to_its_end(cluster):
     assert open_entries(cluster.journal.path) == []
 
 
-def test_what_undoes_it_is_on_disk_before_it_is_done_and_until_it_is_undone(cluster):
+def test_journal_entry_exists_from_before_injection_until_healed(cluster):
     cluster.faults.heal(cluster.faults.inject(Trouble()))
     assert Trouble.seen == [(word, ["trouble"]) for word in ("inject", "confirm", "heal", "confirm_healed")]
 
 
-def test_the_journal_tells_what_was_injected(cluster):
+def test_journal_records_the_fault_and_its_parameters(cluster):
     cluster.faults.inject(make_fault("network-cut", node="rs-01", networks="storage,heartbeat"))
     entry, = open_entries(cluster.journal.path)
     assert entry.kind == "fault"
@@ -94,8 +94,8 @@ def test_the_journal_tells_what_was_injected(cluster):
 
 @pytest.mark.parametrize(("bad", "wanted"), [
     ("inject", ["begin", "unconfirmed"]), ("confirm", ["begin", "injected", "unconfirmed"])])
-def test_without_effect_it_is_an_error_and_stays_in_force_until_it_is_healed(cluster, bad, wanted):
-    with pytest.raises(FaultError, match=f"the fault trouble on rs-01 took no effect: {bad} went wrong"):
+def test_fault_without_effect_raises_and_stays_active(cluster, bad, wanted):
+    with pytest.raises(FaultError, match=f"the fault trouble on rs-01 had no effect: {bad} went wrong"):
         cluster.faults.inject(Trouble(bad))
     assert kinds(cluster) == wanted
     assert told(cluster)[-1][1]["reason"] == f"{bad} went wrong"
@@ -106,7 +106,7 @@ def test_without_effect_it_is_an_error_and_stays_in_force_until_it_is_healed(clu
 
 
 @pytest.mark.parametrize("bad", ["heal", "confirm_healed"])
-def test_what_can_not_be_healed_is_said_and_stays_in_the_journal(cluster, bad):
+def test_failed_heal_is_logged_and_stays_in_the_journal(cluster, bad):
     active = cluster.faults.inject(Trouble(bad))
     with pytest.raises(ClusterError, match=f"{bad} went wrong"):
         cluster.faults.heal(active)
@@ -117,7 +117,7 @@ def test_what_can_not_be_healed_is_said_and_stays_in_the_journal(cluster, bad):
 
 
 @pytest.mark.parametrize("shot", [1, 9])
-def test_a_machine_that_is_shot_while_it_is_healed_is_healed_again(cluster, monkeypatch, shot):
+def test_heal_is_retried_if_the_machine_is_fenced_meanwhile(cluster, monkeypatch, shot):
     active, left = cluster.faults.inject(Trouble()), [shot]
 
     def heal(self, cluster):
@@ -130,7 +130,7 @@ def test_a_machine_that_is_shot_while_it_is_healed_is_healed_again(cluster, monk
     if shot == 1:
         cluster.faults.heal(active)
         assert active.healed and kinds(cluster)[-1] == "healed"
-    else:  # a fence loop: no healing without end
+    else:  # in a fence loop, the retries are limited
         with pytest.raises(ClusterError, match="no SSH"):
             cluster.faults.heal(active)
         assert kinds(cluster)[-1] == "unhealed" and [word for word, _ in Trouble.seen].count("heal") == 3
@@ -144,7 +144,7 @@ def test_healing_twice_does_nothing(cluster):
     assert [word for word, _ in Trouble.seen].count("heal") == 1
 
 
-def test_all_are_healed_newest_first_and_one_that_fails_does_not_stop_the_others(cluster):
+def test_heal_all_goes_newest_first_and_continues_after_a_failure(cluster):
     first, bad, last = (cluster.faults.inject(Trouble(word)) for word in ("", "heal", "nothing"))
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]
     ends = [(kind, data["id"]) for kind, data in told(cluster) if "healed" in kind]
@@ -154,7 +154,7 @@ def test_all_are_healed_newest_first_and_one_that_fails_does_not_stop_the_others
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]
 
 
-def test_what_an_older_fault_kept_from_being_healed_is_healed_after_it(cluster, monkeypatch):
+def test_heal_all_retries_after_healing_an_older_fault(cluster, monkeypatch):
     older, _ = (cluster.faults.inject(Trouble(word)) for word in ("", "held up"))
 
     def heal(self, cluster):
@@ -164,8 +164,8 @@ def test_what_an_older_fault_kept_from_being_healed_is_healed_after_it(cluster, 
     assert cluster.faults.heal_all() == [] and cluster.faults.active == []
 
 
-def test_a_bug_in_a_fault_is_no_effect_that_was_missing(cluster, monkeypatch):
-    """It is raised as it is; the fault stays in force, so that it is healed."""
+def test_bug_in_a_fault_is_not_reported_as_no_effect(cluster, monkeypatch):
+    """The exception propagates unchanged. The fault stays active, so that it is healed later."""
     monkeypatch.setattr(Trouble, "inject", lambda self, cluster: 1 / 0)
     with pytest.raises(ZeroDivisionError):
         cluster.faults.inject(Trouble())
@@ -182,12 +182,12 @@ PINGED = {"stack": {"ping": {"hosts": ["client"], "dampen": "10s", "monitor": "2
     ("power-off-several", {"nodes": "rs-01,rs-02"}, None, {"gone_with": ["rs-01", "rs-02"]}),
     ("daemon-kill", {"node": "rs-01", "daemon": "corosync"}, None, {"once": True}),
     ("daemon-stop", {"node": "rs-01", "daemon": "corosync"}, None, {"gone_with": ["rs-01"]}),
-    ("stun-again", {"node": "rs-01"}, None, {}),  # who was fenced for it is stopped again
-    ("disk-full", {"node": "rs-01"}, None, {}),   # what fills it outlives a boot
+    ("stun-again", {"node": "rs-01"}, None, {}),  # a fenced node is paused again
+    ("disk-full", {"node": "rs-01"}, None, {}),   # the filler file survives a reboot
     ("ping-lost", {"pinged": "client"}, None, {}),
     ("ping-lost", {"pinged": "client"}, PINGED, {"borne_s": 6}),
 ])
-def test_how_a_fault_ends_where_nobody_heals_it(name, parameters, changes, wanted):
+def test_begin_event_says_how_the_fault_ends(name, parameters, changes, wanted):
     assert ending_fields(make_fault(name, **parameters), load_with_overrides("web-iscsi", (), changes, "a test")) == wanted
 
 
@@ -207,37 +207,37 @@ def test_how_a_fault_ends_where_nobody_heals_it(name, parameters, changes, wante
     ("cpu-overload", {"node": "a", "seconds": "long"}, "'long' is not a duration"),
     ("network-cut", {"node": "a", "networks": ()}, "fault network-cut: networks: name at least one"),
 ])
-def test_what_is_no_fault(name, parameters, wanted):
+def test_invalid_names_and_parameters_are_refused(name, parameters, wanted):
     with pytest.raises(FaultError, match=wanted):
         make_fault(name, **parameters)
 
 
-def test_words_of_a_command_line_are_understood():
+def test_command_line_values_are_parsed():
     assert make_fault("network-cut", node="a", networks="x,y").networks == ("x", "y")
     assert make_fault("packet-drop", network="a", percent="12.5").percent == 12.5
     assert make_fault("cpu-overload", node="a", seconds="1min").seconds == 60.0
 
 
-def test_a_fault_can_not_be_changed():
+def test_faults_are_immutable():
     with pytest.raises(FrozenInstanceError):
         make_fault("power-off", node="a").node = "b"
 
 
-def test_a_name_is_taken_once():
+def test_duplicate_name_is_refused():
     @dataclass(frozen=True)
     class Another(FAULTS["power-off"]):
-        """Another one."""
-    with pytest.raises(TypeError, match="'power-off' is there twice"):
+        """A second fault with the same name."""
+    with pytest.raises(TypeError, match="'power-off' is registered twice"):
         fault(Another)
 
     class Plain:
         name = "plain"
-    with pytest.raises(TypeError, match="is no dataclass"):
+    with pytest.raises(TypeError, match="is not a dataclass"):
         fault(Plain)
     assert "plain" not in FAULTS
 
 
-def test_every_fault_has_a_name_a_description_and_its_four_parts():
+def test_every_fault_has_a_name_a_docstring_and_the_required_methods():
     for name, cls in FAULTS.items():
         assert cls.name == name and cls.__doc__
         for part in ("inject", "confirm", "heal", "confirm_healed", "targets"):
@@ -245,18 +245,18 @@ def test_every_fault_has_a_name_a_description_and_its_four_parts():
 
 
 @pytest.mark.parametrize(("changes", "wanted"), [
-    ({"name": None}, "Half: a fault has a name"),
+    ({"name": None}, "Half: a fault needs a name"),
     ({"__doc__": None}, "the fault 'half' has no docstring"),
-    ({"impact": None}, "does not say what it costs"),
+    ({"impact": None}, "does not declare its impact"),
     ({"heal": None, "confirm": None}, "the fault 'half' has no confirm, no heal$"),
-    ({"inject_steps": "it is half"}, "says is a tuple"),
-    ({"heal_steps": StepText("it is whole")}, "heal_steps is a tuple")])
-def test_half_a_fault_is_none(changes, wanted):
+    ({"inject_steps": "it is half"}, "inject_steps must be a tuple"),
+    ({"heal_steps": StepText("it is whole")}, "heal_steps must be a tuple")])
+def test_incomplete_fault_class_is_refused(changes, wanted):
     whole = {"name": "half", "__doc__": "It.", **dict.fromkeys(("impact", "inject", "confirm", "heal", "confirm_healed"),
                                                                lambda self, *given: None)}
     made = type("Half", (OnNode,), {key: value for key, value in (whole | changes).items() if value is not None})
     with pytest.raises(TypeError, match=wanted):
         fault(dataclass(frozen=True)(made))
-    with pytest.raises(TypeError, match="is no dataclass: write @dataclass"):
+    with pytest.raises(TypeError, match="is not a dataclass: write @dataclass"):
         fault(type("Half", (OnNode,), whole))
     assert "half" not in FAULTS and not hasattr(OnCluster, "impact")

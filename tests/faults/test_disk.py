@@ -1,4 +1,4 @@
-"""Faults of the disk behind a LUN: what of the storage machine's answers confirms them, and what does not."""
+"""Faults of the disk behind a LUN: which answers of the storage host confirm them."""
 
 from __future__ import annotations
 
@@ -13,18 +13,19 @@ from fenceline.storage.iscsi.device_mapper import device
 from fenceline.storage.iscsi.target import seed_target
 from tests.checks import assert_shell
 
-# as san-01 said it on UML: dmsetup table, and the disk's own number
+# output on a UML storage host: dmsetup table, and the disk's device number
 FREE = "0 131072 linear 98:32 0\n98:32\n"
 CACHED = "0 131072 linear 254:1 0\n98:32\n"
 FLAKY = "0 131072 flakey 98:32 0 0 1 0\n98:32\n"
 
 
 class Disk:
-    """What the storage machine answers: ``table``; whether a read and a write pass; how long a read takes (s); how
-    many writes the device and the disk below have ended, call by call."""
+    """The storage host's scripted answers: the table, whether reads and writes succeed, the seconds per read, and
+    successive write counts of the device and the disk.
+    """
 
     def __init__(self, session):
-        self.table, self.display, self.writes, self.explains_stop = FREE, True, True, 0.001
+        self.table, self.reads, self.writes, self.read_s = FREE, True, True, 0.001
         self.counts = ["10\n5\n"]
         session.answer = self.answer
         session.wait = lambda within: 0.0
@@ -34,7 +35,7 @@ class Disk:
         if script.count("dmsetup") == 1 and "table" in script:
             return 0, self.table
         if "of=/dev/null" in script:
-            return 0, f"{0 if self.display else 1} {int(self.explains_stop * 1e9)}\n"
+            return 0, f"{0 if self.reads else 1} {int(self.read_s * 1e9)}\n"
         if "bs=512" in script:
             return 0, f"{0 if self.writes else 1}\n"
         if "/stat" in script:
@@ -49,38 +50,38 @@ def disk(cluster):
 
 @pytest.mark.parametrize(("what", "reads", "writes"), [("all", False, False), ("reads", False, True),
                                                        ("writes", True, False)])
-def test_errors_are_confirmed_by_what_passes_and_what_fails(cluster, disk, what, reads, writes):
+def test_errors_are_confirmed_by_the_operations_that_fail(cluster, disk, what, reads, writes):
     fault = make_fault("disk-errors", lun="www", what=what)
     with pytest.raises(FaultError, match="reads pass, writes pass"):
         fault.confirm(cluster, 0)
-    disk.display, disk.writes = reads, writes
+    disk.reads, disk.writes = reads, writes
     assert fault.confirm(cluster, 0) == {"reads": "pass" if reads else "I/O error",
                                          "writes": "pass" if writes else "I/O error"}
-    disk.display, disk.writes = writes, not reads or what == "all"
+    disk.reads, disk.writes = writes, not reads or what == "all"
     with pytest.raises(FaultError, match="not confirmed"):
         fault.confirm(cluster, 0)
 
 
 def test_a_delay_is_measured(cluster, disk):
     fault = make_fault("disk-delay", lun="www", delay="300ms")
-    disk.explains_stop = 0.29
+    disk.read_s = 0.29
     with pytest.raises(FaultError, match="was read in 0.290 s$"):
         fault.confirm(cluster, 0)
-    disk.explains_stop = 0.301
+    disk.read_s = 0.301
     assert fault.confirm(cluster, 0) == {"read_s": 0.301}
-    disk.display = False
-    with pytest.raises(FaultError, match="not well"):
+    disk.reads = False
+    with pytest.raises(FaultError, match="with an error"):
         fault.confirm(cluster, 0)
 
 
 @pytest.mark.parametrize(("delay", "victims"), [("3s", []), ("3500ms", ["rs-01", "rs-02"]), ("5s", ["rs-01", "rs-02"])])
-def test_a_late_disk_is_a_reason_to_fence_only_where_a_stop_takes_longer_than_its_timeout(cluster, delay, victims):
-    """Seen on machines. An array that is slow for all is made no faster by shooting one of them."""
+def test_slow_disk_justifies_fencing_only_if_a_stop_times_out(cluster, delay, victims):
+    """Fencing one node does not help if the array is slow for all of them."""
     cost = make_fault("disk-delay", lun="www", delay=delay).impact(cluster.topology)
     assert sorted(cost.victims) == victims and bool(cost.disturbed) == bool(victims)
 
 
-def test_a_cache_takes_writes_that_never_reach_the_disk(cluster, disk):
+def test_cache_is_confirmed_by_writes_that_miss_the_disk(cluster, disk):
     fault = make_fault("write-cache-lies", lun="www")
     disk.counts = ["10\n5\n", "10\n5\n", "14\n5\n"]
     assert fault.confirm(cluster, 0) == {"writes_taken": 4, "writes_on_disk": 0}
@@ -89,16 +90,16 @@ def test_a_cache_takes_writes_that_never_reach_the_disk(cluster, disk):
         fault.confirm(cluster, 0)
 
 
-def test_nothing_written_confirms_no_cache(cluster, disk):
+def test_cache_is_unconfirmed_without_writes(cluster, disk):
     with pytest.raises(FaultError, match="something to be written to www"):
         make_fault("write-cache-lies", lun="www").confirm(cluster, 0)
 
 
 @pytest.mark.parametrize("name", ["disk-errors", "disk-delay", "write-cache-lies"])
-def test_healed_only_when_the_disk_reads_and_writes_at_its_pace(cluster, disk, name):
+def test_healed_only_when_the_disk_works_at_normal_speed(cluster, disk, name):
     fault = make_fault(name, lun="www")
     for field, bad, message in (("reads", False, "can't be read"), ("writes", False, "can't be written"),
-                                ("took", 1.5, "takes 1.50 s")):
+                                ("read_s", 1.5, "takes 1.50 s")):
         good = getattr(disk, field)
         setattr(disk, field, bad)
         with pytest.raises(FaultError, match=message):
@@ -108,17 +109,17 @@ def test_healed_only_when_the_disk_reads_and_writes_at_its_pace(cluster, disk, n
     assert fault.confirm_healed(cluster)["write"] == "ok"
 
 
-def test_a_cache_that_goes_on_is_not_healed(cluster, disk):
+def test_cache_that_is_still_active_is_not_healed(cluster, disk):
     disk.counts = ["10\n5\n", "11\n5\n"]
-    with pytest.raises(FaultError, match="still does not reach the disk"):
+    with pytest.raises(FaultError, match="still do not reach the disk"):
         make_fault("write-cache-lies", lun="www").confirm_healed(cluster)
 
 
 @pytest.mark.parametrize("table", [CACHED, FLAKY])
 @pytest.mark.parametrize("name", ["disk-errors", "disk-delay", "write-cache-lies"])
-def test_one_fault_of_a_disk_at_a_time(cluster, disk, name, table):
+def test_disk_has_one_fault_at_a_time(cluster, disk, name, table):
     disk.table = table
-    with pytest.raises(FaultError, match="has a fault already .*: heal that first"):
+    with pytest.raises(FaultError, match="already has a fault .*: heal it first"):
         make_fault(name, lun="www").inject(cluster)
 
 
@@ -126,7 +127,7 @@ def test_one_fault_of_a_disk_at_a_time(cluster, disk, name, table):
     ("disk-errors", {}, "flakey $D 0 0 1\""), ("disk-errors", {"what": "reads"}, "0 0 1 1 error_reads"),
     ("disk-errors", {"what": "writes"}, "0 0 1 1 error_writes"), ("disk-delay", {"delay": 0.25}, "delay $D 0 250\""),
     ("write-cache-lies", {}, "snapshot $D /dev/ram0 P 8\"")])
-def test_what_is_put_under_the_device_and_taken_away(cluster, disk, name, parameters, part):
+def test_table_is_swapped_and_restored(cluster, disk, name, parameters, part):
     fault = make_fault(name, lun="www", **parameters)
     fault.inject(cluster)
     assert part in disk.scripts[-1] and "dmsetup resume fl-www" in disk.scripts[-1]
@@ -136,13 +137,13 @@ def test_what_is_put_under_the_device_and_taken_away(cluster, disk, name, parame
         assert_shell(script)
 
 
-def test_a_storage_machine_that_is_off_needs_no_healing(cluster, disk):
+def test_storage_host_that_is_off_needs_no_healing(cluster, disk):
     cluster.machines["san-01"].state = Power.OFF
     make_fault("write-cache-lies", lun="www").heal(cluster)
     assert disk.scripts == []
 
 
-def test_a_cache_that_does_not_fit_into_memory(cluster, disk):
+def test_cache_larger_than_memory_is_refused(cluster, disk):
     cluster.sessions["san-01"].answer = lambda script: (0, "50000\n" if "MemAvailable" in script else FREE)
     with pytest.raises(FaultError, match="san-01 has 48 MiB of memory left, and the cache needs 67"):
         make_fault("write-cache-lies", lun="www").inject(cluster)

@@ -1,4 +1,4 @@
-"""DRBD's faults: only what DRBD itself tells confirms them, and their healing."""
+"""DRBD faults: only DRBD's own reports confirm them and their healing."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ONE, OTHER = "node1", "node2"
 
 @pytest.fixture
 def cluster(tmp_path):
-    """node1 is primary, both are connected."""
+    """Return a cluster in which node1 is primary and both nodes are connected."""
     with make_cluster(load_topology("ledger-drbd"), tmp_path) as made:
         for node in (ONE, OTHER):
             made.session(node).wait = lambda within: 0.0
@@ -46,7 +46,7 @@ def test_an_unknown_resource(cluster, name, node):
 # -- the link ------------------------------------------------------------------------------------------------------
 
 
-def test_the_link_alone_is_cut(cluster):
+def test_only_the_replication_link_is_cut(cluster):
     fault("drbd-link-cut", None).inject(cluster)
     (command, text), = cluster.fabric.commands
     assert command == ("nft", "-f", "-")
@@ -63,7 +63,7 @@ def test_a_cut_link_is_confirmed_by_both_nodes(cluster):
     assert cut.confirm(cluster, cluster.clock.now_ns())["connections"] == {ONE: "Connecting", OTHER: "Connecting"}
 
 
-def test_a_link_is_mended_when_the_replicas_met(cluster):
+def test_link_is_healed_when_the_replicas_reconnect(cluster):
     cut = fault("drbd-link-cut", None)
     cluster.fabric.answer = lambda arguments: "table bridge fl_drbd_r0"
     cut.heal(cluster)
@@ -72,9 +72,9 @@ def test_a_link_is_mended_when_the_replicas_met(cluster):
         cut.confirm_healed(cluster)
     cluster.fabric.answer = lambda arguments: ""
     cluster.drbd[ONE]["connection"] = "Connecting"
-    with pytest.raises(FaultError, match="to meet again"):
+    with pytest.raises(FaultError, match="to reconnect"):
         cut.confirm_healed(cluster)
-    cluster.drbd[ONE]["connection"] = "StandAlone"  # they met, and parted: a split brain is not the link's
+    cluster.drbd[ONE]["connection"] = "StandAlone"  # they connected and went StandAlone: a split brain, although the link works
     assert cut.confirm_healed(cluster)
     cluster.drbd[ONE]["connection"] = "Connected"
     assert cut.confirm_healed(cluster)
@@ -88,7 +88,7 @@ def test_a_split_brain_needs_a_secondary_and_a_primary_that_writes(cluster):
         fault("drbd-split-brain", ONE).inject(cluster)
     with pytest.raises(FaultError, match="node1 to write to r0 without its peer"):
         fault("drbd-split-brain").inject(cluster)
-    # whatever came of it, the node is secondary again and looks for its peer
+    # in any case, the node is secondary again and waits for its peer
     assert cluster.session(OTHER).commands[-1] == "drbdadm secondary r0; drbdadm connect r0"
     cluster.drbd[ONE]["kib"] = 4
     fault("drbd-split-brain").inject(cluster)
@@ -98,13 +98,13 @@ def test_a_split_brain_needs_a_secondary_and_a_primary_that_writes(cluster):
 def test_a_split_brain_is_confirmed_by_drbd(cluster, helper):
     since = cluster.clock.now_ns()
     told(cluster, "drbd.helper", OTHER, helper=helper, status=None)
-    with pytest.raises(FaultError, match="DRBD to tell of a split brain"):
+    with pytest.raises(FaultError, match="DRBD to report a split brain"):
         fault("drbd-split-brain").confirm(cluster, since)
     told(cluster, "drbd.helper", OTHER, helper="split-brain", status=None)
     assert fault("drbd-split-brain").confirm(cluster, since)
 
 
-def test_a_split_brain_is_repaired_at_the_expense_of_the_victim(cluster):
+def test_split_brain_repair_discards_the_victims_changes(cluster):
     cluster.drbd[OTHER] |= {"connection": "StandAlone"}
     fault("drbd-split-brain").heal(cluster)
     assert "connect --discard-my-data r0" in cluster.session(OTHER).commands[-1]
@@ -115,7 +115,7 @@ def test_a_split_brain_is_repaired_at_the_expense_of_the_victim(cluster):
     assert fault("drbd-split-brain").confirm_healed(cluster)
 
 
-def test_a_primary_is_no_victim(cluster):
+def test_primary_cannot_be_the_victim(cluster):
     with pytest.raises(FaultError, match="node1 is primary of r0"):
         repair_split_brain(cluster, "r0", ONE)
     assert cluster.session(ONE).commands == []
@@ -143,8 +143,8 @@ def test_a_failed_disk(cluster):
 
 
 @pytest.mark.parametrize(("role", "cleanups"), [("Unconfigured", 1), ("Secondary", 0)])
-def test_a_cluster_that_gave_a_replica_up_is_told_that_its_disk_was_replaced(cluster, monkeypatch, role, cleanups):
-    """Seen: the disk failed while its node booted, the start failed, and the fault "could not be healed"."""
+def test_replacing_the_disk_cleans_up_the_failed_resource(cluster, monkeypatch, role, cleanups):
+    """If the disk fails while its node boots, the start fails, and the cluster retries only after a cleanup."""
     told = []
     monkeypatch.setattr(cluster.stack, "cleanup", lambda: told.append("cleanup"))
     cluster.drbd[OTHER]["role"] = role
@@ -153,9 +153,8 @@ def test_a_cluster_that_gave_a_replica_up_is_told_that_its_disk_was_replaced(clu
 
 
 @pytest.mark.parametrize(("rate", "seconds"), [("512k", 248), (None, 382.144)])
-def test_a_replica_that_is_filled_slowly_has_the_time_that_this_takes(tmp_path, rate, seconds):
-    """Seen: 64M at 500k a second, and BROKEN after two minutes, as the fault "could not be healed". Left to itself,
-    DRBD did 800k beside a database."""
+def test_heal_timeout_allows_for_a_slow_resync(tmp_path, rate, seconds):
+    """Copying 64M at 500k a second takes more than two minutes."""
     slow = load_with_overrides("ledger-drbd", (), {"storage": {"drbd": [{"name": "r0", "resync_rate": rate}]}}, "a test")
     with make_cluster(slow, tmp_path) as made:
         made.drbd[OTHER]["disk"] = "Inconsistent"
@@ -180,12 +179,12 @@ def test_an_invalidated_replica(cluster):
 @pytest.mark.parametrize(("node", "word", "value"), [
     (ONE, "connection", "Connecting"), (OTHER, "disk", "Outdated"), (ONE, "peer_disk", "Inconsistent"),
     (OTHER, "kib", 4)])
-def test_in_sync_is_what_both_say(cluster, node, word, value):
+def test_in_sync_needs_both_nodes_to_report_it(cluster, node, word, value):
     assert is_in_sync(cluster, "r0")
     cluster.drbd[node][word] = value
     assert not is_in_sync(cluster, "r0")
 
 
-def test_a_node_that_is_off_is_no_replica(cluster):
+def test_node_that_is_off_is_not_in_sync(cluster):
     cluster.machine(OTHER).power_off()
     assert not is_in_sync(cluster, "r0")

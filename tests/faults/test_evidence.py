@@ -1,4 +1,4 @@
-"""What confirmed each fault, gathered from run folders."""
+"""Collecting the evidence that confirmed each fault from run folders."""
 
 from __future__ import annotations
 
@@ -23,23 +23,23 @@ def run(folder, events, begun="2026-01-01T00:00:00+00:00", kernel="7.2.7", drive
     return folder
 
 
-def test_what_was_confirmed_is_kept(tmp_path):
+def test_confirmed_fault_is_recorded(tmp_path):
     found = examples_in_run(run(tmp_path / "r", HANG))
     assert found["hang uml"]["evidence"] == {"agent": "silent for 0.6 s"}
     assert found["hang uml"]["kernel"] == "7.2.7" and found["hang uml"]["params"] == {"node": "rs-01"}
 
 
-def test_it_is_of_the_machines_that_there_were(tmp_path):
+def test_example_is_keyed_by_the_driver_used(tmp_path):
     assert list(examples_in_run(run(tmp_path / "r", HANG, driver="libvirt", kernel="6.1.0-56-amd64"))) == ["hang libvirt"]
     assert examples_in_run(run(tmp_path / "none", HANG, driver=None)) == {}
 
 
-def test_what_was_not_confirmed_is_not(tmp_path):
+def test_unconfirmed_fault_is_not_recorded(tmp_path):
     unconfirmed = {"kind": "fault.unconfirmed", "data": {"id": 1, "reason": "it ticks"}}
     assert examples_in_run(run(tmp_path / "r", [HANG[0], unconfirmed])) == {}
 
 
-def test_what_is_no_finished_run(tmp_path):
+def test_missing_or_truncated_run_is_tolerated(tmp_path):
     assert examples_in_run(tmp_path / "none") == {}
     folder = run(tmp_path / "r", HANG)
     with (folder / "events.jsonl").open("a") as file:
@@ -47,7 +47,7 @@ def test_what_is_no_finished_run(tmp_path):
     assert "hang uml" in examples_in_run(folder)
 
 
-def test_the_latest_counts(tmp_path, monkeypatch):
+def test_latest_example_wins(tmp_path, monkeypatch):
     monkeypatch.setattr(fault_evidence, "FILE", tmp_path / "known.json")
     late = [HANG[0], {"kind": "fault.confirmed", "data": {"id": 1, "evidence": {"agent": "late"}}}]
     run(tmp_path / "runs" / "a", late, "2026-02-01T00:00:00+00:00")
@@ -59,15 +59,15 @@ def test_the_latest_counts(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(("evidence", "line"), [
     ({"a": 1, "b": {"c": [1, 2]}}, "a 1, b c 1/2"), ({"x": []}, "x none"), ("a\n b", "a b")])
-def test_in_one_line(evidence, line):
+def test_evidence_is_formatted_as_one_line(evidence, line):
     assert format_evidence(evidence) == line
 
 
-def test_what_is_known_is_of_faults_that_there_are():
+def test_record_names_only_existing_faults():
     assert load() and {key.split()[0] for key in load()} <= set(FAULTS)
 
 
-def test_it_is_added_to_what_is_known(tmp_path, monkeypatch):
+def test_main_adds_to_the_record(tmp_path, monkeypatch):
     monkeypatch.setattr(fault_evidence, "FILE", tmp_path / "known.json")
     (tmp_path / "known.json").write_text(json.dumps({"panic uml": {"begun": "2026", "evidence": "old"}}))
     run(tmp_path / "runs" / "a", HANG)

@@ -1,4 +1,4 @@
-"""Each fault: what it does, what confirms it, what heals it, and that it sees when any of that did not happen."""
+"""The basic faults: injection, confirmation and healing, and the errors when any of them has no effect."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NODE = "rs-01"
 
 
 def ticking(cluster, node=NODE, while_off=False):
-    """The agent of ``node`` ticks, as long as its machine runs."""
+    """Make the node's agent tick while its machine runs."""
     def tick():
         if while_off or cluster.machines[node].power() is Power.ON:
             cluster.log.record("guest", node, "tick", {})
@@ -25,7 +25,7 @@ def ticking(cluster, node=NODE, while_off=False):
 
 
 def inject(cluster, name, **parameters):
-    """Injects without confirming; returns the fault and when."""
+    """Inject a fault without confirming it, and return the fault and its start time."""
     fault, since = make_fault(name, **parameters), cluster.clock.now_ns()
     fault.inject(cluster)
     return fault, since
@@ -36,7 +36,7 @@ def inject(cluster, name, **parameters):
 
 @pytest.mark.parametrize(("name", "state", "call"), [
     ("power-off", Power.OFF, "power_off power_off"), ("panic", Power.OFF, "panic"), ("hang", Power.PAUSED, "pause")])
-def test_a_node_goes_and_comes_back(cluster, name, state, call):
+def test_node_fault_is_injected_and_healed(cluster, name, state, call):
     with ticking(cluster):
         active = cluster.faults.inject(make_fault(name, node=NODE))
         machine = cluster.machines[NODE]
@@ -47,7 +47,7 @@ def test_a_node_goes_and_comes_back(cluster, name, state, call):
 
 
 @pytest.mark.parametrize("name", ["power-off", "panic", "hang"])
-def test_a_node_of_which_no_end_was_seen(cluster, name):
+def test_unconfirmed_without_a_power_event(cluster, name):
     cluster.machines[NODE].stuck = "quiet"
     fault, since = inject(cluster, name, node=NODE)
     with pytest.raises(FaultError, match="not confirmed: waited"):
@@ -55,54 +55,54 @@ def test_a_node_of_which_no_end_was_seen(cluster, name):
 
 
 @pytest.mark.parametrize("name", ["power-off", "panic", "hang"])
-def test_a_node_whose_agent_goes_on(cluster, name):
+def test_unconfirmed_while_the_agent_ticks(cluster, name):
     with ticking(cluster, while_off=True):
         fault, since = inject(cluster, name, node=NODE)
         with pytest.raises(FaultError, match="not confirmed: rs-01's agent still runs"):
             fault.confirm(cluster, since)
 
 
-def test_the_end_of_another_node_confirms_nothing(cluster):
+def test_power_event_of_another_node_does_not_confirm(cluster):
     fault, since = inject(cluster, "power-off", node="rs-02")
     with pytest.raises(FaultError, match="not confirmed"):
         make_fault("power-off", node=NODE).confirm(cluster, since)
 
 
-def test_an_end_before_the_fault_confirms_nothing(cluster):
+def test_power_event_before_the_fault_does_not_confirm(cluster):
     fault, _ = inject(cluster, "power-off", node=NODE)
     with pytest.raises(FaultError, match="not confirmed"):
         fault.confirm(cluster, cluster.clock.now_ns())
 
 
 @pytest.mark.parametrize("name", ["power-off", "panic", "hang", "cpu-overload"])
-def test_a_node_that_does_not_come_back(cluster, name):
+def test_node_that_does_not_return_is_not_healed(cluster, name):
     fault = make_fault(name, node=NODE)
     with pytest.raises(FaultError, match="a tick of rs-01's agent"):
         fault.confirm_healed(cluster)
 
 
-def test_a_tick_of_another_node_is_no_return(cluster):
+def test_tick_of_another_node_does_not_confirm_healing(cluster):
     with ticking(cluster, "rs-02"), pytest.raises(FaultError):
         make_fault("power-off", node=NODE).confirm_healed(cluster)
 
 
 @pytest.mark.parametrize("name", ["power-off", "hang"])
-def test_a_node_that_is_on_again_is_left_alone(cluster, name):
-    """Its BMC was faster; healing may be repeated."""
+def test_healing_leaves_a_running_node_alone(cluster, name):
+    """Fencing has already switched it on. Healing must be idempotent."""
     fault = make_fault(name, node=NODE)
     fault.heal(cluster)
     assert cluster.machines[NODE].calls == []
 
 
-def test_a_node_that_was_fenced_in_its_sleep_is_switched_on(cluster):
+def test_healing_switches_on_a_node_fenced_while_hung(cluster):
     fault, _ = inject(cluster, "hang", node=NODE)
     cluster.machines[NODE].power_off("fence")
     fault.heal(cluster)
     assert cluster.machines[NODE].calls[-1] == "start"
 
 
-def test_the_watchdog_of_a_node_that_hangs_goes_on(tmp_path):
-    """Seen: a hung node of an SBD pair was never reset, and the pair that did all right had its disk mounted twice."""
+def test_watchdog_of_a_hung_node_keeps_running(tmp_path):
+    """Otherwise a hung node of an SBD pair is never reset, and a correct cluster mounts its disk twice."""
     with make_cluster(load_topology("web-iscsi-sbd"), tmp_path) as cluster:
         for node, dead, call in (("rs-01", (), "pause 5"), ("rs-02", ("rs-02",), "pause"), ("san-01", (), "pause")):
             cluster.faults = SimpleNamespace(active_by_name=lambda name, dead=dead: [
@@ -127,29 +127,29 @@ def test_no_such_node(cluster, name):
 # -- networks ------------------------------------------------------------------------------------------------------
 
 
-def test_cables_are_pulled_and_plugged_in_again(cluster):
+def test_cables_are_unplugged_and_plugged_in(cluster):
     active = cluster.faults.inject(make_fault("network-cut", node=NODE, networks=("storage", "heartbeat")))
     assert cluster.machines[NODE].cut == {"storage", "heartbeat"}
     cluster.faults.heal(active)
     assert cluster.machines[NODE].cut == set()
 
 
-def test_a_cable_that_still_carries(cluster):
+def test_cut_is_unconfirmed_while_arp_is_answered(cluster):
     fault, since = inject(cluster, "network-cut", node=NODE, networks=("storage", "heartbeat"))
     cluster.fabric.arp = {(NODE, "heartbeat"), ("rs-02", "storage")}
     with pytest.raises(FaultError, match="rs-01 still answers ARP on heartbeat$"):
         fault.confirm(cluster, since)
 
 
-def test_a_cable_that_stays_out(cluster):
+def test_cable_that_stays_unplugged_is_not_healed(cluster):
     fault, _ = inject(cluster, "network-cut", node=NODE, networks=("storage",))
     cluster.machines[NODE].stuck = "link"
     fault.heal(cluster)
-    with pytest.raises(FaultError, match="the cables of rs-01 in storage are still out"):
+    with pytest.raises(FaultError, match="the cables of rs-01 in storage are still unplugged"):
         fault.confirm_healed(cluster)
 
 
-def test_a_cable_that_is_in_and_carries_nothing(cluster):
+def test_cable_without_traffic_is_not_healed(cluster):
     fault, _ = inject(cluster, "network-cut", node=NODE, networks=("storage", "heartbeat"))
     fault.heal(cluster)
     cluster.fabric.arp = {(NODE, "heartbeat")}
@@ -157,27 +157,27 @@ def test_a_cable_that_is_in_and_carries_nothing(cluster):
         fault.confirm_healed(cluster)
 
 
-def test_the_cables_of_a_node_that_is_off_are_judged_by_themselves(cluster):
+def test_healing_a_node_that_is_off_checks_only_the_links(cluster):
     fault, _ = inject(cluster, "network-cut", node=NODE, networks=("storage",))
     cluster.machines[NODE].power_off("fence")
     fault.heal(cluster)
     assert fault.confirm_healed(cluster) == {"links": "up", "arp": "rs-01 does not run"}
 
 
-def test_a_network_that_the_node_is_not_in(cluster):
-    with pytest.raises(FaultError, match="san-01 is not plugged into 'service'; it is into storage, management"):
+def test_network_that_the_node_lacks_is_refused(cluster):
+    with pytest.raises(FaultError, match="san-01 is not connected to 'service'; its networks are storage, management"):
         cluster.faults.inject(make_fault("network-cut", node="san-01", networks=("storage", "service")))
     assert cluster.machines["san-01"].cut == set()
 
 
 @pytest.mark.parametrize(("node", "networks"), [("san-01", ("storage", "service")), ("moon", ("storage",))])
-def test_a_cut_that_was_refused_is_healed_by_doing_nothing(cluster, node, networks):
+def test_healing_a_refused_cut_does_nothing(cluster, node, networks):
     with pytest.raises(FaultError):
         cluster.faults.inject(make_fault("network-cut", node=node, networks=networks))
     assert cluster.faults.heal_all() == []
 
 
-def test_cables_one_by_one_and_back_the_last_one_first(cluster):
+def test_cables_are_cut_in_order_and_restored_in_reverse(cluster):
     order = []
     for name in (NODE, "rs-02"):
         link = cluster.machines[name].link("heartbeat")
@@ -198,15 +198,15 @@ def test_cables_one_by_one_and_back_the_last_one_first(cluster):
     assert order == ["rs-01 down", "rs-02 down", "rs-02 up", "rs-01 up"]
 
 
-def test_one_cable_of_several_that_still_carries(cluster):
+def test_one_working_cable_leaves_the_fault_unconfirmed(cluster):
     fault, since = inject(cluster, "cut-one-by-one", nodes="rs-01,rs-02", networks="heartbeat", interval=0.1)
     cluster.fabric.arp = {("rs-02", "heartbeat")}
     with pytest.raises(FaultError, match="rs-02 still answers ARP"):
         fault.confirm(cluster, since)
 
 
-def test_no_cable_is_cut_where_one_is_not_there(cluster):
-    with pytest.raises(FaultError, match="san-01 is not plugged into 'service'"):
+def test_no_cable_is_cut_if_one_does_not_exist(cluster):
+    with pytest.raises(FaultError, match="san-01 is not connected to 'service'"):
         cluster.faults.inject(make_fault("cut-one-by-one", nodes="rs-01,san-01", networks="service"))
     assert cluster.machines["rs-01"].cut == set()
 
@@ -219,7 +219,7 @@ def counters(seen, dropped):
 
 @pytest.fixture
 def nft(cluster):
-    """What nft says: the counters, and the tables."""
+    """Script the output of nft: counters and tables."""
     state = {"counters": (1000, 100), "tables": "table bridge fl_links\n"}
 
     def answer(arguments):
@@ -233,11 +233,11 @@ def nft(cluster):
     return state
 
 
-def test_packets_are_dropped_where_they_enter_the_switch(cluster, nft):
+def test_packets_are_dropped_at_switch_ingress(cluster, nft):
     fault, since = inject(cluster, "packet-drop", network="heartbeat", percent=10)
     (words, rules), = cluster.fabric.commands
     assert words == ("nft", "-f", "-")
-    assert "{ t0n0, t1n0 }" in rules and "t2" not in rules  # san-01 is not in it
+    assert "{ t0n0, t1n0 }" in rules and "t2" not in rules  # san-01 is not in this network
     assert "mod 10000 < 1000 counter name dropped drop" in rules
     assert fault.confirm(cluster, since) == {"packets": 1000, "dropped": 100, "percent": 10.0}
     assert fault.targets == ()
@@ -245,14 +245,14 @@ def test_packets_are_dropped_where_they_enter_the_switch(cluster, nft):
 
 @pytest.mark.parametrize(("percent", "seen", "dropped"), [
     (10, 1000, 0), (10, 1000, 200), (10, 1000, 50), (95, 1000, 800), (95, 1000, 1000), (1, 2000, 100)])
-def test_another_share_of_packets(cluster, nft, percent, seen, dropped):
+def test_wrong_loss_rate_is_unconfirmed(cluster, nft, percent, seen, dropped):
     nft["counters"] = (seen, dropped)
     with pytest.raises(FaultError, match=f"not confirmed: .* of {seen} packets dropped, {percent} % wanted"):
         make_fault("packet-drop", network="heartbeat", percent=percent).confirm(cluster, 0)
 
 
 @pytest.mark.parametrize(("percent", "seen", "dropped"), [(10, 59, 6), (1, 400, 4), (50, 0, 0)])
-def test_too_few_packets_to_tell(cluster, nft, percent, seen, dropped):
+def test_too_few_packets_are_unconfirmed(cluster, nft, percent, seen, dropped):
     nft["counters"] = (seen, dropped)
     with pytest.raises(FaultError, match=f"only {seen} packets on heartbeat in 20 s"):
         make_fault("packet-drop", network="heartbeat", percent=percent).confirm(cluster, 0)
@@ -260,13 +260,13 @@ def test_too_few_packets_to_tell(cluster, nft, percent, seen, dropped):
 
 @pytest.mark.parametrize(("percent", "seen", "dropped"), [
     (10, 1000, 100), (10, 1000, 120), (95, 200, 190), (100, 500, 500), (1, 600, 6)])
-def test_the_share_that_was_wanted(cluster, nft, percent, seen, dropped):
+def test_requested_loss_rate_is_confirmed(cluster, nft, percent, seen, dropped):
     nft["counters"] = (seen, dropped)
     found = make_fault("packet-drop", network="heartbeat", percent=percent).confirm(cluster, 0)
     assert found["dropped"] == dropped
 
 
-def test_a_network_that_has_too_few_packets_by_itself_is_given_pings(cluster, nft):
+def test_idle_network_gets_pings(cluster, nft):
     def ping(command):
         nft["counters"] = (1000, 10)
         return 0, ""
@@ -275,16 +275,16 @@ def test_a_network_that_has_too_few_packets_by_itself_is_given_pings(cluster, nf
     assert cluster.sessions[NODE].commands[-1][:4] == ["ping", "-n", "-c", "500"]
 
 
-def test_one_that_will_have_enough_is_left_alone(cluster, nft):
+def test_busy_network_gets_no_pings(cluster, nft):
     nft["counters"] = (100, 1)
     with pytest.raises(FaultError, match="only 100 packets"):
         make_fault("packet-drop", network="heartbeat", percent=1).confirm(cluster, 0)
     assert not cluster.sessions[NODE].commands
 
 
-def test_a_rule_that_stays(cluster, nft):
+def test_remaining_rule_is_not_healed(cluster, nft):
     fault = make_fault("packet-drop", network="heartbeat", percent=10)
-    fault.heal(cluster)  # it is not there: nothing is deleted
+    fault.heal(cluster)  # the table does not exist, so nothing is deleted
     assert not any("delete" in words for words, _ in cluster.fabric.commands)
     assert fault.confirm_healed(cluster) == {"rule": "gone"}
     nft["tables"] += f"table bridge {fault._table}\n"
@@ -303,7 +303,7 @@ def test_no_such_network(cluster):
 # -- inside the guest ----------------------------------------------------------------------------------------------
 
 
-def test_overload_is_silence_of_a_machine_that_runs(cluster):
+def test_overload_is_confirmed_by_a_silent_running_machine(cluster):
     fault, since = inject(cluster, "cpu-overload", node=NODE, seconds=5)
     command, = cluster.sessions[NODE].commands
     assert "chrt -f 99 stress-ng" in command and "--timeout 5s" in command
@@ -315,7 +315,7 @@ def test_overload_is_silence_of_a_machine_that_runs(cluster):
         fault.confirm(cluster, since)
 
 
-def test_overload_is_waited_out_or_the_node_switched_on(cluster):
+def test_healing_overload_waits_or_switches_the_node_on(cluster):
     fault = make_fault("cpu-overload", node=NODE, seconds=1)
     with pytest.raises(FaultError, match="a tick of rs-01's agent"):
         fault.heal(cluster)
@@ -328,11 +328,11 @@ def test_overload_is_waited_out_or_the_node_switched_on(cluster):
     assert cluster.machines[NODE].power() is Power.ON
 
 
-def test_a_daemon_that_is_killed(cluster):
+def test_daemon_kill(cluster):
     cluster.sessions[NODE].answer = lambda command: (1, "") if str(command).startswith("ps ") else (0, "gone 123\n")
     with ticking(cluster):
         active = cluster.faults.inject(make_fault("daemon-kill", node=NODE, daemon="pacemaker-controld"))
-        # 15 characters, as the kernel has it
+        # the kernel truncates process names to 15 characters
         assert "pgrep -o -x pacemaker-contr" in cluster.sessions[NODE].commands[0]
         cluster.faults.heal(active)
         assert cluster.stack.calls == [f"start_daemon {NODE} pacemaker-controld"]
@@ -347,19 +347,19 @@ def test_a_daemon_that_is_killed(cluster):
 @pytest.mark.parametrize(("status", "wanted"), [
     (3, "corosync does not run on rs-01"), (4, r"corosync on rs-01 survives SIGKILL \(4\)"),
     (5, r"corosync on rs-01 survives SIGKILL \(5\)"), (127, r"survives SIGKILL \(127\)")])
-def test_a_daemon_that_was_not_killed(cluster, status, wanted):
+def test_failed_daemon_kill_is_an_error(cluster, status, wanted):
     cluster.sessions[NODE].answer = lambda command: status
     with pytest.raises(FaultError, match=wanted):
         cluster.faults.inject(make_fault("daemon-kill", node=NODE, daemon="corosync"))
 
 
-def test_a_daemon_that_is_older_than_its_death(cluster):
+def test_daemon_older_than_the_kill_is_unconfirmed(cluster):
     cluster.sessions[NODE].answer = lambda command: (0, "5000\n") if command.startswith("ps ") else (0, "gone 123\n")
     with pytest.raises(FaultError, match="not confirmed: .* every corosync on rs-01 that is older than"):
         cluster.faults.inject(make_fault("daemon-kill", node=NODE, daemon="corosync"))
 
 
-def test_a_daemon_that_is_killed_with_its_children(cluster):
+def test_daemon_kill_with_all_processes(cluster):
     cluster.sessions[NODE].answer = lambda command: (1, "") if command.startswith("ps ") else (0, "gone 1 2 3\n")
     cluster.faults.inject(make_fault("daemon-kill", node=NODE, daemon="corosync", processes="all"))
     assert "pgrep -x corosync" in cluster.sessions[NODE].commands[0]
@@ -367,24 +367,24 @@ def test_a_daemon_that_is_killed_with_its_children(cluster):
         make_fault("daemon-kill", node=NODE, daemon="corosync", processes="some")
 
 
-def test_a_daemon_that_nobody_knows(cluster):
+def test_unknown_daemon_is_refused(cluster):
     with pytest.raises(FaultError, match="no daemon 'ntpd' in web-iscsi; there are corosync, pacemaker"):
         cluster.faults.inject(make_fault("daemon-kill", node=NODE, daemon="ntpd"))
     assert cluster.sessions[NODE].commands == []
 
 
-def test_a_daemon_whose_node_does_not_come_back(cluster):
+def test_daemon_kill_is_not_healed_if_the_node_does_not_return(cluster):
     with pytest.raises(FaultError, match="a tick"):
         make_fault("daemon-kill", node=NODE, daemon="corosync").confirm_healed(cluster)
 
 
-def test_a_service_that_is_killed(cluster):
+def test_service_kill(cluster):
     fault, since = inject(cluster, "service-kill", node=NODE, service="web")
     assert cluster.sessions[NODE].commands == [["python3", "-S", "-", "nginx", "80", "SIGSTOP", "SIGKILL"]]
     cluster.log.record("guest", "rs-02", "listen", {"port": 80, "present": False})
     cluster.log.record("guest", NODE, "listen", {"port": 81, "present": False})
     cluster.log.record("guest", NODE, "listen", {"port": 80, "present": True})
-    with pytest.raises(FaultError, match=r"port 80 of rs-01 to close.*\(restarted faster than it can be seen\?\)"):
+    with pytest.raises(FaultError, match=r"port 80 of rs-01 to close.*\(it may have restarted too quickly to be observed\)"):
         fault.confirm(cluster, since)
     cluster.log.record("guest", NODE, "listen", {"port": 80, "present": False})
     assert fault.confirm(cluster, since)["port"] == 80
@@ -392,7 +392,7 @@ def test_a_service_that_is_killed(cluster):
     assert fault.confirm_healed(cluster) == {"healed_by": "the cluster"}
 
 
-def test_who_only_moves_addresses_does_not_start_a_killed_proxy_again(tmp_path):
+def test_healing_restarts_a_proxy_if_the_stack_only_moves_addresses(tmp_path):
     with make_cluster(load_topology("haproxy-keepalived"), tmp_path) as cluster:
         fault = make_fault("service-kill", node="lb1", service="web")
         fault.heal(cluster)
@@ -400,7 +400,7 @@ def test_who_only_moves_addresses_does_not_start_a_killed_proxy_again(tmp_path):
         assert fault.confirm_healed(cluster) == {"healed_by": "its start"}
 
 
-def test_a_service_that_does_not_run(cluster):
+def test_killing_a_service_that_does_not_run_is_an_error(cluster):
     cluster.sessions[NODE].answer = lambda command: 1
     with pytest.raises(FaultError, match="nginx does not run on rs-01"):
         cluster.faults.inject(make_fault("service-kill", node=NODE, service="web"))
@@ -408,7 +408,7 @@ def test_a_service_that_does_not_run(cluster):
         cluster.faults.inject(make_fault("service-kill", node=NODE, service="mail"))
 
 
-# -- the administrator ---------------------------------------------------------------------------------------------
+# -- administration ------------------------------------------------------------------------------------------------
 
 
 def test_a_move(cluster):
@@ -418,13 +418,13 @@ def test_a_move(cluster):
     assert cluster.stack.moves == {}
 
 
-def test_a_move_that_the_cluster_did_not_take_up(cluster):
+def test_ignored_move_is_unconfirmed(cluster):
     cluster.stack.deaf = True
-    with pytest.raises(FaultError, match="took no effect: .*web"):
+    with pytest.raises(FaultError, match="had no effect: .*web"):
         cluster.faults.inject(make_fault("move", service="web", node="rs-02"))
 
 
-def test_a_move_that_stays(cluster):
+def test_remaining_move_constraint_is_not_healed(cluster):
     active = cluster.faults.inject(make_fault("move", service="web", node="rs-02"))
     cluster.stack.deaf = True
     with pytest.raises(FaultError, match="the constraint from moving web is still there"):
@@ -438,7 +438,7 @@ def test_standby(cluster):
     assert cluster.stack.calls == ["standby rs-01 True", "standby rs-01 False"]
 
 
-def test_standby_that_did_not_come_or_stays(cluster):
+def test_standby_that_is_not_entered_or_left_is_an_error(cluster):
     cluster.stack.deaf = True
     with pytest.raises(FaultError, match="for rs-01 to be in standby"):
         cluster.faults.inject(make_fault("standby", node=NODE))
@@ -478,16 +478,16 @@ def test_a_cluster_that_refuses_a_command(cluster, monkeypatch):
     def refuse(*_, **__):
         raise ClusterError("crm_resource: Permission denied")
     monkeypatch.setattr(cluster.stack, "move", refuse)
-    with pytest.raises(FaultError, match="took no effect: crm_resource: Permission denied"):
+    with pytest.raises(FaultError, match="had no effect: crm_resource: Permission denied"):
         cluster.faults.inject(make_fault("move", service="web", node="rs-02"))
 
 
-def test_these_faults_are_there():
+def test_basic_faults_are_registered():
     assert {"power-off", "panic", "hang", "network-cut", "packet-drop", "cpu-overload", "daemon-kill", "service-kill",
             "move", "standby", "fence-device-dead"} <= set(FAULTS)
 
 
-def test_fencing_by_hand(cluster):
+def test_manual_fencing(cluster):
     cluster.sessions[NODE].answer = lambda command: (0, "1543\n")
     active = cluster.faults.inject(make_fault("manual-fencing", node="rs-02", by=NODE))
     assert "; exec stonith_admin --confirm rs-02 on rs-01" in cluster.stack.calls[0]
@@ -495,18 +495,18 @@ def test_fencing_by_hand(cluster):
     cluster.faults.heal(active)
 
 
-def test_fencing_by_hand_that_the_cluster_did_not_take_up(cluster):
+def test_ignored_manual_fencing_is_unconfirmed(cluster):
     cluster.stack.deaf = True
     cluster.stack.changes["fencing"] = ({"action": "off", "target": "rs-02", "status": "success", "delegate": "rs-01"},)
-    with pytest.raises(FaultError, match="to say that a human fenced rs-02"):
+    with pytest.raises(FaultError, match="to show that a human fenced rs-02"):
         cluster.faults.inject(make_fault("manual-fencing", node="rs-02", by=NODE))
 
 
-def test_an_old_fencing_by_hand_does_not_confirm_another(cluster):
+def test_earlier_manual_fencing_does_not_confirm_a_new_one(cluster):
     fault = make_fault("manual-fencing", node="rs-02", by=NODE)
     cluster.sessions[NODE].answer = lambda command: (0, "1543\n")
     cluster.faults.heal(cluster.faults.inject(fault))
     cluster.stack.deaf = True
     cluster.sessions[NODE].answer = lambda command: (0, "1602\n")
-    with pytest.raises(FaultError, match="to say that a human fenced rs-02"):
+    with pytest.raises(FaultError, match="to show that a human fenced rs-02"):
         cluster.faults.inject(fault)

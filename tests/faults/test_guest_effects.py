@@ -1,4 +1,4 @@
-"""Faults made in a guest: what of the guest's answers confirms them, and what does not. The answers are scripted."""
+"""Faults inside a guest: which scripted answers of the guest confirm them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.model.sample import raw
 
 
 class Guest:
-    """Answers every command that contains a known text with what belongs to it; the latest answer counts."""
+    """Answers each command that contains a known text. The answer that was added last wins."""
 
     def __init__(self, log: EventLog, node: str) -> None:
         self.log, self.node = log, node
@@ -48,7 +48,7 @@ class Guest:
 
 @pytest.fixture
 def cluster(monkeypatch):
-    monkeypatch.setattr(clock, "_DRIFT_WINDOW_S", 0.1)  # here a clock is read within microseconds
+    monkeypatch.setattr(clock, "_DRIFT_WINDOW_S", 0.1)  # here reading a clock takes microseconds
     made = raw(fencing={"method": "sbd", "sbd": {"luns": ["sbd"]}},
                storage__iscsi__luns__1={"name": "sbd", "filesystem": None})
     topology, log = parse_topology(made, "web-iscsi with sbd"), EventLog()
@@ -63,7 +63,7 @@ def cluster(monkeypatch):
 
     class Faults:
         pass
-    for node in topology.nodes:  # its agent ticks whenever somebody might wait for it
+    for node in topology.nodes:  # the agent ticks continuously
         log.record("guest", node, "tick", {}, t_ns=2**62)
     return SimpleNamespace(topology=topology, log=log, clock=log.clock, guests=guests, session=guests.__getitem__,
                            poll=poll, boot_deadline=1.0, is_running=lambda node: True, faults=Faults(),
@@ -73,7 +73,7 @@ def cluster(monkeypatch):
 
 MEMINFO, BEGUN = "/proc/meminfo", time.monotonic()
 CASES = [
-    # fault, parameters, the command's text, what a healthy guest says, what a broken one says
+    # fault, parameters, text in the command, answer of a healthy guest, answer of a faulty guest
     ("memory-pressure", {"percent": 50}, MEMINFO, {"out": "500000\n0\n1000\n"}, {"out": "500000\n0\n200\n240000\n"}),
     ("memory-pressure", {"percent": 90}, MEMINFO, {"out": "500000\n0\n"}, {"out": "500000\n1\n"}),
     ("io-load", {}, "/proc/diskstats", {"out": "1000\n1200\n"}, {"out": "1000\n90000\n"}),
@@ -142,31 +142,31 @@ def test_healed_only_when_it_is_gone(cluster, name, parameters, part, healed, le
 
 
 def slow_clock(seconds):
-    """A right clock that takes so long to answer."""
+    """Return a correct clock that answers after the given delay."""
     def out():
         time.sleep(seconds)
         return f"{time.time():.6f}"
     return out
 
 
-def test_a_guest_that_answers_too_slowly_for_its_drift_to_be_known_confirms_nothing(cluster, monkeypatch):
+def test_drift_is_unconfirmed_if_the_guest_answers_too_slowly(cluster, monkeypatch):
     monkeypatch.setattr(clock, "_DRIFT_TIMEOUT_S", 0.2)
     cluster.guests["rs-01"].says("date +%s", out=slow_clock(0.02))
     fault = make_fault("clock-drift", node="rs-01", percent=5)
     for look in (lambda: fault.confirm(cluster, 0), lambda: fault.confirm_healed(cluster)):
-        with pytest.raises(FaultError, match="whether the clock of rs-01 drifts can't be told"):
+        with pytest.raises(FaultError, match="the drift of the clock of rs-01 is still uncertain"):
             look()
 
 
-def test_a_guest_that_answers_too_slowly_for_its_clock_to_be_known_confirms_nothing(cluster, monkeypatch):
+def test_offset_is_unconfirmed_if_the_guest_answers_too_slowly(cluster, monkeypatch):
     monkeypatch.setattr(clock, "_MAX_OFFSET_ERROR_S", 0.004)
     cluster.guests["rs-01"].says("date +%s", out=slow_clock(0.01))
     with pytest.raises(FaultError, match="the clock of rs-01 can't be read"):
         make_fault("clock-step", node="rs-01", seconds=2).confirm(cluster, 0)
 
 
-def test_a_clock_is_held_against_that_of_its_world(cluster):
-    cluster.clock = FakeClock(now_ns=1_800_000_000_000_000_000)  # in virtual time it is another day than on the host
+def test_clock_is_compared_with_the_run_clock(cluster):
+    cluster.clock = FakeClock(now_ns=1_800_000_000_000_000_000)  # in virtual time the date differs from the host's
     cluster.guests["rs-01"].says("date +%s", out="1800000060.000000")
     assert make_fault("clock-step", node="rs-01", seconds=60).confirm(cluster, 0)["offset_s"] == 60
 
@@ -202,7 +202,7 @@ def test_out_of_range(name, parameters, message):
         make_fault(name, node="rs-01", **parameters)
 
 
-def test_what_is_not_there(cluster):
+def test_missing_objects_are_errors(cluster):
     with pytest.raises(FaultError, match="no daemon 'cman'"):
         make_fault("daemon-stop", node="rs-01", daemon="cman").inject(cluster)
     with pytest.raises(FaultError, match="no service 'mail'"):
@@ -214,7 +214,7 @@ def test_what_is_not_there(cluster):
         make_fault("daemon-stop", node="rs-01", daemon="corosync").inject(cluster)
 
 
-def test_the_tick_goes_where_adjtimex_has_it():
+def test_tick_is_at_its_offset_in_struct_timex():
     import ctypes
 
     class Timex(ctypes.Structure):
@@ -228,7 +228,7 @@ def test_the_tick_goes_where_adjtimex_has_it():
 
 @pytest.mark.parametrize(("name", "value", "opposite"), [("maintenance", "true", "false"),
                                                          ("fencing-off", "false", "true")])
-def test_properties_are_set_and_taken_back(cluster, name, value, opposite):
+def test_properties_are_set_and_restored(cluster, name, value, opposite):
     found = {}
     cluster.stack.set_property = found.__setitem__
     cluster.stack.property = found.get
@@ -244,7 +244,7 @@ def test_properties_are_set_and_taken_back(cluster, name, value, opposite):
     assert worker_of(cluster, fault) is None
 
 
-def test_a_watchdog_that_nobody_has_open_can_not_be_made_deaf(cluster):
+def test_watchdog_fault_needs_an_open_watchdog(cluster):
     with pytest.raises(FaultError, match="no SBD on rs-01 has a watchdog open"):
         make_fault("fence-watchdog-dead", node="rs-01").inject(cluster)
     cluster.topology = load_topology("web-iscsi")
@@ -252,7 +252,7 @@ def test_a_watchdog_that_nobody_has_open_can_not_be_made_deaf(cluster):
         make_fault("fence-watchdog-dead", node="rs-01").inject(cluster)
 
 
-def test_a_strobe_goes_there_and_back(cluster):
+def test_strobe_jumps_ahead_and_back(cluster):
     fault, guest = make_fault("clock-strobe", node="rs-01", seconds=60), cluster.guests["rs-01"]
     looks = itertools.count()
 
@@ -262,14 +262,14 @@ def test_a_strobe_goes_there_and_back(cluster):
     cluster.poll = poll
     for always in (0, 60):
         guest.says("date +%s.%N", lambda always=always: f"{time.time() + always:.6f}")
-        with pytest.raises(FaultError, match="there and back"):
+        with pytest.raises(FaultError, match="to jump ahead and back"):
             fault.confirm(cluster, 0)
     guest.says("date +%s.%N", lambda: f"{time.time() + 60 * (next(looks) % 3 == 0):.6f}")
     seen = fault.confirm(cluster, 0)
     assert seen["ahead"] >= 2 and seen["right"] >= 2
 
 
-def test_a_node_that_is_fenced_for_its_dying_daemon_is_an_effect_too(cluster):
+def test_fencing_confirms_a_respawn_loop(cluster):
     fault = make_fault("daemon-respawn-loop", node="rs-01", daemon="corosync")
     cluster.guests["rs-01"].says("pgrep", out=MachineError("gone"))
     with pytest.raises(FaultError):
@@ -278,21 +278,22 @@ def test_a_node_that_is_fenced_for_its_dying_daemon_is_an_effect_too(cluster):
     assert fault.confirm(cluster, 0)
 
 
-def test_a_connection_that_is_not_there_can_not_be_reset(cluster):
+def test_session_reset_needs_a_connection(cluster):
     cluster.guests["rs-01"].says("python3 -S -", out="0\n")
     with pytest.raises(FaultError, match="rs-01 has no connection to the target"):
         make_fault("session-reset", node="rs-01").inject(cluster)
 
 
-@pytest.mark.parametrize("name", ["_STROBE", "_SHUT_DOWN", "_TIMEOUT", "_SET_TICK"])
+@pytest.mark.parametrize("name", ["_STROBE_SCRIPT", "_SHUT_DOWN_SCRIPT", "_TIMEOUT_SCRIPT", "_SET_TICK_SCRIPT"])
 def test_scripts_for_the_guest_are_python(name):
     from fenceline.faults.machine import clock
-    from fenceline.faults.fencing import watchdog; from fenceline.faults import iscsi
+    from fenceline.faults.fencing import watchdog
+    from fenceline.faults.storage import iscsi
     source = next(getattr(module, name) for module in (clock, iscsi, watchdog) if hasattr(module, name))
     compile(source, name, "exec")
 
 
-def test_a_daemon_that_nobody_starts_again_is_started_once_it_may_live(cluster):
+def test_healing_starts_a_daemon_that_is_not_respawned(cluster):
     started = []
     cluster.stack.start_daemon = lambda *who: started.append(who)
     make_fault("daemon-respawn-loop", node="rs-01", daemon="corosync").heal(cluster)
@@ -301,10 +302,10 @@ def test_a_daemon_that_nobody_starts_again_is_started_once_it_may_live(cluster):
 
 
 @pytest.mark.parametrize("slow", [0.0, -3.0])
-def test_a_clock_is_stepped_by_its_own_time(cluster, slow):
-    """A guest may need seconds to begin with the command: the time that was right when it was sent is then past."""
+def test_clock_step_is_relative_to_the_guest_clock(cluster, slow):
+    """A guest may take seconds to start the command, so an absolute time would be stale."""
     guest = cluster.guests["rs-01"]
     guest.says("date +%s.%N", lambda: f"{time.time() + slow:.6f}")
     make_fault("clock-step", node="rs-01", seconds=60).inject(cluster)
     (line,) = [line for line in guest.asked if "clock_settime" in line]
-    assert float(line.split()[-1]) == pytest.approx(60 - slow, abs=0.9)  # how exactly a clock must be known
+    assert float(line.split()[-1]) == pytest.approx(60 - slow, abs=0.9)  # the required precision of a clock reading

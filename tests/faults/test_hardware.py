@@ -11,7 +11,7 @@ SLOW = make_fault("cpu-slow", node="rs-01", times=100)
 
 
 def takes(cluster, node: str, seconds: float | None) -> None:
-    """The calls take ``seconds`` on ``node``; None: longer than anybody waits."""
+    """Make the system calls take ``seconds`` on a node. None makes them time out."""
     def answer(command):
         if seconds is None:
             raise Timeout("no answer", 3.0)
@@ -20,7 +20,7 @@ def takes(cluster, node: str, seconds: float | None) -> None:
     cluster.sessions[node].answer = answer
 
 
-def test_it_is_confirmed_by_the_calls_of_another_machine(cluster):
+def test_slowdown_is_confirmed_against_another_machine(cluster):
     takes(cluster, "rs-02", 0.002)
     takes(cluster, "rs-01", 0.2)
     assert SLOW.confirm(cluster, 0) == {"times": 100}
@@ -29,7 +29,7 @@ def test_it_is_confirmed_by_the_calls_of_another_machine(cluster):
         SLOW.confirm(cluster, 0)
 
 
-def test_one_that_is_too_slow_to_answer_is_not_waited_for_unless_it_stands_still(cluster):
+def test_timeout_confirms_the_slowdown_unless_the_node_is_paused(cluster):
     takes(cluster, "rs-02", 0.002)
     takes(cluster, "rs-01", None)
     assert SLOW.confirm(cluster, 0)["times_at_least"] >= 100

@@ -1,4 +1,4 @@
-"""Interfaces that are taken down in the guest, and paths that lose big packets: what of it is seen, and what is not."""
+"""Interfaces that are taken down in the guest, and paths that drop large packets."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.faults.test_faults import NODE, inject, ticking
 
 @pytest.mark.parametrize(("addresses", "down"), [
     ("kept", "ip link set dev eth0 down"), ("gone", "ip link set dev eth0 down; ip addr flush dev eth0")])
-def test_an_interface_goes_and_comes_back(cluster, addresses, down):
+def test_interface_is_taken_down_and_brought_up(cluster, addresses, down):
     fault = make_fault("interface-down", node=NODE, networks="heartbeat", addresses=addresses)
     cluster.fabric.arp = set()
     active = cluster.faults.inject(fault)
@@ -25,29 +25,29 @@ def test_an_interface_goes_and_comes_back(cluster, addresses, down):
     assert cluster.machines[NODE].cut == set()
 
 
-def test_one_that_still_answers_is_not_down(cluster):
+def test_interface_that_still_answers_is_unconfirmed(cluster):
     cluster.fabric.arp = {(NODE, "heartbeat")}
     with pytest.raises(FaultError, match="rs-01 still answers ARP on heartbeat"):
         cluster.faults.inject(make_fault("interface-down", node=NODE, networks="heartbeat"))
 
 
-def test_a_cable_that_is_out_confirms_no_interface(cluster):
+def test_unplugged_cable_does_not_confirm_the_fault(cluster):
     fault, since = inject(cluster, "interface-down", node=NODE, networks="heartbeat")
     cluster.machines[NODE].cut.add("heartbeat")
-    with pytest.raises(FaultError, match="it is the cable of rs-01 in heartbeat that is out"):
+    with pytest.raises(FaultError, match="the cable of rs-01 in heartbeat is unplugged"):
         fault.confirm(cluster, since)
 
 
-def test_one_that_stays_down_is_not_healed(cluster):
+def test_interface_that_stays_down_is_not_healed(cluster):
     cluster.fabric.arp = set()
     with pytest.raises(FaultError, match="does not answer ARP on heartbeat"):
         make_fault("interface-down", node=NODE, networks="heartbeat").confirm_healed(cluster)
 
 
 @pytest.mark.parametrize(("parameters", "message"), [
-    ({"networks": "management"}, "could not be told to heal"), ({"networks": "moon"}, "no network 'moon' in web-iscsi"),
+    ({"networks": "management"}, "needs the management network"), ({"networks": "moon"}, "no network 'moon' in web-iscsi"),
     ({"networks": "heartbeat", "addresses": "lost"}, "not one of kept, gone")])
-def test_what_is_refused(cluster, parameters, message):
+def test_refused_parameters(cluster, parameters, message):
     with pytest.raises(FaultError, match=message):
         cluster.faults.inject(make_fault("interface-down", node=NODE, **parameters))
     assert cluster.sessions[NODE].commands == []
@@ -70,24 +70,24 @@ def test_big_packets_are_lost_and_small_ones_are_not(cluster, small, big, is_see
             fault.confirm(cluster, 0)
 
 
-def test_big_packets_that_nobody_could_send(cluster):
+def test_size_drop_needs_a_second_machine(cluster):
     for node in ("rs-02", "san-01"):
         cluster.machines[node].power_off()
-    with pytest.raises(FaultError, match="nobody else runs on storage"):
+    with pytest.raises(FaultError, match="no other machine is running on storage"):
         make_fault("packet-size-drop", network="storage").confirm(cluster, 0)
 
 
-def test_what_a_hole_costs(web):
+def test_impact_of_an_mtu_black_hole(web):
     assert make_fault("packet-size-drop", network="service").impact(web) == Impact()
     assert make_fault("packet-size-drop", network="heartbeat").impact(web).unheard == frozenset({
         ("heartbeat", "rs-01", "rs-02"), ("heartbeat", "rs-02", "rs-01")})
     assert make_fault("packet-size-drop", network="storage").impact(web).unfit == frozenset({"san-01"})
-    # seen: a client of NFS waited from the first packet on, and the fault was said to have nothing to do with it
+    # an NFS client is blocked from its first packet on
     files = load_topology("ha-nfs")
     assert make_fault("packet-size-drop", network="service").impact(files).stopped == frozenset(files.services)
 
 
-def test_an_interface_costs_what_its_cable_does(web):
+def test_interface_has_the_same_impact_as_its_cable(web):
     down = make_fault("interface-down", node=NODE, networks="heartbeat,service").impact(web)
     assert down == make_fault("network-cut", node=NODE, networks="heartbeat,service").impact(web) != Impact()
 

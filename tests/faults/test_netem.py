@@ -1,4 +1,4 @@
-"""Who asks whom, when a fault of netem is confirmed."""
+"""The pings that confirm netem faults."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ LOST = "200 packets transmitted, 190 received, 5% packet loss, time 995ms\nrtt m
 
 
 @pytest.mark.parametrize(("at_port", "asks", "asked"), [(False, "rs-01", "10.71.1.12"), (True, "rs-02", "10.71.1.11")])
-def test_the_question_passes_where_packets_are_damaged(tmp_path, at_port, asks, asked):
+def test_ping_request_passes_through_netem(tmp_path, at_port, asks, asked):
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
         cluster.fabric.queues = lambda node, network: frozenset({"netem"} if at_port else ())
         for session in cluster.sessions.values():
@@ -29,5 +29,5 @@ def test_the_question_passes_where_packets_are_damaged(tmp_path, at_port, asks, 
 
 
 @pytest.mark.parametrize(("percent", "pings"), [(20, 200), (0.5, 1000), (0.01, 2000)])
-def test_a_small_share_is_looked_for_among_more_pings(percent, pings):
+def test_small_percentage_uses_more_pings(percent, pings):
     assert make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=percent)._ping_settings[0] == pings

@@ -1,4 +1,4 @@
-"""The types of parameters: what each reads, refuses and says."""
+"""Parameter types: parsing, validation and help texts."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ OWN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("f
     (NameList(NODE, min_length=0), (), ()),
     (Groups(NODE), "a,b|c", (("a", "b"), ("c",))), (Groups(NODE), [["a"], ["b"]], (("a",), ("b",))),
 ])
-def test_what_is_read(kind, written, value):
+def test_valid_values_are_parsed(kind, written, value):
     assert kind.parse(written) == value == kind.parse(kind.parse(written))
     assert type(kind.parse(written)) is type(value)
 
@@ -66,10 +66,10 @@ def test_what_is_read(kind, written, value):
     (Choice(("a", "b")), "c", "'c' is not one of a, b"),
     (NODE, ("a",), "is not the name of a node"), (LUN, 3, "3 is not the name of a LUN"),
     (NameList(NODE), "", "name at least one"), (NameList(NODE), "a,", "name at least one"),
-    (NameList(NODE), "a,a", "a, a names one twice"), (NameList(NODE), 3, "3 are not names of nodes"),
-    (Groups(NODE), 3, "3 are not groups of nodes: a,b|c"),
+    (NameList(NODE), "a,a", "a, a contains a name twice"), (NameList(NODE), 3, "3 is not a list of nodes"),
+    (Groups(NODE), 3, "3 are not groups of nodes, such as a,b|c"),
 ])
-def test_what_is_refused(kind, written, said):
+def test_invalid_values_are_refused(kind, written, said):
     with pytest.raises(ValueError, match="^(?s:.*)$") as refused:
         kind.parse(written)
     assert said in str(refused.value)
@@ -79,23 +79,23 @@ def test_what_is_refused(kind, written, said):
 class _Sample:
     """A sample."""
 
-    node: Annotated[Node, ", another one"]
+    node: Annotated[Node, "the second node"]
     groups: Annotated[tuple[tuple[str, ...], ...], Groups(NODE)]
-    nodes: Annotated[tuple[str, ...], NameList(NODE), "that get wet"] = ("a", "b")
-    seconds: Annotated[float, Seconds(1, 60), "that it takes to dry"] = 2.0
+    nodes: Annotated[tuple[str, ...], NameList(NODE), "the nodes that get wet"] = ("a", "b")
+    seconds: Annotated[float, Seconds(1, 60), "drying time"] = 2.0
     count: Annotated[int, Count()] = 1
     name: ClassVar[str] = "sample"
 
 
-def test_what_is_said_of_them():
+def test_help_texts_and_defaults():
     assert {name: (help_of(_Sample, name), default_of(_Sample, name)) for name in types_of(_Sample)} == {
-        "node": ("a node of the cluster, another one", None), "groups": ("groups of nodes: a,b|c", None),
-        "nodes": ("nodes that get wet, separated by commas", "a,b"),
-        "seconds": ("s (or 500ms, 20s, 2min) that it takes to dry, from 1 to 60", "2"),
+        "node": ("the second node: a node of the cluster", None), "groups": ("groups of nodes, such as a,b|c", None),
+        "nodes": ("the nodes that get wet: nodes, separated by commas", "a,b"),
+        "seconds": ("drying time: seconds (or 500ms, 20s, 2min), from 1 to 60", "2"),
         "count": ("a whole number", "1")}
 
 
-def test_what_was_wrong_is_said_with_its_name():
+def test_error_names_the_parameter():
     assert parse_parameters(_Sample, {"nodes": "a,b", "count": "4"}) == {"nodes": ("a", "b"), "count": 4}
     with pytest.raises(ValueError, match="seconds: 99 s is not from 1 to 60"):
         parse_parameters(_Sample, {"seconds": 99})
@@ -103,10 +103,10 @@ def test_what_was_wrong_is_said_with_its_name():
         make_fault("packet-delay", node="a", network="b", delay="100ms", jitter="200ms")
 
 
-def test_a_parameter_that_does_not_say_what_it_takes_is_refused():
+def test_parameter_without_a_type_is_refused():
     @dataclass(frozen=True)
     class Vague:
-        """It takes anything."""
+        """A fault with an untyped parameter."""
 
         anything: str
         name: ClassVar[str] = "vague"
@@ -114,13 +114,13 @@ def test_a_parameter_that_does_not_say_what_it_takes_is_refused():
 
         def impact(self, *_): ...
         inject = confirm = heal = confirm_healed = impact
-    with pytest.raises(TypeError, match="Vague: the parameter 'anything' does not say what it takes"):
+    with pytest.raises(TypeError, match="Vague: the parameter 'anything' has no parameter type"):
         fault(Vague)
     assert "vague" not in FAULTS
 
 
 @pytest.mark.parametrize("name", sorted(OWN))
-def test_every_default_is_one_that_it_takes(name):
+def test_every_default_is_valid(name):
     cls = OWN[name]
     for parameter, kind in types_of(cls).items():
         default = cls.__dataclass_fields__[parameter].default

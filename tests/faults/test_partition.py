@@ -1,4 +1,4 @@
-"""Partitions, a loose contact, a rate limit and dropped kinds of packets, in a real fabric with guests of threads."""
+"""Partitions, flapping links, rate limits and selective drops, in a real fabric with fake guests."""
 
 from __future__ import annotations
 
@@ -25,10 +25,10 @@ SHAPES = [
 
 
 @pytest.mark.parametrize(("name", "parameters", "links"), SHAPES, ids=[f"{s[0]}-{s[2]}" for s in SHAPES])
-def test_in_force_and_healed(net, name, parameters, links):
+def test_injected_and_healed(net, name, parameters, links):
     fault = make_fault(name, **parameters)
-    with pytest.raises(FaultError, match="still gets frames"):
-        fault.confirm(net.cluster, 0)  # red: not in force yet
+    with pytest.raises(FaultError, match="still receives frames"):
+        fault.confirm(net.cluster, 0)  # not injected yet, so it must be unconfirmed
     fault.inject(net.cluster)
     try:
         with pytest.raises(FaultError, match="still there"):
@@ -47,14 +47,14 @@ def test_one_way_leaves_the_other_way(net):
     there.inject(net.cluster)
     try:
         there.confirm(net.cluster, 0)
-        with pytest.raises(FaultError, match="node1 still gets frames from node2"):
+        with pytest.raises(FaultError, match="node1 still receives frames from node2"):
             back.confirm(net.cluster, 0)
     finally:
         there.heal(net.cluster)
 
 
-def test_a_network_may_fall_apart_before_a_machine_boots_in_it(net, monkeypatch):
-    """Seen: INVALID for a director that is to hear nobody when it is switched on."""
+def test_partition_can_be_injected_while_a_machine_is_off(net, monkeypatch):
+    """For example, a director that must be isolated when it is switched on."""
     monkeypatch.setattr(net.cluster, "is_running", lambda node: node != "node1")
     two = make_fault("partition", groups=(("node1",), ("node2",)), networks=BOTH)
     with pytest.raises(FaultError, match="is not there"):
@@ -66,21 +66,21 @@ def test_a_network_may_fall_apart_before_a_machine_boots_in_it(net, monkeypatch)
         two.heal(net.cluster)
 
 
-def test_silence_is_no_proof(net):
+def test_idle_link_does_not_confirm_a_partition(net):
     guest = net.guests["node1", "heartbeat-a"]
     guest.talks = False
     fault = make_fault("one-way", sender="node1", receiver="node2", networks="heartbeat-a")
     fault.inject(net.cluster)
     try:
-        with pytest.raises(FaultError, match="nothing to lose"):
+        with pytest.raises(FaultError, match="so none could be lost"):
             fault.confirm(net.cluster, 0)
     finally:
         guest.talks = True
         fault.heal(net.cluster)
 
 
-def test_who_never_spoke_to_it_asks_for_it_first_and_the_question_is_what_is_lost(net, monkeypatch):
-    """Linux asks once a second by a broadcast: the first one leaves with the call, before anybody could have waited."""
+def test_lost_arp_broadcast_confirms_a_partition(net, monkeypatch):
+    """Linux broadcasts an ARP request once a second, and the first leaves as soon as the traffic is provoked."""
     guest = net.guests["node1", "heartbeat-a"]
     guest.talks = False
     monkeypatch.setattr(net.cluster, "session", lambda node: SimpleNamespace(run=lambda *a, **k: guest.ask()))
@@ -124,7 +124,7 @@ def test_out_of_range(name, parameters, message):
         make_fault(name, **parameters)
 
 
-def test_groups_as_a_command_line_gives_them():
+def test_groups_are_parsed_from_the_command_line():
     fault = make_fault("partition", groups="node1,node2|node3", networks="heartbeat-a")
     assert fault.groups == (("node1", "node2"), ("node3",))
     assert fault.targets == ("node3",)
@@ -133,17 +133,17 @@ def test_groups_as_a_command_line_gives_them():
 @pytest.mark.parametrize(("name", "parameters", "message"), [
     ("partition", {"groups": "node1|nowhere", "networks": "heartbeat-a"}, "no node 'nowhere'"),
     ("partition", {"groups": "node1|node2", "networks": "nothing"}, "no network 'nothing'"),
-    ("partition", {"groups": "node1|san-01", "networks": "heartbeat-a"}, "not plugged"),
+    ("partition", {"groups": "node1|san-01", "networks": "heartbeat-a"}, "not connected"),
     ("partition-ring", {"networks": "heartbeat-a"}, "four nodes"),
-    ("rate-limit", {"node": "san-01", "network": "heartbeat-a"}, "not plugged"),
-    ("packet-delay", {"node": "san-01", "network": "heartbeat-a"}, "not plugged"),
+    ("rate-limit", {"node": "san-01", "network": "heartbeat-a"}, "not connected"),
+    ("packet-delay", {"node": "san-01", "network": "heartbeat-a"}, "not connected"),
 ])
 def test_not_in_this_cluster(net, name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, **parameters).inject(net.cluster)
 
 
-def test_flap_comes_and_goes_and_ends(net, monkeypatch):
+def test_link_flaps_until_healed(net, monkeypatch):
     fault = make_fault("link-flap", node="node1", networks="heartbeat-a", down=0.15, up=0.15)
     with monkeypatch.context() as patch, pytest.raises(FaultError, match="not confirmed"):
         patch.setattr(net.cluster.log, "pace", 0.01)
@@ -163,12 +163,12 @@ def test_flap_comes_and_goes_and_ends(net, monkeypatch):
         worker = worker_of(net.cluster, fault)
         fault.heal(net.cluster)
     fault.heal(net.cluster)
-    assert worker_of(net.cluster, fault) is None and not worker.is_alive  # nothing comes and goes any more
+    assert worker_of(net.cluster, fault) is None and not worker.is_alive  # the flapping has stopped
     assert fault.confirm_healed(net.cluster)["arp"] == "answers"
 
 
-def test_flap_keeps_each_of_its_two_times():
-    """By a timetable: 0.5 s out and 0.7 s in, whatever the switching takes; a late phase is made up for."""
+def test_flap_keeps_its_timetable():
+    """The link is down for 0.5 s and up for 0.7 s, however long switching takes. A late phase is shortened."""
     phases, now = Phases(0.5, 0.7), 100.0
     seen = []
     for late in (0.02, 0.02, 0.02, 0.3, 0.02, 0.02):
@@ -203,8 +203,8 @@ def test_one_kind_is_dropped_and_no_other(net):
     fault.inject(net.cluster)
     try:
         assert fault.confirm(net.cluster, 0)["percent"] == 100
-        # what is no ARP still passes
-        with pytest.raises(FaultError, match="still gets frames"):
+        # other packets still pass
+        with pytest.raises(FaultError, match="still receives frames"):
             make_fault("one-way", sender="node1", receiver="node2", networks="heartbeat-a").confirm(net.cluster, 0)
         assert net.cluster.fabric.answers_arp("node1", "heartbeat-b", 1.0)
     finally:
@@ -218,7 +218,7 @@ def test_a_kind_of_another_stack_is_refused(net):
         make_fault("packet-kind-drop", network="heartbeat-a", kind="vrrp").inject(net.cluster)
 
 
-def test_heartbeats_are_known_by_the_port_that_the_topology_says():
+def test_heartbeat_packets_use_the_port_of_the_topology():
     topology = load_topology("web-nfs-heartbeat")
     fault = make_fault("packet-kind-drop", network="heartbeat", kind="heartbeat")
     assert fault._packet_filter(topology).nft == "udp dport 694"
@@ -226,7 +226,7 @@ def test_heartbeats_are_known_by_the_port_that_the_topology_says():
     assert fault._packet_filter(topology.model_copy(update={"stack": stack})).nft == "udp dport 1694"
 
 
-def test_drops_of_different_kinds_live_side_by_side(net):
+def test_drops_of_different_kinds_are_independent(net):
     arp, totem = (make_fault("packet-kind-drop", network="heartbeat-a", kind=kind) for kind in ("arp", "totem"))
     arp.inject(net.cluster)
     totem.inject(net.cluster)
@@ -237,7 +237,7 @@ def test_drops_of_different_kinds_live_side_by_side(net):
     totem.heal(net.cluster)
 
 
-def test_nothing_that_is_counted_as_sent_is_missed_where_it_arrives(net):
+def test_every_frame_counted_as_sent_is_counted_as_received(net):
     fabric = net.cluster.fabric
     watches = [Watch(fabric.tap("node2", "heartbeat-a"), fabric.mac("node1", "heartbeat-a")),
                Watch(fabric.tap("node1", "heartbeat-a"), fabric.mac("node1", "heartbeat-a"),
@@ -247,7 +247,7 @@ def test_nothing_that_is_counted_as_sent_is_missed_where_it_arrives(net):
 
 
 @pytest.mark.parametrize("percent", [30, 100])
-def test_a_share_of_one_link_is_lost_one_way(net, percent):
+def test_link_loss_affects_one_direction(net, percent):
     there = make_fault("link-loss", sender="node1", receiver="node2", networks="heartbeat-a", percent=percent)
     back = make_fault("link-loss", sender="node2", receiver="node1", networks="heartbeat-a", percent=percent)
     with pytest.raises(FaultError, match="not confirmed: 0.0 % of"):
@@ -266,7 +266,7 @@ def test_a_share_of_one_link_is_lost_one_way(net, percent):
     assert there.confirm_healed(net.cluster)["rule"] == "gone"
 
 
-def test_what_a_link_s_loss_costs(net):
+def test_impact_of_link_loss(net):
     def cost(percent, networks="heartbeat-a", name="link-loss", **more):
         return make_fault(name, sender="node1", receiver="node2", networks=networks, **more,
                           **({"percent": percent} if percent else {})).impact(net.cluster.topology)
@@ -276,7 +276,7 @@ def test_what_a_link_s_loss_costs(net):
     assert cost(60) == cost(None, name="one-way") != Impact()
 
 
-def test_big_packets_rules_are_made_and_gone(net):
+def test_size_drop_rules_are_added_and_removed(net):
     fault = make_fault("packet-size-drop", network="heartbeat-a", size=1000)
     fault.inject(net.cluster)
     try:

@@ -1,4 +1,4 @@
-"""What ping says, and what netem's faults make of it."""
+"""Parsing the output of ping, and confirming netem faults from it."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def test_parse():
     assert ping.lost_percent == pytest.approx(20)
 
 
-def test_parse_nobody_there():
+def test_parse_without_replies():
     ping = parse_ping("3 packets transmitted, 0 received, 100% packet loss, time 2041ms\n")
     assert ping.mean_ms is None and ping.lost_percent == 100
     with pytest.raises(ValueError, match="not an output of ping"):
@@ -46,38 +46,38 @@ QUIET = Ping(200, 200, 0, 0, 0.3, 0.1)
     ("packet-loss-bursts", {"percent": 20, "burst": 4}, Ping(1000, 790, 0, 0, 0.3, 0.1, gaps=51)),
     ("packet-hold", {"period": "400ms"}, Ping(100, 100, 0, 0, 210.0, 118.0)),
 ])
-def test_effect_is_seen_and_its_absence_too(name, parameters, shown):
+def test_effect_and_its_absence_are_detected(name, parameters, shown):
     fault = make_fault(name, node="rs-01", network="heartbeat", **parameters)
     assert fault._evidence_in(shown)
     assert fault._evidence_in(QUIET) is None
 
 
-def test_delay_without_its_jitter_is_another_delay():
+def test_missing_jitter_is_unconfirmed():
     fault = make_fault("packet-delay", node="rs-01", network="heartbeat", delay="50ms", jitter="10ms")
     assert fault._evidence_in(Ping(200, 200, 0, 0, 51.0, 0.4)) is None
 
 
-def test_a_quarter_is_not_a_half():
+def test_wrong_percentage_is_unconfirmed():
     fault = make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=50)
     assert fault._evidence_in(Ping(200, 150, 0, 0, 0.3, 0.1)) is None
 
 
 @pytest.mark.parametrize("ping", [
-    Ping(1000, 800, 0, 0, 0.3, 0.1, gaps=165),  # as much, but one by one
-    Ping(1000, 950, 0, 0, 0.3, 0.1, gaps=12),  # in a row, but too little
+    Ping(1000, 800, 0, 0, 0.3, 0.1, gaps=165),  # the same loss rate, but no bursts
+    Ping(1000, 950, 0, 0, 0.3, 0.1, gaps=12),  # bursts, but too little loss
     Ping(1000, 300, 0, 0, 0.3, 0.1, gaps=150)])
-def test_loss_that_is_not_what_was_asked_for(ping):
+def test_wrong_loss_pattern_is_unconfirmed(ping):
     assert make_fault("packet-loss-bursts", node="rs-01", network="heartbeat", percent=20, burst=4)._evidence_in(ping) is None
 
 
-def test_gilberts_chances():
-    """Bad for 1/recovers packets, and for a share of fails/(fails + recovers) of the time."""
+def test_gilbert_transition_probabilities():
+    """The line stays bad for 1/recovers packets, and is bad for fails/(fails + recovers) of the time."""
     fault = make_fault("packet-loss-bursts", node="rs-01", network="heartbeat", percent=20, burst=4)
     fails, recovers = fault._transition_probabilities()
     assert recovers == 0.25 and fails / (fails + recovers) == pytest.approx(0.2)
 
 
-def test_a_delay_is_no_hold():
+def test_constant_delay_does_not_confirm_a_hold():
     assert make_fault("packet-hold", node="rs-01", network="heartbeat", period="400ms")._evidence_in(
         Ping(100, 100, 0, 0, 210.0, 3.0)) is None
 

@@ -1,4 +1,4 @@
-"""Votes and pings: what corosync-quorumtool and ping say, and what of it confirms a fault."""
+"""Quorum and ping node faults: the output of corosync-quorumtool and ping that confirms them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from fenceline.faults.admin.quorum import parse_device_votes, parse_expected
 from fenceline.model.load import load_topology
 from tests.fakes import make_cluster
 
-# as rs-01 of web-iscsi-qdevice said it
+# output on rs-01 of web-iscsi-qdevice
 WITH_DEVICE = """\
 Quorum information
 ------------------
@@ -52,19 +52,19 @@ def says(cluster, text, *nodes):
         cluster.sessions[node].answer = lambda command: (0, text)
 
 
-def test_what_the_tool_says():
+def test_quorumtool_output_is_parsed():
     assert parse_expected(WITH_DEVICE) == 3 and parse_device_votes(WITH_DEVICE) == 1
     assert parse_device_votes(WITHOUT) == 0
     assert parse_expected("Cannot initialize CMAP service") is None and parse_device_votes("") is None
 
 
-def test_the_device_is_missed_by_everybody(device):
+def test_every_member_must_lose_the_device_vote(device):
     fault = make_fault("quorum-device-stop")
     fault.inject(device)
     assert device.sessions["qnet-01"].commands[-1] == ["systemctl", "stop", "corosync-qnetd.service"]
     says(device, WITH_DEVICE)
     says(device, WITHOUT, "rs-01")
-    with pytest.raises(FaultError, match="to miss the quorum device's vote; they tell .*'rs-02': 1"):
+    with pytest.raises(FaultError, match="to miss the quorum device's vote; they report .*'rs-02': 1"):
         fault.confirm(device, 0)
     says(device, WITHOUT)
     assert fault.confirm(device, 0) == {"device_votes": {"rs-01": 0, "rs-02": 0}}
@@ -76,12 +76,12 @@ def test_the_device_is_missed_by_everybody(device):
     assert fault.confirm_healed(device)
 
 
-def test_a_tool_that_says_nothing_confirms_nothing(device):
+def test_empty_output_does_not_confirm(device):
     says(device, "")
     for name, parameters in (("quorum-device-stop", {}), ("expected-votes", {"votes": 5})):
         fault = make_fault(name, **parameters)
         for check in (lambda fault=fault: fault.confirm(device, 0), lambda fault=fault: fault.confirm_healed(device)):
-            with pytest.raises(FaultError, match="they tell"):
+            with pytest.raises(FaultError, match="they report"):
                 check()
 
 
@@ -90,7 +90,7 @@ def test_no_device(cluster):
         make_fault("quorum-device-stop").inject(cluster)
 
 
-def test_votes_that_everybody_expects(device):
+def test_every_member_must_expect_the_new_votes(device):
     fault = make_fault("expected-votes", votes="7")
     fault.inject(device)
     assert device.sessions["rs-01"].commands[-1] == ["corosync-quorumtool", "-e", "7"]
@@ -122,7 +122,7 @@ def pinged(tmp_path):
         yield made
 
 
-def test_a_ping_node_that_answers_nobody(pinged):
+def test_lost_ping_node_is_confirmed(pinged):
     fault = make_fault("ping-lost", pinged="client")
     fault.inject(pinged)
     (_, rules), = pinged.fabric.commands
@@ -137,7 +137,7 @@ def test_a_ping_node_that_answers_nobody(pinged):
         fault.confirm(pinged, 0)
 
 
-def test_a_ping_node_that_answers_again(pinged):
+def test_ping_node_is_healed_when_it_answers(pinged):
     fault = make_fault("ping-lost", pinged="client")
     pinged.tables = "table bridge fl_ping_client\n"
     with pytest.raises(FaultError, match="still there"):
@@ -153,5 +153,5 @@ def test_a_ping_node_that_answers_again(pinged):
 
 
 def test_no_such_ping_node(pinged):
-    with pytest.raises(FaultError, match="'moon' is in no network of all members; there are client, node1"):
+    with pytest.raises(FaultError, match="'moon' is in no network that all members share; there are client, node1"):
         make_fault("ping-lost", pinged="moon").inject(pinged)

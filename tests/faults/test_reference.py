@@ -20,7 +20,7 @@ def test_the_page_is_up_to_date():
 
 
 @pytest.mark.parametrize("name", sorted(OWN))
-def test_every_fault_has_a_family_a_sentence_and_words_for_its_parameters(name):
+def test_every_fault_has_a_family_a_step_and_parameter_help(name):
     cls = OWN[name]
     assert hasattr(sys.modules[cls.__module__], "FAMILY")
     assert (cls.__doc__ or "").strip().split("\n\n")[0].rstrip().endswith(".")

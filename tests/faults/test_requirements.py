@@ -1,4 +1,4 @@
-"""What a fault needs of a host, and that a scenario which needs more is refused before it begins."""
+"""Requirements of faults on the host and guests, which are checked before a scenario starts."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ ALL = frozenset({"dm-flakey", "dm-delay", "dm-snapshot", "brd", "softdog", "sch_
 
 
 class Host:
-    """A host with these programs and modules of its kernel."""
+    """A host with the given programs and kernel modules."""
 
     def __init__(self, programs=("ipmitool", "uml_mconsole", "tc", "nft"), modules=()):
         self.programs, self.modules = programs, modules
@@ -28,10 +28,10 @@ class Host:
         return None
 
 
-def test_a_host_that_has_everything_lacks_only_hardware_that_is_ours():
+def test_complete_host_lacks_only_simulated_hardware():
     assert unmet_requirements(FAULTS, Environment("uml", Host(), ALL)) == [
-        f"the fault {name} can't be injected: only machines in virtual time have hardware for it, not those of the "
-        "driver uml: try another --driver" for name in ("bad-sectors", "cpu-slow", "power-off-torn")]
+        f"the fault {name} can't be injected: it needs the simulated hardware of virtual time, which the "
+        "driver uml does not have: try another --driver" for name in ("bad-sectors", "cpu-slow", "power-off-torn")]
 
 
 @pytest.mark.parametrize(("fault", "where", "said"), [
@@ -40,11 +40,11 @@ def test_a_host_that_has_everything_lacks_only_hardware_that_is_ours():
     ("packet-delay", Environment("uml", Host(), frozenset()), "neither this host's kernel nor the guests' has netem"),
     ("packet-hold", Environment("uml", Host(programs=()), ALL), "this host has no tc"),
     ("disk-delay", Environment("libvirt", Host(), ALL - {"dm-delay"}),
-     "the kernel of the guests of the driver libvirt has no module dm-delay: try another --driver"),
+     "the guest kernel of the driver libvirt has no module dm-delay: try another --driver"),
     ("write-cache-lies", Environment("uml", Host(), ALL - {"brd"}), "no module brd"),
     ("fence-watchdog-dead", Environment("uml", Host(), frozenset()), "no module softdog"),
 ])
-def test_what_is_lacking_is_named_with_the_way_out(fault, where, said):
+def test_message_names_the_missing_requirement_and_the_fix(fault, where, said):
     line, = unmet_requirements([fault, fault], where)
     assert line.startswith(f"the fault {fault} can't be injected: ") and said in line
 
@@ -53,22 +53,22 @@ def test_netem_of_the_host_is_enough():
     assert unmet_requirements(["packet-delay"], Environment("uml", Host(modules=("sch_netem",)), frozenset())) == []
 
 
-def test_what_is_asked_of_another_driver():
+def test_requirements_depend_on_the_driver():
     assert unmet_requirements(["panic"], Environment("libvirt", Host(programs=()), ALL)) == []
 
 
-def test_a_world_of_its_own_needs_nothing_of_the_host():
+def test_virtual_driver_needs_nothing_of_the_host():
     assert unmet_requirements(FAULTS, Environment("virtual", Host(programs=()), None)) == []
     line, = unmet_requirements(["disk-delay"], Environment("virtual", Host(), frozenset()))
-    assert "the kernel of the guests of the driver virtual has no module dm-delay" in line
+    assert "the guest kernel of the driver virtual has no module dm-delay" in line
 
 
-def test_without_an_image_the_guests_kernel_is_not_blamed():
+def test_guest_modules_are_not_checked_without_an_image():
     where = local_environment("uml", host=Host())
     assert where.guest_modules is None and unmet_requirements(["disk-delay", "packet-delay"], where) == []
 
 
-def test_what_a_fault_requires_is_known_here():
+def test_every_declared_requirement_is_known():
     for cls in FAULTS.values():
         for requirement in environment_needs(cls):
             Environment("uml", Host(programs=(), modules=()), frozenset()).missing_for(requirement)
@@ -81,6 +81,6 @@ def test_the_modules_of_the_real_image(driver):
     assert {"dm-flakey", "softdog", "sch_netem", "drbd"} <= found and "no-such-module" not in found
 
 
-def test_an_image_that_can_not_be_read_is_not_blamed(tmp_path, monkeypatch):
+def test_unreadable_image_has_unknown_modules(tmp_path, monkeypatch):
     monkeypatch.setattr(requirements, "_debugfs", lambda image, command: "")
     assert guest_modules.__wrapped__(find_image(), "uml") is None

@@ -1,4 +1,4 @@
-"""Reservations of a LUN: what sg_persist says, and what of it confirms that one is made or lost."""
+"""Reservations of a LUN: the output of sg_persist that confirms their creation and loss."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ HELD = HEAD + ("  PR generation=0x2, Reservation follows:\n    Key=0x1\n"
                "    scope: LU_SCOPE,  type: Write Exclusive, registrants only\n")
 
 
-def test_what_the_tool_says():
+def test_sg_persist_output_is_parsed():
     assert parse_keys(NO_KEYS) == frozenset() and parse_keys(ONE_KEY) == {1} and parse_keys(TWO_KEYS) == {1, 2}
     assert parse_holder(FREE) is None and parse_holder(HELD) == 1
     for parse in (parse_keys, parse_holder):
@@ -26,7 +26,7 @@ def test_what_the_tool_says():
 
 
 class Target:
-    """What the target has, and tells whoever asks."""
+    """A fake target that keeps the reservation state and answers sg_persist."""
 
     def __init__(self, cluster):
         self.keys, self.holder = NO_KEYS, FREE
@@ -56,7 +56,7 @@ def target(cluster):
     return Target(cluster)
 
 
-def test_made_lost_made_again_and_given_up(cluster, target):
+def test_reservation_is_made_lost_restored_and_cleared(cluster, target):
     made = cluster.faults.inject(make_fault("lun-reserved", lun="www"))
     assert made.evidence == {"registered": [1, 2], "holder": 1}
     lost = cluster.faults.inject(make_fault("reservation-lost", lun="www"))
@@ -70,7 +70,7 @@ def test_made_lost_made_again_and_given_up(cluster, target):
 
 
 @pytest.mark.parametrize(("keys", "holder"), [(ONE_KEY, HELD), (TWO_KEYS, FREE), (NO_KEYS, FREE)])
-def test_half_a_reservation_is_none(cluster, target, keys, holder):
+def test_partial_reservation_is_unconfirmed(cluster, target, keys, holder):
     target.keys, target.holder = keys, holder
     fault = make_fault("lun-reserved", lun="www")
     with pytest.raises(FaultError, match="www is not reserved for all members"):
@@ -78,7 +78,7 @@ def test_half_a_reservation_is_none(cluster, target, keys, holder):
 
 
 @pytest.mark.parametrize(("keys", "holder"), [(TWO_KEYS, HELD), (ONE_KEY, FREE), (NO_KEYS, HELD)])
-def test_a_reservation_that_is_still_there(cluster, target, keys, holder):
+def test_remaining_reservation_is_an_error(cluster, target, keys, holder):
     target.keys, target.holder = keys, holder
     with pytest.raises(FaultError, match="www is still reserved"):
         make_fault("reservation-lost", lun="www").confirm(cluster, 0)
@@ -86,8 +86,8 @@ def test_a_reservation_that_is_still_there(cluster, target, keys, holder):
         make_fault("lun-reserved", lun="www").confirm_healed(cluster)
 
 
-def test_what_is_not_reserved_can_not_be_lost_and_is_not_reserved_by_healing(cluster, target):
-    with pytest.raises(FaultError, match="there is nothing to lose"):
+def test_unreserved_lun_cannot_lose_a_reservation_and_stays_unreserved(cluster, target):
+    with pytest.raises(FaultError, match="there is no reservation to lose"):
         cluster.faults.inject(make_fault("reservation-lost", lun="www"))
     assert cluster.faults.heal_all() == [] and target.keys == NO_KEYS
 
@@ -97,32 +97,32 @@ def test_no_such_lun(cluster, target):
         make_fault("lun-reserved", lun="moon").inject(cluster)
 
 
-# as LIO said it when another node had changed something, and when it had just registered a key
+# answers of LIO after a change by another node, and after registering a key
 ATTENTION = (6, HEAD + "Persistent reservation in:\nFixed format, current; Sense key: Unit Attention\n"
              "Additional sense: Reservations preempted\nPR in (Read reservation): Unit attention\n"
              "sg_persist failed: Unit attention\n")
 NOT_READY = (2, HEAD + "PR out (Register): Device not ready\nsg_persist failed: Device not ready\n")
 
 
-def test_a_target_that_has_something_to_say_first_is_asked_again(cluster, target):
+def test_command_is_retried_after_unit_attention(cluster, target):
     target.keys, target.holder, target.refusals = TWO_KEYS, HELD, [ATTENTION, ATTENTION]
     assert make_fault("lun-reserved", lun="www").confirm(cluster, 0)
     assert len(target.asked) == 4
 
 
-def test_a_key_that_is_registered_all_the_same(cluster, target):
+def test_device_not_ready_is_ignored(cluster, target):
     target.refusals = [NOT_READY]
     assert cluster.faults.inject(make_fault("lun-reserved", lun="www")).evidence["registered"] == [1, 2]
 
 
 @pytest.mark.parametrize("refusal", [(24, HEAD + "sg_persist failed: Reservation conflict\n"), (127, "not found")])
-def test_what_the_target_refuses(cluster, target, refusal):
+def test_other_errors_are_reported(cluster, target, refusal):
     target.refusals = [refusal]
     with pytest.raises(FaultError, match="rs-01: sg_persist --out --register-ignore"):
         make_fault("lun-reserved", lun="www").inject(cluster)
 
 
-def test_a_target_that_is_never_done_telling(cluster, target):
+def test_retries_after_unit_attention_are_limited(cluster, target):
     target.refusals = [ATTENTION] * 9
     with pytest.raises(FaultError, match="Unit attention"):
         make_fault("reservation-lost", lun="www").confirm(cluster, 0)

@@ -21,13 +21,13 @@ def test_groups_lose_every_link_between_them_and_none_inside():
 
 
 @pytest.mark.parametrize("parts", [[("a",)], [("a",), ()], [("a", "b"), ("b",)], []])
-def test_no_partition(parts):
+def test_invalid_groups_are_refused(parts):
     with pytest.raises(ValueError, match="partition"):
         shapes.groups(parts)
 
 
 @pytest.mark.parametrize("count", range(2, 8))
-def test_halves_and_isolate_leave_nobody_out(count):
+def test_halves_and_isolate_include_every_node(count):
     nodes = [f"n{number}" for number in range(count)]
     for parts in (shapes.halves(nodes), shapes.isolate(nodes, "n1")):
         assert sorted(node for part in parts for node in part) == nodes
@@ -43,7 +43,7 @@ def test_one_way_loses_one_direction():
 
 
 @pytest.mark.parametrize("count", range(3, 8))
-def test_bridge_the_middle_hears_all_and_nobody_hears_across(count):
+def test_bridge_connects_the_halves_only_through_the_middle(count):
     nodes = [f"n{number}" for number in range(count)]
     links = shapes.bridge(nodes, "n1")
     assert hears(nodes, links, "n1") == set(nodes)
@@ -56,7 +56,7 @@ def test_bridge_the_middle_hears_all_and_nobody_hears_across(count):
 
 
 @pytest.mark.parametrize("count", range(4, 12))
-def test_ring_everybody_hears_a_majority_and_no_two_the_same(count):
+def test_ring_gives_every_node_a_different_majority(count):
     nodes = [f"n{number:02}" for number in range(count)]
     links = shapes.ring(nodes)
     heard = [frozenset(hears(nodes, links, node)) for node in nodes]
@@ -64,13 +64,13 @@ def test_ring_everybody_hears_a_majority_and_no_two_the_same(count):
     assert len(set(heard)) == count
 
 
-def test_ring_of_three_is_everybody():
+def test_ring_needs_four_nodes():
     with pytest.raises(ValueError, match="four nodes"):
         shapes.ring(FIVE[:3])
 
 
 @pytest.mark.parametrize("count", [2, 3, 5, 16])
-def test_at_random_leaves_nobody_out_and_follows_from_its_seed(count):
+def test_random_groups_include_every_node_and_depend_on_the_seed(count):
     nodes = [f"n{number}" for number in range(count)]
     found = {seed: shapes.random_groups(nodes, seed) for seed in range(40)}
     assert found == {seed: shapes.random_groups(nodes, seed) for seed in range(40)}
@@ -81,6 +81,6 @@ def test_at_random_leaves_nobody_out_and_follows_from_its_seed(count):
     assert {len(parts) for parts in found.values()} == set(range(2, count + 1)) or count == 16
 
 
-def test_at_random_needs_two():
+def test_random_groups_need_two_nodes():
     with pytest.raises(ValueError, match="two nodes"):
         shapes.random_groups(["a"], 1)

@@ -1,4 +1,4 @@
-"""Machines that stand still for a while: what is seen of it, and what is not."""
+"""Machines that pause briefly, and the confirmation of the pause."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def wait_for(cluster, kind, since):
 
 
 @pytest.mark.parametrize("seconds", [0.5, 1.6])
-def test_it_stands_still_and_goes_on_by_itself(cluster, seconds):
+def test_node_pauses_and_resumes_by_itself(cluster, seconds):
     with ticking(cluster):
         active = cluster.faults.inject(make_fault("stun", node=NODE, seconds=seconds))
         resumed = wait_for(cluster, "power.resumed", active.begun_ns)
@@ -35,7 +35,7 @@ def test_it_stands_still_and_goes_on_by_itself(cluster, seconds):
 
 @pytest.mark.parametrize(("name", "parameters"), [
     ("stun", {"seconds": 0.5}), ("stun", {"seconds": 60}), ("stun-again", {"seconds": 0.5, "up": 0.5})])
-def test_an_agent_that_goes_on_ticking_confirms_nothing(cluster, name, parameters):
+def test_unconfirmed_while_the_agent_ticks(cluster, name, parameters):
     with ticking(cluster, while_off=True):
         fault, since = inject(cluster, name, node=NODE, **parameters)
         with pytest.raises(FaultError, match="not confirmed: rs-01's agent"):
@@ -43,7 +43,7 @@ def test_an_agent_that_goes_on_ticking_confirms_nothing(cluster, name, parameter
         fault.heal(cluster)
 
 
-def test_a_machine_of_which_no_pause_was_seen(cluster):
+def test_unconfirmed_without_a_pause_event(cluster):
     cluster.machines[NODE].stuck = "quiet"
     fault, since = inject(cluster, "stun", node=NODE)
     with pytest.raises(FaultError, match="not confirmed: waited .* for rs-01 to be paused"):
@@ -51,7 +51,7 @@ def test_a_machine_of_which_no_pause_was_seen(cluster):
     fault.heal(cluster)
 
 
-def test_again_and_again(cluster):
+def test_repeated_stun(cluster):
     with ticking(cluster):
         active = cluster.faults.inject(make_fault("stun-again", node=NODE, seconds=0.5, up=0.5))
         since = active.begun_ns
@@ -63,7 +63,7 @@ def test_again_and_again(cluster):
 
 
 @pytest.mark.parametrize("name", ["stun", "stun-again"])
-def test_one_that_was_fenced_in_its_sleep_is_switched_on(cluster, name):
+def test_healing_switches_on_a_node_fenced_while_paused(cluster, name):
     fault, _ = inject(cluster, name, node=NODE, seconds=30)
     cluster.machines[NODE].power_off("fence")
     fault.heal(cluster)
@@ -72,7 +72,7 @@ def test_one_that_was_fenced_in_its_sleep_is_switched_on(cluster, name):
         fault.confirm_healed(cluster)
 
 
-def test_healed_early_it_goes_on_at_once(cluster):
+def test_early_heal_resumes_at_once(cluster):
     fault, since = inject(cluster, "stun", node=NODE, seconds=600)
     fault.heal(cluster)
     fault.heal(cluster)
@@ -91,17 +91,17 @@ def test_out_of_range(name, parameters, message):
 @pytest.mark.parametrize("name", ["stun", "stun-again"])
 @pytest.mark.parametrize(("node", "seconds", "victims"), [
     (NODE, 1, {NODE}), (NODE, 60, {NODE}), (NODE, 0.5, set()), ("san-01", 60, set())])
-def test_what_it_costs_is_how_long_it_is(web, name, node, seconds, victims):
-    """The token of web-iscsi is 1 s. While it stands still it is out: that its machine tells."""
+def test_impact_depends_on_the_duration(web, name, node, seconds, victims):
+    """The token timeout of web-iscsi is 1 s. Power events record the pause itself."""
     assert make_fault(name, node=node, seconds=seconds).impact(web) == Impact(victims=frozenset(victims))
 
 
-def test_one_that_is_shorter_than_the_token_excuses_no_fencing(web):
+def test_pause_shorter_than_the_token_does_not_justify_fencing(web):
     patient = web.model_copy(update={"stack": web.stack.model_copy(update={"token": 4.0})})
     assert make_fault("stun", node=NODE, seconds=1).impact(patient) == Impact()
 
 
-def test_the_scene_waits_until_it_is_over(stage):
+def test_scenario_waits_until_the_pause_is_over(stage):
     with ticking(stage.cluster):
         stage.faults.inject("stun", node=NODE, seconds=0.7)
         begun = stage.moments.last_fault_ns
@@ -110,8 +110,8 @@ def test_the_scene_waits_until_it_is_over(stage):
     assert stage.cluster.machines[NODE].calls == ["pause", "resume"] and not stage.cluster.faults.active
 
 
-def test_one_tick_at_this_very_instant_does_not_count_for_three():
-    """In virtual time nothing passes while the harness thinks."""
+def test_one_tick_is_not_counted_three_times():
+    """In virtual time, the clock does not advance while the harness computes."""
     log = EventLog(clock=FakeClock(7_000_000_000))
     log.record("guest", NODE, "tick")
     confirm_silent(SimpleNamespace(log=log, clock=log.clock), NODE)

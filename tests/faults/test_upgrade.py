@@ -1,4 +1,4 @@
-"""Upgrades: what a node runs afterwards is asked of itself."""
+"""Upgrades, which are confirmed by asking the node for its versions."""
 
 import os
 import shutil
@@ -12,15 +12,15 @@ from fenceline.faults.admin import upgrade
 from fenceline.faults.admin.upgrade import _REINSTALL_SCRIPT
 from fenceline.machines.protocol import Power
 from tests.faults.test_faults import NODE
-from tests.faults.test_power import booting
+from tests.faults.test_restart import booting
 
 NEWER = {"image": "k", "kernel": "7.2.7", "pacemaker": "3.0.0-2"}
 
 
 @pytest.fixture
 def upgradable(cluster, monkeypatch):
-    """A cluster whose nodes shut down when told to, and run what they were upgraded to; ``runs`` says it."""
-    cluster.boot_deadline = 20  # of which a host with much to do takes some
+    """Return a cluster whose nodes shut down on request and then report the versions in ``runs``."""
+    cluster.boot_deadline = 20  # long enough for a busy host
     object.__setattr__(cluster.topology, "upgrade", upgrade_to := object())
     cluster.runs = "pacemaker=3.0.0-2\nlibc6=2.41-1\n7.2.7\n"
 
@@ -37,7 +37,7 @@ def upgradable(cluster, monkeypatch):
     return cluster
 
 
-def test_a_node_gets_another_system_while_it_is_off(upgradable):
+def test_system_is_replaced_while_the_node_is_off(upgradable):
     with booting(upgradable):
         active = upgradable.faults.inject(make_fault("upgrade", node=NODE))
     machine = upgradable.machines[NODE]
@@ -45,13 +45,13 @@ def test_a_node_gets_another_system_while_it_is_off(upgradable):
     assert active.evidence["runs"] == NEWER and "joined_after_s" in active.evidence
 
 
-def test_a_node_that_runs_what_it_ran_before_was_not_upgraded(upgradable):
+def test_unconfirmed_if_the_node_runs_the_old_versions(upgradable):
     upgradable.runs = "pacemaker=2.1.5-1\n7.2.7\n"
-    with booting(upgradable), pytest.raises(FaultError, match=r"has not what it was upgraded to: pacemaker 2\.1\.5-1"):
+    with booting(upgradable), pytest.raises(FaultError, match=r"does not run the upgraded versions: pacemaker 2\.1\.5-1"):
         upgradable.faults.inject(make_fault("upgrade", node=NODE))
 
 
-def test_a_node_that_does_not_join_again_is_no_upgrade(upgradable):
+def test_unconfirmed_if_the_node_does_not_rejoin(upgradable):
     object.__setattr__(upgradable.topology, "form_deadline", 0.2)
     state = upgradable.stack.state
 
@@ -62,7 +62,7 @@ def test_a_node_that_does_not_join_again_is_no_upgrade(upgradable):
         upgradable.faults.inject(make_fault("upgrade", node=NODE))
 
 
-def test_a_topology_must_say_what_to_upgrade_to(cluster):
+def test_topology_must_define_the_upgrade(cluster):
     with pytest.raises(FaultError, match="offers no upgrade"):
         cluster.faults.inject(make_fault("upgrade", node=NODE))
 
@@ -75,19 +75,19 @@ def test_a_package_is_upgraded_in_place(cluster):
     assert cluster.sessions[NODE].commands[0] == ["sh", "-s", "corosync"]
     cluster.faults.heal(active)
     for version in ("ii 3.1.7-1", "iF 3.1.7-1+fenceline", ""):
-        with pytest.raises(FaultError, match=f"corosync on rs-01 is {version.replace('+', '.') or 'not there'}"):
+        with pytest.raises(FaultError, match=f"corosync on rs-01 is {version.replace('+', '.') or 'not installed'}"):
             cluster.faults.inject(make_fault("package-upgrade", node=NODE, package="corosync"))
         cluster.faults.heal_all()
 
 
 @pytest.mark.parametrize("package", ["", "a b", "$(reboot)", "-x"])
-def test_what_is_no_package_is_refused(cluster, package):
+def test_invalid_package_name_is_refused(cluster, package):
     with pytest.raises(FaultError, match="is not the name of a package"):
         cluster.faults.inject(make_fault("package-upgrade", node=NODE, package=package))
     assert cluster.sessions[NODE].commands == []
 
 
-def test_only_the_cluster_software_costs_the_node(cluster):
+def test_only_cluster_packages_have_an_impact(cluster):
     costs = {name: make_fault("package-upgrade", node=NODE, package=name).impact(cluster.topology)
              for name in ("corosync", "pacemaker", "resource-agents")}
     assert costs["corosync"].left == costs["pacemaker"].left == {NODE}
@@ -95,7 +95,7 @@ def test_only_the_cluster_software_costs_the_node(cluster):
 
 
 @pytest.mark.skipif(not shutil.which("dpkg-deb"), reason="needs dpkg")
-def test_what_is_installed_is_packed_anew_with_its_scripts_and_a_higher_version(tmp_path):
+def test_package_is_repacked_with_its_scripts_and_a_higher_version(tmp_path):
     dpkg = tmp_path / "dpkg"
     dpkg.write_text(f'#!/bin/sh\n[ "$1 $2" = "-i --force-confold" ] && cp "$3" {tmp_path}/new.deb\n')
     dpkg.chmod(0o755)

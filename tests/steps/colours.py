@@ -1,4 +1,4 @@
-"""How the tests of the sentences say what a step must do: pass (green), or say that a promise was broken (red)."""
+"""Helpers that assert that a step passes (``green``) or fails its assertion (``red``)."""
 
 from __future__ import annotations
 
@@ -12,18 +12,18 @@ A, B = "the active node", "the standby"
 
 
 def green(step, *arguments):
-    """The step passes."""
+    """Run a step that must pass."""
     step(*arguments)
 
 
 def red(step, *arguments, match=None):
-    """The step says that a promise was broken: an AssertionError, and no other kind."""
+    """Run a step that must raise ``AssertionError``, and no other exception."""
     with pytest.raises(AssertionError, match=match):
         step(*arguments)
 
 
-def promise(name):
-    """The step that says that the promise ``name`` was kept."""
+def invariant_holds(name):
+    """Return the step that asserts the named invariant."""
     return invariant_step(INVARIANTS[name])
 
 
@@ -32,5 +32,5 @@ def fault_was(stage, seconds_ago: float) -> None:
 
 
 def keep(stage, reply, *arguments, **named):
-    """Goes on replying until the end of the block."""
+    """Keep recording replies until the end of the ``with`` block."""
     return stage.clock.every(0.02, lambda: reply(*arguments, **named))

@@ -1,4 +1,4 @@
-"""No Then-step is left out by the tests beside this one."""
+"""Every Then step has a passing and a failing test in this folder."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from pytest_bdd.steps import step_function_context_registry
 
-from tests.steps.test_promises import BROKEN
+from tests.steps.test_invariants import BROKEN
 
-#: What may stand among the Then-steps, as it lies between them, and can't fail: it only waits.
+#: Then steps that only wait, and so cannot fail.
 DEMANDS_NOTHING = {"time_passes"}
 
 
@@ -21,10 +21,10 @@ def then_steps() -> set[str]:
 
 @pytest.mark.parametrize("colour", ["green", "red"])
 def test_every_then_step_has_its_tests(colour):
-    """A Then-step for which nobody wrote ``red(then.its_name, ...)`` could be one that never fails."""
+    """A Then step without a ``red(module.step, ...)`` test might be unable to fail."""
     text = "".join(path.read_text() for path in Path(__file__).parent.glob("test_*.py"))
     covered = {*re.findall(rf"\b{colour}\(\w+\.(\w+)", text), *BROKEN,
-               *re.findall(rf'\b{colour}\(promise\("([^"]+)"\)', text)}
+               *re.findall(rf'\b{colour}\(invariant_holds\("([^"]+)"\)', text)}
     names = then_steps()
     assert len(names) >= 20
     assert names - covered == set()

@@ -25,7 +25,7 @@ from fenceline.scenario.step_synonyms import equivalent_steps
 _MIN_SIMILARITY = 0.6  # the similarity from which a step is suggested
 _PREFIX_SIMILARITY = 0.9  # the similarity given to a step that starts with the unknown text
 #: The hint if no step is similar.
-_NO_SUGGESTION = f"\n    list of all steps: {documentation('reference/steps.md')}, or python -m fenceline.steps.reference"
+_NO_SUGGESTION = f"\n    list of all steps: {documentation('reference/steps.md')}, or python -m fenceline.reference.steps"
 
 
 def step_definitions() -> list:
@@ -92,11 +92,11 @@ def readable_pattern(pattern: str) -> str:
 
 
 def display_text(definition: Any) -> str:
-    """Return the text of the step ``definition`` for display: the ``reads`` attribute of its function or parser, if
+    """Return the text of the step ``definition`` for display: the ``display`` attribute of its function or parser, if
     any.
     """
     for source in (definition.step_func, definition.parser):
-        if hasattr(source, "reads"):
+        if hasattr(source, "display"):
             return source.display
     pattern = getattr(definition.parser, "regex", None)
     return readable_pattern(pattern.pattern) if pattern else definition.parser.name
@@ -109,7 +109,8 @@ def similar_steps(kind: str, text: str, definitions: Iterable[Any]) -> list[str]
     corrected text instead.
     """
     definitions = list(definitions)
-    if (corrected := _with_node_inserted(text, [candidate for candidate in definitions if candidate.type in (None, kind)])) is not None:
+    same_kind = [definition for definition in definitions if definition.type in (None, kind)]
+    if (corrected := _with_node_inserted(text, same_kind)) is not None:
         return [f"{kind.capitalize()} {corrected}"]
     scores: dict[str, float] = {}
     wanted = _without_arguments(text)

@@ -16,7 +16,7 @@ from fenceline_patroni import config
 @fault
 @dataclass(frozen=True)
 class PatroniPaused(OnCluster):
-    """Patroni is paused (``patronictl pause``): PostgreSQL keeps running, but a lost leader is not replaced."""
+    """Pauses Patroni (``patronictl pause``). PostgreSQL keeps running, but no replica replaces a lost leader."""
 
     name: ClassVar[str] = "patroni-paused"
     needs: ClassVar[tuple[str, ...]] = ("daemon patroni",)

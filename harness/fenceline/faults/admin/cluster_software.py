@@ -166,7 +166,7 @@ def wait_joined(cluster: ClusterHandle, nodes: Sequence[str]) -> float:
         except ClusterError:
             return False  # no node reports a status while the software starts
     return round(cluster.poll(have_joined, cluster.topology.form_deadline * cluster.driver.slowdown,
-                              f"{', '.join(nodes)} to be online again", FaultError, rarer=_POLL_BACKOFF), 3)
+                              f"{', '.join(nodes)} to be online again", FaultError, backoff=_POLL_BACKOFF), 3)
 
 
 @fault

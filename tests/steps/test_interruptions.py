@@ -1,4 +1,4 @@
-"""A service that was left alone, and one that was not; sentences that wait; the node that serves now."""
+"""Interruptions of a service, steps that wait, and the role "the node that serves now"."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def test_not_interrupted(stage, say):
     ("rs-01", "address", {"ip": "192.168.98.244", "present": False}, "the address 192.168.98.244 ended on rs-01"),
     ("rs-01", "listen", {"port": 80, "present": True}, "the daemon on port 80 began on rs-01"),
 ])
-def test_a_part_that_was_stopped_or_restarted(stage, say, node, kind, data, words):
+def test_stopped_or_restarted_resource_is_an_interruption(stage, say, node, kind, data, words):
     say(node, kind, **data)
     with answers(stage.cluster, "rs-01"):
         red(interruptions.not_interrupted, stage, "web", match=words)
@@ -42,8 +42,8 @@ def test_a_part_that_was_stopped_or_restarted(stage, say, node, kind, data, word
 
 @pytest.mark.parametrize(("had", "off_ago", "is_interrupted"), [
     (False, 0.5, False), (True, 5, False), (True, 0.5, True)])
-def test_a_node_that_has_booted_interrupts_only_what_it_had(stage, say, had, off_ago, is_interrupted):
-    """Seen: "the mount of /srv/www ended on rs-02", a standby that was rebooted."""
+def test_reboot_interrupts_only_resources_that_the_node_had(stage, say, had, off_ago, is_interrupted):
+    """A rebooted standby reports the mount as absent, although it never had it."""
     stage.moments.last_fault_ns = stage.clock.ago(1)
     say("rs-02", "mount", seconds_ago=20, mountpoint="/srv/www", mounted=had, baseline=True)
     say("rs-02", "power.off", seconds_ago=off_ago, why="reboot")
@@ -55,8 +55,8 @@ def test_a_node_that_has_booted_interrupts_only_what_it_had(stage, say, had, off
             green(interruptions.not_interrupted, stage, "web")
 
 
-def test_what_may_have_been_before_is_no_interruption(stage):
-    """Seen: the port of a service that had just become ready, which is looked at every 100 ms."""
+def test_change_that_may_predate_the_step_is_no_interruption(stage):
+    """Ports are polled every 100 ms, so the report of a port that has just opened can be late."""
     stage.moments.last_fault_ns = stage.clock.ago(1)
     stage.run.log.record("guest", "rs-01", "listen", {"port": 80, "present": True}, t_ns=stage.clock.ago(0.95),
                          late_ns=120_000_000)
@@ -64,27 +64,27 @@ def test_what_may_have_been_before_is_no_interruption(stage):
         green(interruptions.not_interrupted, stage, "web")
 
 
-def test_one_question_without_an_answer_is_an_interruption(stage):
+def test_one_failed_request_is_an_interruption(stage):
     stage.moments.last_fault_ns = stage.clock.ago(1)
-    reply(stage, ok=False, ago=0.2, asked=2)  # asked before the fault
+    reply(stage, ok=False, ago=0.2, asked=2)  # sent before the fault
     with answers(stage.cluster, "rs-01"):
         green(interruptions.not_interrupted, stage, "web")
         reply(stage, ok=False)
         red(interruptions.not_interrupted, stage, "web", match=r"a client got no answer \(refused\)")
 
 
-def test_an_unanswered_question_that_the_host_kept_from_its_answer_decides_nothing(stage, say):
+def test_request_delayed_by_the_host_is_undecided(stage, say):
     stage.moments.last_fault_ns = stage.clock.ago(5)
     reply(stage, ok=False, ago=2.0, asked=1.0)
     say(None, "host.waited", 1.9, over=1.1, seconds={"rs-01": 0.9})
     with answers(stage.cluster, "rs-01"):
-        with pytest.raises(Undecided, match=r"got no answer .*; but for 0.9 s of the 1.0 s machines"):
+        with pytest.raises(Undecided, match=r"got no answer .*; but runnable machines waited for a CPU of the host for 0.9 s of those 1.0 s"):
             interruptions.not_interrupted(stage, "web")
-        reply(stage, ok=False, ago=0.5)  # refused at once: no host is to blame
+        reply(stage, ok=False, ago=0.5)  # refused at once, so the host cannot be the cause
         red(interruptions.not_interrupted, stage, "web", match="interrupted 4.5 s after the fault")
 
 
-def test_one_that_another_node_answered_too(stage):
+def test_reply_from_a_second_node_is_an_interruption(stage):
     stage.moments.last_fault_ns = stage.clock.ago(1)
     reply(stage, ago=0.3)
     reply(stage, "rs-02", ago=0.2)
@@ -98,12 +98,12 @@ def test_time_passes_and_changes_nothing(stage):
     assert stage.clock.now() - begun == pytest.approx(30, abs=0.01) and stage.moments.last_fault_ns == before
 
 
-def test_no_fault_that_could_be_over(stage):
+def test_fault_is_over_needs_a_time_limited_fault(stage):
     with pytest.raises(ClusterError, match="no active fault ends by itself"):
         waiting.fault_is_over(stage)
 
 
-def test_the_node_that_serves_now_is_asked_for_now(stage):
+def test_serving_node_is_resolved_when_the_step_runs(stage):
     stage.cluster.client.services = ("web",)
     with answers(stage.cluster, "rs-02"):
         assert stage.node("the node that serves now") == "rs-02"

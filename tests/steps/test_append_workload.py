@@ -1,4 +1,4 @@
-"""The ledger's steps, green and red."""
+"""The steps of the append workload, passing and failing."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_more_records_acknowledged(stage, write):
     green(append_workload.more_records_acknowledged, stage, "1", "web", "5")
 
 
-def test_more_records_on_a_host_that_did_not_run_the_machines(stage, write):
+def test_more_records_on_an_overloaded_host(stage, write):
     def late():
         stage.run.log.record("host", None, "host.waited", {"over": 0.5, "seconds": {"rs-01": 0.5}})
         write(7)
@@ -55,7 +55,7 @@ def test_more_records_on_a_host_that_did_not_run_the_machines(stage, write):
         append_workload.more_records_acknowledged(stage, "2", "web", "0.4")
 
 
-def test_a_record_that_is_met_again_is_one(stage, write):
+def test_repeated_record_counts_once(stage, write):
     write(1)
     event, enough = stage.run.log.events()[-1], append_workload._acknowledged("web", 2)
     assert not enough(event) and not enough(event)
@@ -67,5 +67,5 @@ def test_nothing_and_something_lost(stage, write):
     green(append_workload.nothing_lost, stage, "web")
     red(append_workload.something_lost, stage, "web")
     stage.cluster.append_client.records = [[1, "rs-01", 1]]
-    red(append_workload.nothing_lost, stage, "web", match="no lost acknowledgement: 1 acknowledged records of web are lost")
+    red(append_workload.nothing_lost, stage, "web", match="no lost acknowledgement: 1 acknowledged records of web were lost")
     green(append_workload.something_lost, stage, "web")

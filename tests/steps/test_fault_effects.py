@@ -1,4 +1,4 @@
-"""What is asked of a cluster a moment after a fault: the answer is that of before, until the fault has shown."""
+"""Steps that run right after a fault must wait for it to take effect, or they would judge the earlier state."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ A, B = "the active node", "the standby"
 
 @pytest.fixture
 def cut(stage):
-    """The cable of the standby was pulled a moment ago."""
+    """Return a context in which the standby's cable has just been unplugged."""
     log = stage.run.log
     stage.moments.mark_step_start("when")
     stage.moments.mark_fault()
@@ -31,7 +31,7 @@ def reply(stage, node: str | None) -> None:
 
 
 def answered(stage, seconds: float):
-    """web answers but for 3 s, which begin so many ``seconds`` from now."""
+    """Record replies of web, with an outage of 3 s that begins in ``seconds``."""
     begun = stage.clock.now()
     return stage.clock.every(0.05, lambda: reply(
         stage, None if seconds < stage.clock.now() - begun < seconds + 3 else "rs-01"))
@@ -47,7 +47,7 @@ def test_the_outage_was_at_most(cut):
         red(assertions.outage_at_most, cut, "web", "1", match="at most 1 s were allowed")
 
 
-def test_an_outage_that_goes_on_is_waited_for(cut):
+def test_ongoing_outage_is_waited_for(cut):
     cut.clock.sleep(30)
     with answered(cut, 0.5):
         cut.clock.sleep(1.0)
@@ -65,14 +65,14 @@ def test_no_more_than_a_pause(cut):
         red(clients.only_a_pause, cut, "web", "1", match="1 requests|requests of web's client ended")
 
 
-def test_rejoins_means_that_it_was_away(cut):
-    """It is online for the others until they miss it, and then it never comes back."""
+def test_rejoins_waits_until_the_node_has_left(cut):
+    """The others list the node until they notice its loss, and it never returns."""
     cut.clock.soon(2.0, cut.cluster.stack.changes.update, {"members": (MemberState("rs-01", True, False),)})
     assert "rs-02" in cut.cluster.state().online()
     red(assertions.rejoins, cut, B, "30", match="rs-02 online again")
 
 
-def test_who_is_off_has_not_rejoined_though_nobody_has_missed_it_yet(cut):
+def test_node_that_is_off_has_not_rejoined(cut):
     cut.run.log.record("machine", "rs-02", "power.off", {"why": "power_off"})
     cut.cluster.machines["rs-02"].state = Power.OFF
     red(assertions.rejoins, cut, B, "5", match="rs-02 online again")

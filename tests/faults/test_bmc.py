@@ -1,4 +1,4 @@
-"""The faults of fencing devices, against real BMCs in a fabric of their own and machines that only remember."""
+"""Faults of fence devices, with real virtual BMCs in their own fabric and fake machines."""
 
 from __future__ import annotations
 
@@ -7,7 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import FaultError
-from fenceline.faults import make_fault; from fenceline.faults import bmc
+from fenceline.faults import make_fault
+from fenceline.faults.fencing import bmc
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import query_bmc
 from fenceline.machines.protocol import Power
@@ -25,23 +26,23 @@ FAULTS = [
     ("fence-device-leaves-off", {"node": "rs-01"}, BmcMode.LEAVES_OFF),
 ]
 NAMES = [name for name, _, _ in FAULTS]
-#: So late that no ipmitool on a busy host is as slow by itself.
+#: Longer than ipmitool takes by itself on a busy host.
 LATE = {"fence-device-slow": {"seconds": 60}, "fence-device-early": {"seconds": 60}}
 
 
 @pytest.fixture
 def cluster(bench, monkeypatch):  # noqa: F811
-    monkeypatch.setattr(bmc, "_LAMP_TIMEOUT_S", 0.3)  # here it lights up before the device has answered
-    # a busy host has its time
+    monkeypatch.setattr(bmc, "_LAMP_TIMEOUT_S", 0.3)  # here the lamp lights before the device answers
+    # allow for a busy host
     monkeypatch.setattr(bmc, "query_bmc",
-                        lambda *asked, patience=1.0: query_bmc(*asked, timeout_s=max(patience, 20.0)))
+                        lambda *asked, timeout_s=1.0: query_bmc(*asked, timeout_s=max(timeout_s, 20.0)))
 
     def power_on(node: str) -> None:
         bench.machines[node].start()
         bench.log.record("guest", node, "tick", {})
 
     def is_running(node: str) -> bool:
-        # its agent ticks whenever somebody might wait for it
+        # the agent ticks continuously
         bench.log.record("guest", node, "tick", {}, t_ns=2**62)
         return bench.machines[node].power() is Power.ON
 
@@ -51,7 +52,7 @@ def cluster(bench, monkeypatch):  # noqa: F811
 
 
 @pytest.mark.parametrize(("name", "parameters", "mode"), FAULTS, ids=NAMES)
-def test_in_force_and_healed(cluster, name, parameters, mode):
+def test_injected_and_healed(cluster, name, parameters, mode):
     fault = make_fault(name, **parameters)
     fault.inject(cluster)
     assert cluster.bmcs.mode("rs-01") == mode
@@ -70,7 +71,7 @@ def test_no_effect_is_not_confirmed(cluster, name, parameters, mode):
 
 @pytest.mark.parametrize(("name", "parameters"), [(name, parameters) for name, parameters, _ in FAULTS if name in (
     "fence-device-lies", "fence-device-wrong-node")])
-def test_the_evidence_is_what_the_device_answered(cluster, name, parameters):
+def test_evidence_contains_the_answer_of_the_device(cluster, name, parameters):
     fault = make_fault(name, **parameters)
     fault.inject(cluster)
     assert fault.confirm(cluster, 0)["ipmitool"] == "Chassis identify interval: default (15 seconds)"
@@ -78,14 +79,14 @@ def test_the_evidence_is_what_the_device_answered(cluster, name, parameters):
 
 @pytest.fixture(scope="module")
 def silence(shared_bench):  # noqa: F811
-    """What ipmitool makes of a device that answers nothing: it takes 2 s to say so."""
+    """Return ipmitool's result for a silent device, which takes 2 s to produce."""
     shared_bench.rack.set_mode("rs-01", BmcMode.SILENT)
     return query_bmc(SimpleNamespace(topology=shared_bench.topology, clock=shared_bench.log.clock,
                                    fabric=shared_bench.fabric, bmc_password="secret"), "rs-01", "power", "status")
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_silent_device_is_no_other_fault(cluster, name, silence, monkeypatch):
+def test_silent_device_confirms_no_other_fault(cluster, name, silence, monkeypatch):
     assert not silence.ok
     monkeypatch.setattr(bmc, "query_bmc", lambda *_, **__: silence)
     parameters = next(parameters for known, parameters, _ in FAULTS if known == name)
@@ -108,10 +109,10 @@ def test_one_fault_per_device(cluster):
     with pytest.raises(FaultError, match="has a fault already: lies"):
         second.inject(cluster)
     second.heal(cluster)
-    assert cluster.bmcs.mode("rs-01") == BmcMode.LIES  # a refused fault heals nothing of the other
+    assert cluster.bmcs.mode("rs-01") == BmcMode.LIES  # healing a refused fault does not heal the other one
 
 
-def test_identify_leaves_a_lie_as_it_was(cluster, bench):  # noqa: F811
+def test_identify_does_not_change_a_false_power_state(cluster, bench):  # noqa: F811
     make_fault("fence-device-lies", node="rs-01").inject(cluster)
     assert bench.power("rs-01", "off")[0] == 0
     assert bench.client("rs-01", "chassis", "identify")[0] == 0
@@ -132,13 +133,13 @@ def test_healing_the_wiring_switches_the_wrong_victim_on_again(cluster, bench): 
 @pytest.mark.parametrize(("name", "mode"), [
     ("fence-device-gentle", BmcMode.LEAVES_OFF), ("fence-device-leaves-off", BmcMode.ON_NODE_SUPPLY),
     ("fence-device-on-node-supply", BmcMode.GENTLE(20)), ("fence-device-early", BmcMode.SLOW(1))])
-def test_another_misbehaviour_confirms_nothing(cluster, name, mode):
+def test_other_bmc_mode_does_not_confirm(cluster, name, mode):
     cluster.bmcs.set_mode("rs-01", mode)
     with pytest.raises(FaultError, match="not confirmed"):
         make_fault(name, **next(parameters for known, parameters, _ in FAULTS if known == name)).confirm(cluster, 0)
 
 
-def test_healing_one_that_left_its_node_off_switches_it_on(cluster, bench):  # noqa: F811
+def test_healing_leaves_off_switches_the_node_on(cluster, bench):  # noqa: F811
     fault = make_fault("fence-device-leaves-off", node="rs-01")
     fault.inject(cluster)
     assert bench.power("rs-01", "cycle")[0] == 0
@@ -149,12 +150,12 @@ def test_healing_one_that_left_its_node_off_switches_it_on(cluster, bench):  # n
     assert fault.confirm_healed(cluster)["lamp"] == "rs-01"
 
 
-def test_what_they_cost(cluster):
+def test_impacts(cluster):
     assert make_fault("fence-device-early", node="rs-01").impact(cluster.topology) == Impact()
     assert make_fault("fence-device-on-node-supply", node="rs-01").impact(cluster.topology) == Impact()
     assert make_fault("fence-device-gentle", node="rs-01", seconds=30).impact(cluster.topology) == (
         Impact(fencing_slower=frozenset({("rs-01", 30.0)})))
-    # a fencing that reboots waits for the node to be on again, and never counts
+    # a reboot waits for the node to be on again, so it never succeeds
     leaves_off, fencing = make_fault("fence-device-leaves-off", node="rs-01"), cluster.topology.fencing
     assert leaves_off.impact(cluster.topology) == Impact(unfenceable=frozenset({"rs-01"}))
     only_off = cluster.topology.model_copy(update={"fencing": fencing.model_copy(update={"action": "off"})})

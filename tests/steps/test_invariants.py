@@ -1,4 +1,4 @@
-"""The sentences of the judge's promises, green and red."""
+"""The steps that assert invariants, passing and failing."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from fenceline.judge.registry import INVARIANTS
 from fenceline.stacks.keepalived.model import Keepalived
 from fenceline.steps import assertions
 from tests.judge import logs, test_placement
-from tests.steps.colours import SOON, green, promise, red
+from tests.steps.colours import SOON, green, invariant_holds, red
 
 
 def stood() -> logs.Log:
@@ -17,7 +17,7 @@ def stood() -> logs.Log:
 
 
 def restless() -> logs.Log:
-    """rs-01 forms one membership after the other."""
+    """Make rs-01 form one membership after another."""
     log = stood()
     for number in range(10):
         log.quorum(15 + 2 * number, logs.A, True, *((logs.A,) if number % 2 else (logs.A, logs.B)))
@@ -25,7 +25,7 @@ def restless() -> logs.Log:
 
 
 def doubtful_mount() -> logs.Log:
-    """rs-02 mounts, and for all that is known rs-01 had not let go."""
+    """Make rs-02 mount while it is unknown whether rs-01 has unmounted."""
     return stood().mount(20.0, logs.A, False, late=5.0).mount(20.01, logs.B, late=5.0).end(40)
 
 
@@ -48,37 +48,37 @@ BROKEN = {
 
 
 @pytest.mark.parametrize("name", BROKEN)
-def test_promise(judged, name):
-    step = promise(name)
+def test_invariant_step(judged, name):
+    step = invariant_holds(name)
     log, match = BROKEN[name]
     green(step, judged(logs.green()))
     red(step, judged(log()), match=match)
 
 
 @pytest.mark.parametrize("name", BROKEN)
-def test_a_step_is_not_reassured_by_an_expectation(judged, name):
-    """The step says "never": that the scenario expected it does not make it true."""
+def test_expected_violation_still_fails_the_step(judged, name):
+    """The step says "never", which is false even if the scenario expected the violation."""
     log, match = BROKEN[name]
-    red(promise(name), judged(log().expect_break(match.partition(":")[0])), match=match)
-    green(promise(name), judged(logs.green().expect_break(match.partition(":")[0])))
+    red(invariant_holds(name), judged(log().expect_break(match.partition(":")[0])), match=match)
+    green(invariant_holds(name), judged(logs.green().expect_break(match.partition(":")[0])))
 
 
-def test_what_the_evidence_leaves_open_was_not_never(judged):
-    red(promise("single mount"), judged(doubtful_mount()), match="single mount: ")
+def test_undecided_check_does_not_pass(judged):
+    red(invariant_holds("single mount"), judged(doubtful_mount()), match="single mount: ")
 
 
-def test_what_the_next_moment_decides_is_waited_for(judged):
-    """Asked between the new master's address and the old one's letting go of it: seen."""
+def test_step_waits_for_a_pending_decision(judged):
+    """The step runs after the new master has added the address and before the old one has removed it."""
     log = logs.Log().baseline().ready(2.0).ticks(0.1, 20, logs.A, logs.B).good(0.1, 20, logs.A)
     log.topology = log.topology.model_copy(update={"stack": Keepalived(kind="keepalived", advert_interval=0.2)})
     scene = judged(log.vip(20, logs.B))
-    red(promise("single VIP owner"), scene, match="single VIP owner: .*may have been configured")
+    red(invariant_holds("single VIP owner"), scene, match="single VIP owner: .*may have been configured")
     released = logs.Log(log.topology).vip(20.1, logs.A, False).events[-1]
     scene.clock.soon(0.3, scene.cluster.log.emit, released)
-    green(promise("single VIP owner"), scene)
+    green(invariant_holds("single VIP owner"), scene)
 
 
-def test_promise_broken(judged):
+def test_invariant_violated(judged):
     def broken_after(seconds: float, log: logs.Log):
         scene = judged(log)
         scene.moments.last_fault_ns = scene.judge.check("single mount").at_ns - int(seconds * 1e9)
@@ -86,21 +86,21 @@ def test_promise_broken(judged):
     planted = BROKEN["single mount"][0]
     green(assertions.invariant_violated, broken_after(0.1, planted()), "single mount", SOON)
     green(assertions.invariant_violated, broken_after(0.1, planted().expect_break("single mount")), "single mount", SOON)
-    red(assertions.invariant_violated, judged(logs.green()), "single mount", SOON, match="the promise 'single mount' to break")
+    red(assertions.invariant_violated, judged(logs.green()), "single mount", SOON, match="a violation of the invariant 'single mount'")
     red(assertions.invariant_violated, judged(logs.green().expect_break("single mount")), "single mount", SOON)
-    with pytest.raises(Undecided, match="left open: .*"):  # neither broken nor kept: the run is UNKNOWN, not FAIL
+    with pytest.raises(Undecided, match="the check is undecided: .*"):  # undecided, so the run is UNKNOWN and not FAIL
         assertions.invariant_violated(judged(doubtful_mount()), "single mount", SOON)
     red(assertions.invariant_violated, broken_after(0.3, planted()), "single mount", SOON,
-        match=r"did too late, after 0\.3 s; 0\.2 s were allowed")
+        match=r"came too late, after 0\.3 s; 0\.2 s were allowed")
     red(assertions.invariant_violated, judged(logs.green()), "eternal peace", SOON, match="no promise 'eternal peace'")
 
 
-def test_the_promises_of_the_steps_exist():
+def test_invariants_of_the_steps_exist():
     assert {match.partition(":")[0] for _, match in BROKEN.values()} <= set(INVARIANTS)
 
 
 def test_outage_at_most(judged):
     scene = judged(logs.green())  # 3.1 s
     green(assertions.outage_at_most, scene, "web", "3.5")
-    red(assertions.outage_at_most, scene, "web", "3", match=r"web was away for 3\.1\d s, at most 3 s were allowed")
+    red(assertions.outage_at_most, scene, "web", "3", match=r"web was down for 3\.1\d s, at most 3 s were allowed")
     green(assertions.outage_at_most, judged(stood().end(40)), "web", "0.1")

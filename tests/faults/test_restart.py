@@ -1,4 +1,4 @@
-"""Nodes that are reset, rebooted, shut down, slow, or off together: what is seen of it, and what is not."""
+"""Reset, reboot, shutdown, slow boot, and power cuts of several nodes."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.faults.test_faults import NODE, inject, ticking
 
 @contextlib.contextmanager
 def booting(cluster, node=NODE, takes=0.0):
-    """The agent of ``node`` starts whenever its machine has been switched on, or gone on, for ``takes`` s."""
+    """Make the node's agent start ``takes`` seconds after its machine is switched on or resumed."""
     def boots():
         if cluster.machines[node].power() is Power.ON:
             cluster.log.record("guest", node, "agent.start", {})
@@ -32,7 +32,7 @@ def booting(cluster, node=NODE, takes=0.0):
 
 @pytest.fixture
 def resettable(cluster):
-    """As the drivers reset."""
+    """Give the fake machine a reset like that of the drivers."""
     machine = cluster.machines[NODE]
 
     def reset(why="reset"):
@@ -44,7 +44,7 @@ def resettable(cluster):
 
 @pytest.fixture
 def polite(cluster):
-    """A node that switches itself off when it is told to."""
+    """Make a node power off when it gets the command."""
     def answer(command):
         if "poweroff" in str(command):
             cluster.machines[NODE].power_off("crash")
@@ -53,7 +53,7 @@ def polite(cluster):
     return cluster
 
 
-def test_reset_is_seen_in_the_power_and_in_the_agent(resettable):
+def test_reset_is_confirmed_by_power_and_agent_events(resettable):
     fault, since = inject(resettable, "reset", node=NODE)
     with pytest.raises(FaultError, match="rs-01 to boot again"):
         fault.confirm(resettable, since)
@@ -61,7 +61,7 @@ def test_reset_is_seen_in_the_power_and_in_the_agent(resettable):
     assert "agent_started_after_s" in fault.confirm(resettable, since)
 
 
-def test_a_power_cut_is_no_reset(resettable):
+def test_power_cut_does_not_confirm_a_reset(resettable):
     since = resettable.clock.now_ns()
     resettable.machines[NODE].power_off()
     resettable.log.record("guest", NODE, "agent.start", {})
@@ -69,7 +69,7 @@ def test_a_power_cut_is_no_reset(resettable):
         make_fault("reset", node=NODE).confirm(resettable, since)
 
 
-def test_a_clean_shutdown_ends_in_darkness(polite):
+def test_clean_shutdown_ends_with_power_off(polite):
     fault, since = inject(polite, "shutdown", node=NODE)
     assert "off_after_s" in fault.confirm(polite, since)
     fault.heal(polite)
@@ -83,7 +83,7 @@ def test_a_node_that_does_not_shut_down(cluster):
         fault.confirm(cluster, since)
 
 
-def test_a_node_that_hangs_up_before_it_has_answered_was_asked_all_the_same(cluster):
+def test_shutdown_tolerates_a_closed_connection(cluster):
     def answer(command):
         raise MachineError("connection lost")
     cluster.sessions[NODE].answer = answer
@@ -102,7 +102,7 @@ def test_a_reboot_that_does_not_come_back(polite):
         polite.faults.inject(make_fault("reboot", node=NODE))
 
 
-def test_a_slow_boot_waits_before_it_begins(resettable):
+def test_slow_boot_delays_every_boot(resettable):
     with booting(resettable, takes=0.1):
         fault, since = inject(resettable, "slow-boot", node=NODE, seconds=1)
         paused(resettable)
@@ -129,7 +129,7 @@ def test_a_boot_that_was_not_slow(resettable):
         fault.confirm(resettable, since)
 
 
-def test_healed_before_its_time_it_boots_at_once(resettable):
+def test_early_heal_lets_the_node_boot_at_once(resettable):
     fault, _ = inject(resettable, "slow-boot", node=NODE, seconds=600)
     paused(resettable)
     fault.heal(resettable)
@@ -147,15 +147,15 @@ def test_several_at_once_and_one_by_one(cluster):
             assert set(fault.confirm_healed(cluster)["waited_s"]) == {"rs-01", "rs-02"}
 
 
-def test_one_of_several_goes_on(cluster):
+def test_unconfirmed_if_one_of_several_keeps_running(cluster):
     fault, since = inject(cluster, "power-off-several", nodes="rs-01")
-    with pytest.raises(FaultError, match="the end of rs-02's power"):
+    with pytest.raises(FaultError, match="rs-02 to lose power"):
         make_fault("power-off-several", nodes="rs-01,rs-02").confirm(cluster, since)
     with ticking(cluster, while_off=True), pytest.raises(FaultError, match="rs-01's agent still runs"):
         fault.confirm(cluster, since)
 
 
-def test_one_that_is_not_there_spares_the_others(cluster):
+def test_unknown_node_prevents_all_power_cuts(cluster):
     with pytest.raises(FaultError, match="no node 'moon'"):
         cluster.faults.inject(make_fault("power-off-several", nodes="rs-01,moon"))
     assert cluster.machines["rs-01"].calls == []

@@ -1,4 +1,4 @@
-"""Faults of the cluster software itself: what they run, what confirms them, and that they see when it is not so."""
+"""Faults of the cluster software: their commands, and their confirmation."""
 
 import contextlib
 from dataclasses import replace
@@ -18,7 +18,7 @@ NODE, OTHER = "rs-01", "rs-02"
 
 @pytest.fixture
 def soft(cluster: FakeCluster, monkeypatch):
-    """Nodes whose cluster software obeys systemd, unless they are ``deaf``."""
+    """Return a cluster whose nodes obey systemctl, unless they are in ``deaf``."""
     cluster.deaf = set()
     cluster.running = dict.fromkeys(cluster.topology.cluster_nodes, True)
     cluster.files = {node: "cib.xml" for node in cluster.topology.cluster_nodes}
@@ -72,8 +72,8 @@ def test_software_is_stopped_and_started_on_all_at_once(soft):
     assert "systemctl --no-block start corosync pacemaker" in _commands(soft, OTHER)
 
 
-def test_a_proxy_that_goes_on_is_not_waited_for_when_keepalived_is_stopped(tmp_path):
-    """Seen: 90 s were waited for HAProxy, which nobody had stopped, and the run was INVALID."""
+def test_stopping_keepalived_does_not_wait_for_the_proxy(tmp_path):
+    """HAProxy is a separate unit that keeps running."""
     with make_cluster(load_topology("haproxy-keepalived"), tmp_path) as cluster:
         cluster.stack.daemons = cluster.topology.stack.daemons(cluster.topology)
         cluster.sessions["lb1"].answer = lambda command: int(command[0] == "pgrep" and "haproxy" not in command[-1])
@@ -81,14 +81,14 @@ def test_a_proxy_that_goes_on_is_not_waited_for_when_keepalived_is_stopped(tmp_p
         assert _commands(cluster, "lb1") == ["systemctl --no-block stop keepalived", "pgrep -x keepalived"]
 
 
-def test_the_software_of_a_remote_node_is_its_own(tmp_path):
-    """Seen: units were stopped that don't run there, and 90 s were waited for the one that does."""
+def test_remote_node_stops_its_own_units(tmp_path):
+    """A remote node runs pacemaker_remote, not the units of a member."""
     with make_cluster(load_topology("web-remote"), tmp_path) as cluster:
         make_fault("software-stop", nodes=("remote1",)).inject(cluster)
         assert _commands(cluster, "remote1") == ["systemctl --no-block stop pacemaker_remote"]
 
 
-def test_the_start_that_is_interrupted_on_a_remote_node_is_that_of_its_own_software(tmp_path):
+def test_interrupted_start_on_a_remote_node_uses_its_own_units(tmp_path):
     with make_cluster(load_topology("web-remote"), tmp_path) as cluster:
         cluster.sessions["remote1"].answer = lambda command: 1 if command[0] == "pgrep" else 0  # it has stopped
         make_fault("start-interrupted", node="remote1").inject(cluster)
@@ -97,7 +97,7 @@ def test_the_start_that_is_interrupted_on_a_remote_node_is_that_of_its_own_softw
 
 
 @pytest.mark.parametrize("status", [0, 124, 127], ids=["they end", "not yet", "a guest without pidwait"])
-def test_the_end_of_the_daemons_is_waited_for_on_the_node_and_then_looked_at(soft, status):
+def test_exit_is_awaited_on_the_node_and_then_checked(soft, status):
     answers = iter([0, 0, status, 1])
     soft.sessions[OTHER].answer = lambda command: next(answers)
     soft.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
@@ -111,7 +111,7 @@ def test_software_that_does_not_stop(soft):
     assert soft.log.events()[-1].data["undone"]
 
 
-def test_whether_software_stopped_that_can_not_be_asked_nobody_knows(soft):
+def test_unreachable_node_leaves_the_stop_unknown(soft):
     def fail(command):
         if "pgrep" in str(command):
             raise MachineError("no way in")
@@ -122,9 +122,8 @@ def test_whether_software_stopped_that_can_not_be_asked_nobody_knows(soft):
     assert soft.log.events()[-1].kind == "fault.unconfirmed" and "undone" not in soft.log.events()[-1].data
 
 
-def test_a_node_that_is_fenced_while_its_software_stops_is_no_reason_to_doubt_the_stop(soft):
-    """Seen: the node was back, with its software, when it was looked at, and the run INVALID; but the cluster had shot
-    a node that an administrator took out."""
+def test_node_fenced_during_the_stop_counts_as_stopped(soft):
+    """The node may be back with its software running. The run must stay valid, so that the judge sees the fencing."""
     soft.deaf = {OTHER}
     soft.clock.soon(3.0, soft.log.record, "machine", OTHER, "power.off", {"why": "fence"})
     active = soft.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
@@ -139,7 +138,7 @@ def test_software_that_does_not_come_back(soft):
         soft.faults.heal(active)
 
 
-def test_a_member_that_is_about_to_join_has_not_joined(soft, monkeypatch):
+def test_pending_member_has_not_joined(soft, monkeypatch):
     state = soft.stack.state()
     joining = replace(state, members=tuple(replace(member, pending=True) for member in state.members))
     monkeypatch.setattr(soft.stack, "state", lambda *_, **__: joining)
@@ -149,7 +148,7 @@ def test_a_member_that_is_about_to_join_has_not_joined(soft, monkeypatch):
 
 @pytest.mark.parametrize(("is_quorate", "members", "is_asked"), [
     (True, ["rs-02"], False), (True, ["rs-01", "rs-02"], True), (False, [], True)])
-def test_the_cluster_is_not_asked_for_a_member_that_those_with_quorum_miss(soft, is_quorate, members, is_asked):
+def test_stack_is_not_polled_while_quorate_members_lack_the_node(soft, is_quorate, members, is_asked):
     soft.quorum["rs-02"] = {"quorate": is_quorate, "members": members}
     with contextlib.nullcontext() if is_asked else pytest.raises(FaultError, match="for rs-01 to be online again"):
         wait_joined(soft, (NODE,))
@@ -171,14 +170,14 @@ def test_a_start_is_interrupted(soft):
     assert soft.running[NODE]
 
 
-def test_a_configuration_is_lost_and_got_again(soft):
+def test_configuration_is_deleted_and_restored(soft):
     active = soft.faults.inject(make_fault("configuration-lost", node=NODE))
     assert active.evidence["files"] == 0 and soft.files[NODE] == ""
     soft.faults.heal(active)
     assert active.healed
 
 
-def test_a_configuration_that_stays_or_differs(soft, monkeypatch):
+def test_configuration_that_remains_or_differs_is_an_error(soft, monkeypatch):
     soft.sessions[NODE].answer = lambda command, real=soft.sessions[NODE].answer: (
         (0, "cib.xml") if "ls" in command else real(command))
     with pytest.raises(FaultError, match="cib.xml is left"):
@@ -187,7 +186,7 @@ def test_a_configuration_that_stays_or_differs(soft, monkeypatch):
     fault = make_fault("configuration-lost", node=NODE)
     soft.files[OTHER] = "another"
     soft.running[NODE] = True
-    monkeypatch.setattr(soft, "poll", lambda condition, within, what, error, rarer=0.0: (
+    monkeypatch.setattr(soft, "poll", lambda condition, within, what, error, backoff=0.0: (
         0.0 if condition() else (_ for _ in ()).throw(error(what))))
     with pytest.raises(FaultError, match="all nodes to have the same configuration"):
         fault.confirm_healed(soft)
@@ -203,7 +202,7 @@ def test_near_quorum_is_planned_by_its_seed():
 
 
 def test_near_quorum_needs_a_quorum(soft):
-    with pytest.raises(FaultError, match="needs three nodes"):
+    with pytest.raises(FaultError, match="needs at least three nodes"):
         soft.faults.inject(make_fault("near-quorum", seed=1, rounds=2))
 
 
@@ -219,19 +218,19 @@ def test_near_quorum_sees_a_wrong_quorum(soft, monkeypatch, told, right):
     assert seen == [right]
 
 
-def test_a_spoilt_configuration(soft):
+def test_corrupted_configuration_is_confirmed_and_healed(soft):
     active = soft.faults.inject(make_fault("configuration-spoilt", node=NODE, service="web"))
     soft.deaf = {NODE}
-    with pytest.raises(FaultError, match="does not take its configuration"):
+    with pytest.raises(FaultError, match="does not accept its configuration"):
         soft.faults.heal(active)
     soft.deaf = set()
     soft.faults.heal(active)
     assert soft.spoilt == set()
 
 
-def test_a_configuration_that_is_not_spoilt(soft):
+def test_valid_configuration_is_unconfirmed(soft):
     soft.deaf = {NODE}
-    with pytest.raises(FaultError, match="still takes its configuration"):
+    with pytest.raises(FaultError, match="still accepts its configuration"):
         soft.faults.inject(make_fault("configuration-spoilt", node=NODE, service="web"))
     with pytest.raises(FaultError, match="no service 'mail' in web-iscsi"):
         soft.faults.inject(make_fault("configuration-spoilt", node=NODE, service="mail"))

@@ -1,4 +1,4 @@
-"""Who was fenced, and who was not."""
+"""The steps that assert whether a node was fenced."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from fenceline.steps import assertions
 from tests.steps.colours import SOON, A, B, fault_was, green, red
 
 
-def test_who_was_fenced_before_the_cable_was_in_again_was_fenced(stage, say):
-    """Seen: a heartbeat that is cut for 3 s, and PASS for "nobody is fenced", as only what came after that counted."""
+def test_fencing_before_the_heal_counts(stage, say):
+    """After a heartbeat cut of 3 s, "nobody is fenced" must also cover the time before the heal."""
     stage.moments.mark_step_start("when")
     say("rs-01", "power.off", why="fence")
-    stage.moments.mark_fault()  # healed by the same sentence
+    stage.moments.mark_fault()  # healed by the same step
     stage.moments.mark_step_start("when")
     stage.moments.mark_fault()
     stage.moments.mark_step_start("then")
@@ -23,7 +23,7 @@ def test_who_was_fenced_before_the_cable_was_in_again_was_fenced(stage, say):
     green(assertions.nobody_fenced, stage)
 
 
-def test_one_that_is_fenced_while_the_cable_is_cut_for_a_moment_is_fenced_in_time(stage, say):
+def test_fencing_during_a_brief_cut_is_in_time(stage, say):
     stage.moments.mark_step_start("when")
     say("rs-01", "power.off", why="fence")
     stage.moments.mark_fault()
@@ -37,7 +37,7 @@ def test_somebody_is_fenced(stage):
     red(assertions.somebody_fenced, stage, SOON, match="somebody fenced")
 
 
-def test_what_a_when_waited_for_is_no_objection(stage, say):
+def test_fencing_awaited_by_a_when_step_is_allowed(stage, say):
     stage.moments.mark_step_start("when")
     say("rs-01", "power.off", why="fence")
     stage.moments.mark_awaited()
@@ -57,7 +57,7 @@ def test_is_fenced(stage, say):
     green(assertions.is_fenced, stage, A, "5")
 
 
-def test_a_node_without_power_is_fenced_when_its_device_says_so(stage, say):
+def test_node_without_power_is_fenced_when_its_device_reports_success(stage, say):
     fault_was(stage, 1)
     say("rs-01", "bmc.done", 0.9, action="status", ok=True)
     red(assertions.is_fenced, stage, A, "2", match="rs-01 fenced: not within")  # it is on
@@ -75,7 +75,7 @@ def test_a_fencing_before_the_fault_does_not_count(stage, say):
     red(assertions.is_fenced, stage, A, "0.1")
 
 
-def test_a_fencing_that_came_too_late_is_told_apart(stage, say):
+def test_late_fencing_is_reported_as_late(stage, say):
     fault_was(stage, 10)
     say("rs-01", "power.off", why="fence")
     red(assertions.is_fenced, stage, A, "5", match=r"too late, after 10.0 s; 5 s were allowed")
@@ -88,7 +88,7 @@ def test_the_deadline_is_counted_from_the_fault(stage, say):
     assert stage.clock.now() - begun < 0.1
 
 
-def test_an_event_that_comes_while_it_is_waited_for(stage, say):
+def test_event_during_the_wait_counts(stage, say):
     stage.clock.soon(4.9, lambda: say("rs-01", "power.off", why="fence"))
     green(assertions.is_fenced, stage, A, "5")
 
@@ -100,7 +100,7 @@ def test_is_not_fenced(stage, say):
     red(assertions.is_not_fenced, stage, A, "0.1", match="rs-01 was fenced")
 
 
-def test_is_not_fenced_sees_what_is_still_to_come(stage, say):
+def test_is_not_fenced_covers_the_waiting_time(stage, say):
     stage.clock.soon(4.9, lambda: say("rs-01", "power.off", why="fence"))
     red(assertions.is_not_fenced, stage, A, "5")
 

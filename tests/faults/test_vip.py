@@ -1,4 +1,4 @@
-"""A stranger that has the service's address, in a real fabric, seen by the real observer."""
+"""VIP conflicts and dropped gratuitous ARP, in a real fabric with the real observer."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import FaultError
-from fenceline.faults import make_fault; from fenceline.faults import vip as address
+from fenceline.faults import make_fault
+from fenceline.faults.network import vip as address
 from fenceline.faults.network.vip import FOREIGN_MAC
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.wire import WireObserver
@@ -26,7 +27,7 @@ def watched(net):
     loop.stop()
 
 
-def test_a_stranger_claims_the_vip_until_he_leaves(watched, monkeypatch):
+def test_foreign_host_claims_the_vip_until_healed(watched, monkeypatch):
     fault = make_fault("vip-stranger", service="webservice")
     with monkeypatch.context() as patch, pytest.raises(FaultError, match="not confirmed"):
         patch.setattr(watched.log, "pace", 0.1)
@@ -35,7 +36,7 @@ def test_a_stranger_claims_the_vip_until_he_leaves(watched, monkeypatch):
     fault.inject(watched)
     try:
         assert fault.confirm(watched, begun)["mac"] == FOREIGN_MAC
-        with pytest.raises(FaultError, match="still there"):
+        with pytest.raises(FaultError, match="still connected"):
             fault.confirm_healed(watched)
     finally:
         fault.heal(watched)
@@ -44,8 +45,10 @@ def test_a_stranger_claims_the_vip_until_he_leaves(watched, monkeypatch):
 
 
 class Announcer:
-    """The owner's session: what it is told to run announces the VIP three times, as arping -A does. Meanwhile its
-    kernel asks everybody for somebody else, which is no announcement."""
+    """The owner's session.
+
+    Any command announces the VIP three times, like arping -A, and also sends an unrelated ARP request.
+    """
 
     def __init__(self, guest, vip):
         self.guest, self.vip = guest, bytes(int(part) for part in vip.split("."))
@@ -67,11 +70,11 @@ def announced(net, monkeypatch):
     network = cluster.topology.networks_with("service")[0]
     monkeypatch.setattr(cluster, "session", lambda node: Announcer(net.guests[owner, network], vip))
     monkeypatch.setattr(cluster, "services", SimpleNamespace(owner=lambda service: owner), raising=False)
-    monkeypatch.setattr(address, "_GARP_WINDOW_S", 0.1)  # here all three come at once
+    monkeypatch.setattr(address, "_GARP_WINDOW_S", 0.1)  # the fake sends all three at once
     return cluster
 
 
-def test_announcements_that_nobody_hears(announced):
+def test_dropped_announcements_confirm_the_fault(announced):
     fault = make_fault("garp-drop", service="webservice")
     fault.inject(announced)
     try:
@@ -85,8 +88,8 @@ def test_announcements_that_nobody_hears(announced):
     assert fault.confirm_healed(announced) == {"rule": "gone"}
 
 
-def test_announcements_that_are_heard(announced):
-    """A rule that is for another address drops nothing."""
+def test_delivered_announcements_do_not_confirm_it(announced):
+    """A rule for another address drops nothing."""
     fault = make_fault("garp-drop", service="webservice")
     announced.fabric.run(["nft", "-f", "-"], f"table bridge {fault._table} {{\n counter seen {{ }}\n"
                                                " counter dropped { }\n}\n")

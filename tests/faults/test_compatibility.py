@@ -1,4 +1,4 @@
-"""Whether a fault fits a cluster: the names in its parameters, and what the stack must offer."""
+"""Compatibility of faults with a topology: the names in their parameters, and required capabilities."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.faults.test_claims import EXAMPLES, REAL
 
 
 @pytest.mark.parametrize("name", REAL)
-def test_every_fault_fits_where_it_is_shown(name):
+def test_every_fault_is_compatible_with_its_example(name):
     topology, first, second = EXAMPLES[name]
     for parameters in (first, second or first):
         assert incompatibility(make_fault(name, **parameters), load_topology(topology)) is None
@@ -38,30 +38,30 @@ CASES = list(wrong_names())
 
 @pytest.mark.parametrize(("name", "topology", "parameters", "word"), CASES,
                          ids=[f"{case[0]}-{case[3]}-{number}" for number, case in enumerate(CASES)])
-def test_a_name_that_there_is_not(name, topology, parameters, word):
+def test_unknown_name_is_incompatible(name, topology, parameters, word):
     said = incompatibility(make_fault(name, **parameters), load_topology(topology))
     assert said is not None and said.startswith(f"no {word} 'nowhere' in {topology}; there are "), said
 
 
 @pytest.mark.parametrize(("name", "parameters", "said"), [
-    ("network-cut", {"node": "san-01", "networks": "heartbeat"}, "san-01 is not plugged into 'heartbeat'; it is into"),
-    ("cut-one-by-one", {"nodes": "rs-01,san-01", "networks": "heartbeat"}, "san-01 is not plugged into 'heartbeat'"),
-    ("packet-delay", {"node": "san-01", "network": "service"}, "san-01 is not plugged into 'service'"),
-    ("one-way", {"sender": "rs-01", "receiver": "san-01", "networks": "heartbeat"}, "san-01 is not plugged"),
-    ("partition", {"groups": "rs-01|san-01", "networks": "heartbeat"}, "san-01 is not plugged"),
+    ("network-cut", {"node": "san-01", "networks": "heartbeat"}, "san-01 is not connected to 'heartbeat'; its networks are"),
+    ("cut-one-by-one", {"nodes": "rs-01,san-01", "networks": "heartbeat"}, "san-01 is not connected to 'heartbeat'"),
+    ("packet-delay", {"node": "san-01", "network": "service"}, "san-01 is not connected to 'service'"),
+    ("one-way", {"sender": "rs-01", "receiver": "san-01", "networks": "heartbeat"}, "san-01 is not connected"),
+    ("partition", {"groups": "rs-01|san-01", "networks": "heartbeat"}, "san-01 is not connected"),
     ("drbd-link-cut", {"resource": "r0"}, "no DRBD resource 'r0' in web-iscsi; there are none"),
 ])
-def test_what_is_not_plugged_in_or_not_there_at_all(name, parameters, said):
+def test_missing_connection_or_object_is_incompatible(name, parameters, said):
     assert said in incompatibility(make_fault(name, **parameters), load_topology("web-iscsi"))
 
 
 @pytest.mark.parametrize(("topology", "node", "daemon", "said"), [
-    ("haproxy-keepalived", "www2", "keepalived", "keepalived does not run on www2; it does on lb1, lb2"),
+    ("haproxy-keepalived", "www2", "keepalived", "keepalived does not run on www2; it runs on lb1, lb2"),
     ("web-remote", "remote1", "corosync", "corosync does not run on remote1"),
-    ("web-remote", "node1", "pacemaker-remoted", "pacemaker-remoted does not run on node1; it does on remote1"),
+    ("web-remote", "node1", "pacemaker-remoted", "pacemaker-remoted does not run on node1; it runs on remote1"),
     ("web-remote", "remote1", "pacemaker-remoted", None), ("web-remote", "node1", "corosync", None)])
-def test_a_daemon_that_does_not_run_there(topology, node, daemon, said):
-    """Seen: chaos drew keepalived on a web server, and waited for it to run there again."""
+def test_daemon_on_the_wrong_node_is_incompatible(topology, node, daemon, said):
+    """Otherwise chaos could kill keepalived on a web server, and wait for it to run there again."""
     found = incompatibility(make_fault("daemon-kill", node=node, daemon=daemon), load_topology(topology))
     assert found == said if said is None else found.startswith(said)
 
@@ -78,25 +78,25 @@ def test_a_daemon_that_does_not_run_there(topology, node, daemon, said):
     ("web-iscsi", "fence-watchdog-dead", {"node": "rs-01"}, "no watchdog"),
     ("web-iscsi-sbd", "fence-device-dead", {"node": "rs-01"}, "no BMC"),
 ])
-def test_what_the_stack_can_not_do_is_refused_before_anything_is_done(topology, name, parameters, lacks, tmp_path):
+def test_missing_capability_is_refused_before_injection(topology, name, parameters, lacks, tmp_path):
     model = load_topology(topology)
     if "node" in parameters:
         parameters = parameters | {"node": model.cluster_nodes[0]}
     with make_cluster(model, tmp_path) as cluster:
-        cluster.stack = None  # nothing is asked of it
+        cluster.stack = None  # the stack is never called
         with pytest.raises(FaultError, match=lacks):
             cluster.faults.inject(make_fault(name, **parameters))
         assert cluster.faults.active == [] and cluster.faults.heal_all() == []
 
 
 @pytest.mark.parametrize(("name", "is_drawn"), [("web-remote", False), ("web-iscsi-3", True)])
-def test_a_bridge_is_drawn_among_three_members_only(name, is_drawn):
-    """Seen: a remote node was taken for the third, and what could not be injected could not be healed either."""
+def test_bridge_sample_needs_three_members(name, is_drawn):
+    """A remote node must not count as the third member."""
     repertoire = ScheduleGenerator(load_topology(name), load_profile("network"))
     assert ("partition-bridge" in repertoire.names) is is_drawn
 
 
 @pytest.mark.parametrize(("name", "parameters", "words"), [
     ("partition-bridge", {"node": "node1"}, "a bridge needs three nodes"), ("partition-ring", {}, "four nodes")])
-def test_a_shape_that_the_members_are_too_few_for_is_refused(name, parameters, words):
+def test_shape_that_needs_more_members_is_refused(name, parameters, words):
     assert words in incompatibility(make_fault(name, networks="heartbeat", **parameters), load_topology("web-remote"))

@@ -1,0 +1,132 @@
+"""The impact of every fault on every compatible topology: the reviewed table, and the verdicts that follow from it."""
+
+from __future__ import annotations
+
+import ast
+import dataclasses
+import functools
+from pathlib import Path
+
+import pytest
+
+from fenceline.faults import FAULTS
+from fenceline.judge import build_history, check
+from fenceline.judge.exemptions.survivability import exemption_reason
+from fenceline.judge.timeline.fault_records import serves_clients
+from fenceline.model.impact import Impact
+from fenceline.model.event import Event
+from fenceline.model.verdict import Verdict
+from fenceline.faults.samples import RoleMap, fault_from_sample, samples
+from fenceline.reference.impacts import page, shipped_faults, shipped_topologies, table_lines
+
+TABLE = Path(__file__).with_name("impacts.txt")
+ROLE_MAPS = {name: RoleMap(topology) for name, topology in shipped_topologies().items()}
+SECOND = 10**9
+
+
+@functools.cache
+def table() -> tuple[str, ...]:
+    return tuple(table_lines())
+
+
+@functools.cache
+def cases(*, required: bool | None = None) -> tuple:
+    """Return (role map, fault, title) for every sample on every compatible topology.
+
+    If ``required`` is given, return only the cases in which the service is, or is not, required.
+    """
+    if required is not None:
+        return tuple((roles, fault, title) for roles, fault, title in cases()
+                     if (exemption_reason(roles.topology, roles.service, fault.impact(roles.topology)) is None) is required)
+    return tuple((roles, fault, f"{where}: {name} {sample}") for name in shipped_faults() for sample in samples(FAULTS[name])
+                 for where, roles in ROLE_MAPS.items() if (fault := fault_from_sample(roles, name, sample)) is not None)
+
+
+def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> list[Event]:
+    """Return a log in which the fault begins at 4 s and the service is down for ``seconds`` from 5 s.
+
+    The node ``fenced``, if any, gets a fence request.
+    """
+    events, owner = [], roles.nodes["active"]
+
+    def add(t, source, node, kind, **data):
+        events.append(Event(round((1000 + t) * SECOND), source, node, kind, data, 0))
+    add(0, "scenario", None, "scenario.begin", name="x", feature="x", tags=[], seed=1)
+    add(1, "scenario", None, "ready", service=roles.service)
+    add(4, "fault", None, "fault.begin", id=1, fault=fault.name, targets=list(fault.targets),
+        params=dataclasses.asdict(fault), cost=fault.impact(roles.topology).as_dict())
+    if fenced:
+        add(4.5, "bmc", fenced, "bmc.request", action="off")
+    back = 5 + seconds + 1
+    for step in (*range(1, 5), *range(5, back - 1, 10), back - 1, *range(back, back + 3)):
+        ok = step < 5 or step >= back
+        for kind, more in (("reply", {}), ("append", {"id": step})):
+            add(step + .01, "client", owner if ok else None, kind, service=roles.service, ok=ok, error=None,
+                sent_ns=(1000 + step) * SECOND, **more, **{"from": owner if ok else None})
+    add(back + 3, "scenario", None, "scenario.end")
+    return events
+
+
+def liveness(roles: RoleMap, events: list[Event]):
+    return check("liveness at the end", build_history(events, roles.topology))
+
+
+def test_table_matches_the_reviewed_copy():
+    assert list(table()) == TABLE.read_text().splitlines(), (
+        "review the differences, then run: python -m fenceline.reference.impacts table > tests/faults/impacts.txt")
+
+
+def test_the_page_is_up_to_date():
+    saved_page = Path(__file__).parents[2] / "docs" / "reference" / "impacts.md"
+    assert saved_page.read_text() == page(table()), (
+        "run: python -m fenceline.reference.impacts > docs/reference/impacts.md")
+
+
+def test_every_fault_is_in_the_table():
+    seen = {fault.name for _, fault, _ in cases()}
+    assert set(shipped_faults()) == seen
+
+
+def test_long_outage_fails_if_the_service_is_required():
+    passed = [title for roles, fault, title in cases(required=True) if serves_clients(roles.topology.services[roles.service])
+              and liveness(roles, outage(roles, fault, 300)).verdict is not Verdict.FAIL]
+    assert not passed
+
+
+def test_long_outage_does_not_fail_if_the_service_is_exempt():
+    failed = [title for roles, fault, title in cases(required=False) if serves_clients(roles.topology.services[roles.service])
+              and liveness(roles, outage(roles, fault, 300)).verdict is Verdict.FAIL]
+    assert not failed
+
+
+@pytest.mark.parametrize(("seconds", "verdict"), [(35, Verdict.PASS), (45, Verdict.FAIL)])
+def test_slow_fence_device_extends_the_budget_by_exactly_its_delay(seconds, verdict):
+    roles = ROLE_MAPS["web-iscsi"]  # the budget is 30 s, and a fencing takes five commands
+    fault = fault_from_sample(roles, "fence-device-slow", "node={active} seconds=2")
+    assert liveness(roles, outage(roles, fault, seconds, fenced=fault.node)).verdict is verdict
+
+
+def test_impact_round_trips_through_the_log():
+    for roles, fault, title in cases():
+        impact = fault.impact(roles.topology)
+        assert Impact.from_dict(impact.as_dict()) == impact, title
+
+
+def test_impact_tolerates_unknown_names():
+    topology = ROLE_MAPS["web-iscsi"].topology
+    nowhere = ROLE_MAPS["services-3"]  # other nodes, other networks, no disk
+    for name in shipped_faults():
+        for sample in samples(FAULTS[name]):
+            fault = fault_from_sample(nowhere, name, sample)
+            if fault is not None:
+                fault.impact(topology)
+
+
+def test_judge_refers_to_no_fault_by_name():
+    """A few fault names are also power-off reasons, fence device actions or member states."""
+    acts = {"panic", "reboot", "reset", "standby", "maintenance"}
+    judge = Path(__file__).parents[2] / "harness" / "fenceline" / "judge"
+    known = [f"{path.name}:{node.lineno}: {node.value}" for path in sorted(judge.rglob("*.py"))
+             for node in ast.walk(ast.parse(path.read_text()))
+             if isinstance(node, ast.Constant) and node.value in FAULTS.keys() - acts]
+    assert not known
