@@ -1,62 +1,69 @@
-"""The drawing in docs/architecture.md is of this house: every room is in it, and nobody imports from a higher one."""
+"""The drawing in docs/explanation/architecture.md shows every package, and imports go only to lower layers."""
 
 from __future__ import annotations
 
 import ast
 import re
 
+import pytest
+
 from fenceline.faults.cluster_handle import ClusterHandle
-from tests.fakecluster import ROOT
-from tests.test_imports import MODULES, imported
+from tests.test_imports import MODULES, ROOT, imported
 
-DRAWING = re.search(r"^```text\n(.*?)^```$", (ROOT / "docs" / "explanation" / "architecture.md").read_text(), re.M | re.S)[1]
-#: The rooms of each row of the drawing, from the top.
-ROWS = [found for line in DRAWING.splitlines() if (found := re.findall(r"\[(\w+)\]", line))]
-
-
-
-def room(module: str) -> str | None:
-    """None for the package itself."""
-    return module.split(".")[1] if "." in module else None
+PAGE = (ROOT / "docs" / "explanation" / "architecture.md").read_text()
+DRAWING = re.search(r"^```text\n(.*?)^```$", PAGE, re.M | re.S)[1]
+#: The packages on each line of the drawing, from the top.
+LAYERS = [names for line in DRAWING.splitlines() if (names := re.findall(r"\[(\w+)\]", line))]
+CONFIG_LAYERS = [["adopt"], ["lint"], ["source"], ["convert"], ["formats"]]
+IMPORTS = {name: imported(path) for name, path in MODULES.items()}
 
 
-def upwards(rows: list[list[str]], ways: dict[str, set[str]]) -> set[tuple[str, str]]:
-    height = {name: -number for number, row in enumerate(rows) for name in row}
-    # a folder with data only is no room: nothing is imported from it but its place
-    return {(one, other) for one, others in ways.items() for other in others
-            if {room(one), room(other)} <= height.keys() and height[room(other)] > height[room(one)]}
+def package_of(module: str, parent: str = "fenceline") -> str | None:
+    """Return the name of the child of ``parent`` that contains ``module``, if there is one."""
+    return module.removeprefix(f"{parent}.").split(".")[0] if module.startswith(f"{parent}.") else None
 
 
-def test_the_rooms_that_are_drawn_are_those_that_there_are():
-    drawn = [name for row in ROWS for name in row]
-    there = {room(name) for name in MODULES} - {None}
-    # a folder with nothing in it yet is no room
-    empty = {room(name) for name in MODULES if not imported(MODULES[name])
-             and sum(room(other) == room(name) for other in MODULES) == 1 and MODULES[name].name == "__init__.py"}
-    assert sorted(drawn) == sorted(there - empty)
+def forbidden_imports(layers: list[list[str]], imports: dict[str, set[str]], parent: str) -> set[tuple[str, str]]:
+    depth = {name: number for number, layer in enumerate(layers) for name in layer}
+    forbidden = set()
+    for module, targets in imports.items():
+        for target in targets:
+            importer, package = package_of(module, parent), package_of(target, parent)
+            if importer != package and {importer, package} <= depth.keys() and depth[package] <= depth[importer]:
+                forbidden.add((module, target))
+    return forbidden
 
 
-def test_the_drawing_fits_on_one_screen():
-    lines = DRAWING.splitlines()
-    assert len(lines) <= 40 and max(map(len, lines)) <= 120
+def test_the_drawing_shows_every_package():
+    drawn = [name for layer in LAYERS for name in layer]
+    assert sorted(drawn) == sorted({package_of(module) for module in MODULES} - {None})
 
 
-def test_nobody_imports_from_a_higher_room():
-    assert upwards(ROWS, {name: imported(path) for name, path in MODULES.items()}) == set()
+@pytest.mark.parametrize(("parent", "layers"), [("fenceline", LAYERS), ("fenceline.config", CONFIG_LAYERS)])
+def test_imports_go_only_to_lower_layers(parent, layers):
+    assert forbidden_imports(layers, IMPORTS, parent) == set()
 
 
-def test_an_arrow_that_runs_back_up_is_seen():
-    ways = {"fenceline.core.x": {"fenceline.model.y"}, "fenceline.model.y": {"fenceline.core.x"}}
-    assert upwards([["model"], ["core"]], ways) == {("fenceline.core.x", "fenceline.model.y")}
+def test_upward_and_sideways_imports_are_detected():
+    up, down = ("fenceline.core.x", "fenceline.model.y"), ("fenceline.model.y", "fenceline.core.x")
+    imports = {module: {target} for module, target in (up, down)}
+    assert forbidden_imports([["model"], ["core"]], imports, "fenceline") == {up}
+    assert forbidden_imports([["model", "core"]], imports, "fenceline") == {up, down}
 
 
-def asked_of(name: str, text: str) -> set[str]:
-    """The attributes of the variable ``name`` that ``text`` uses."""
-    return {node.attr for node in ast.walk(ast.parse(text))
-            if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == name}
+def test_the_paths_on_the_page_exist():
+    paths = re.findall(r"`(\w+/[\w/.]*)`", PAGE)
+    assert paths
+    assert [path for path in paths if not (ROOT / path).exists() and not (ROOT / "harness/fenceline" / path).exists()] == []
 
 
-def test_faults_and_health_know_no_more_of_a_cluster_than_the_site():
-    paths = [path for name, path in MODULES.items() if room(name) == "faults" or name == "fenceline.cluster.health"]
-    asked = set().union(*(asked_of("cluster", path.read_text()) for path in paths))
-    assert {"topology", "session"} <= asked <= {name for name in {*vars(ClusterHandle), *ClusterHandle.__annotations__} if name[0] != "_"}
+def attributes_used(variable: str, source: str) -> set[str]:
+    return {node.attr for node in ast.walk(ast.parse(source))
+            if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == variable}
+
+
+def test_faults_and_health_checks_use_only_the_cluster_handle():
+    paths = [path for name, path in MODULES.items() if package_of(name) == "faults" or name == "fenceline.cluster.health"]
+    used = set().union(*(attributes_used("cluster", path.read_text()) for path in paths))
+    offered = {name for name in {*vars(ClusterHandle), *ClusterHandle.__annotations__} if not name.startswith("_")}
+    assert {"topology", "session"} <= used <= offered

@@ -13,8 +13,7 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.faults.base import affected_part_of
-from fenceline.judge.invariants.exclusive_access import POWER_CUT_ACTIONS
-from fenceline.judge.timeline.history import resource_key
+from fenceline.judge.timeline.history import resource_key, POWER_CUT_ACTIONS
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Topology
 

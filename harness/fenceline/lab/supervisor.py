@@ -227,7 +227,7 @@ class Supervisor:
         if operation is None:
             return {"ok": False, "error": f"unknown request: {request.get('op')!r}"}
         if operation in (self._step, self._run):
-            arguments["given_up"] = lambda: has_left() or self._end.is_set()
+            arguments["is_cancelled"] = lambda: has_left() or self._end.is_set()
         try:
             if self.info.has_own_time and operation != self._down:
                 return {"ok": True, "result": self._main.call(lambda: operation(**arguments))}
@@ -275,20 +275,20 @@ class Supervisor:
         self._refuse_if_stopping()
         (self._notes.begin if what == "begin" else self._notes.end)(name)
 
-    def _step(self, seconds: float, given_up: Callable[[], bool]) -> float:
+    def _step(self, seconds: float, is_cancelled: Callable[[], bool]) -> float:
         """Advance virtual time by ``seconds``, and return the new time."""
         if not self.info.has_own_time:
             raise ClusterError(f"{self.spec.name} runs in real time; only a cluster in virtual time can be stepped")
         clock = self._cluster.clock
         deadline = Deadline(clock, seconds)
-        while deadline.remaining_s and not given_up():
+        while deadline.remaining_s and not is_cancelled():
             clock.sleep(min(deadline.remaining_s, _STEP_S))
         self._refuse_if_stopping()
         return clock.now()
 
-    def _run(self, node: str, command: str, given_up: Callable[[], bool]) -> dict[str, Any]:
+    def _run(self, node: str, command: str, is_cancelled: Callable[[], bool]) -> dict[str, Any]:
         try:
-            result = self._cluster.session(node).run(command, within=_COMMAND_TIMEOUT_S, check=False, is_cancelled=given_up)
+            result = self._cluster.session(node).run(command, within=_COMMAND_TIMEOUT_S, check=False, is_cancelled=is_cancelled)
         except MachineError:
             self._refuse_if_stopping()  # Report the shutdown if that was the cause.
             raise

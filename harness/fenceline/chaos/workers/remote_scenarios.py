@@ -237,7 +237,7 @@ def run_remotely(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str
                     submitted[number] = batch
                     request = {"scenarios": [item.nodeid for item in batch], "options": list(options), "project": project,
                            "allure": allure is not None}
-                    fleet.give(0, Job(number, batch[0].parent.nodeid, json.dumps(request), Path(base) / str(number),
+                    fleet.submit(0, Job(number, batch[0].parent.nodeid, json.dumps(request), Path(base) / str(number),
                                         PYTEST_ORIGIN, _SCENARIO_TIMEOUT_S * len(batch)))
                 message = fleet.next_message(1.0)
                 if message is not None and message.number in submitted:
