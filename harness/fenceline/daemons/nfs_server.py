@@ -6,13 +6,16 @@ their state on any node, and the grace period ends when the last client has done
 
 from __future__ import annotations
 
+from typing import cast
+
+from fenceline.model.topology_view import TopologyView
 from fenceline.daemons.ledger import PROGRAM_SOURCE, FILE, PROGRAM
 from fenceline.guest.seed import Seed
 from fenceline.model.addressing import service_subnet
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 from fenceline.model.stack import stacks_with
 from fenceline.model.topology import Service, Topology
-from fenceline.storage.disks import EXPORT_DIRECTORY
+from fenceline.model.filesystems import EXPORT_DIRECTORY
 
 CONF = "/etc/nfs.conf"
 AGENT = "ocf:heartbeat:exportfs"
@@ -30,7 +33,8 @@ class NfsServer(DaemonKind):
     stored_data = "its state"
     kill_command = "[ $(cat /proc/fs/nfsd/threads) -gt 0 ] && echo 0 > /proc/fs/nfsd/threads"
 
-    def problems(self, topology: Topology) -> list[str]:
+    def problems(self, topology: TopologyView) -> list[str]:
+        topology = cast(Topology, topology)
         messages = []
         for name, service in topology.services.items():
             for index, resource in enumerate(service.group):
@@ -40,9 +44,9 @@ class NfsServer(DaemonKind):
         return messages
 
     def seed(self, seed: Seed, name: str, service: Service) -> None:
-        grace = round(service.daemon.grace)
+        grace = round(service.builtin_daemon.grace)
         seed.add(CONF, "[general]\npipefs-directory=/run/rpc_pipefs\n[mountd]\nmanage-gids=n\n"
-                       f"[nfsd]\nthreads=8\nport={service.daemon.port}\ngrace-time={grace}\nlease-time={grace}\n"
+                       f"[nfsd]\nthreads=8\nport={service.builtin_daemon.port}\ngrace-time={grace}\nlease-time={grace}\n"
                        "vers3=n\n")
         seed.setup += [
             "modprobe nfsd",
@@ -53,12 +57,12 @@ class NfsServer(DaemonKind):
             "for u in rpcbind.socket rpcbind.service rpc-statd.service rpc-statd-notify.service rpc-gssd.service "
             "rpc-svcgssd.service auth-rpcgss-module.service; do ln -sfn /dev/null /etc/systemd/system/$u; done"]
 
-    def seed_helper(self, topology: Topology, node: str, seed: Seed) -> None:
-        seed_client(topology, node, seed)
+    def seed_helper(self, topology: TopologyView, node: str, seed: Seed) -> None:
+        seed_client(cast(Topology, topology), node, seed)
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:
         """Return the agent's parameters. Clients reclaim their state only if all nodes have the same server scope."""
-        return {"nfs_shared_infodir": f"{service.filesystem.mountpoint}/{STATE_DIRECTORY}", "nfsv4_only": "1",
+        return {"nfs_shared_infodir": f"{service.required_filesystem.mountpoint}/{STATE_DIRECTORY}", "nfsv4_only": "1",
                 "nfs_no_notify": "1", "nfs_server_scope": name}
 
 
@@ -104,6 +108,7 @@ def _client_problems(topology: Topology, name: str) -> list[str]:
 def export_parameters(topology: Topology, service: Service) -> dict[str, str]:
     """Return the parameters of ocf:heartbeat:exportfs."""
     export = service.export
+    assert export is not None
     return {"directory": export_path(service), "fsid": str(export.fsid),
             "clientspec": str(service_subnet(topology)),
             "options": f"rw,{'sync' if export.sync else 'async'},no_root_squash,no_subtree_check",
@@ -112,7 +117,7 @@ def export_parameters(topology: Topology, service: Service) -> dict[str, str]:
 
 def export_path(service: Service) -> str:
     """Return the path of the exported directory on the active node."""
-    return f"{service.filesystem.mountpoint}/{EXPORT_DIRECTORY}"
+    return f"{service.required_filesystem.mountpoint}/{EXPORT_DIRECTORY}"
 
 
 def seed_client(topology: Topology, node: str, seed: Seed) -> None:
@@ -124,7 +129,7 @@ def seed_client(topology: Topology, node: str, seed: Seed) -> None:
         seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)
         options = (f"vers={_VERSION},{'hard' if client.hard else 'soft'},timeo={round(client.timeo * 10)},"
                    f"retrans={client.retrans},noatime")
-        source = f"{service.vip.address}:{export_path(service)}"
+        source = f"{service.required_vip.address}:{export_path(service)}"
         seed.setup += ["modprobe -a nfs nfsv4", f"mkdir -p {client.mountpoint}"]
         seed.late += [
             # The cluster is still forming, so retry.

@@ -1,4 +1,7 @@
-"""Cluster file systems, which several nodes mount at once."""
+"""Facts about the file systems of a topology."""
+
+#: The directory of a file system that its NFS service exports.
+EXPORT_DIRECTORY = "export"
 
 #: These use the kernel's distributed lock manager, and freeze until a lost node is fenced. NFS is not among them: the
 #: export of a failover service must have one writer at a time, or two servers' caches would corrupt it.

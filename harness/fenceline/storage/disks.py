@@ -13,9 +13,9 @@ from fenceline.core.errors import HostError
 from fenceline.core.paths import confined, create_file
 from fenceline.daemons import tables
 from fenceline.model.strict import guest_path
+from fenceline.model.filesystems import EXPORT_DIRECTORY
 from fenceline.model.topology import Topology
 
-EXPORT_DIRECTORY = "export"  # the directory of a file system that its service exports
 _FIXED_TIMESTAMP = 1_700_000_000  # Unix time given to all files, so that images are reproducible
 FIRST_DISK = "c"  # the drive letter after the root and seed disks
 
@@ -30,7 +30,7 @@ def initial_content(topology: Topology, volume: str, folder: Path,
     entries: dict[str, str | Path | None] = {"index.html": f"{topology.name}: {volume}\n", **files}
     if tables.has_database(topology, volume):
         entries[tables.DATA] = tables.data_path(folder)
-    if any(service.export and volume in service.filesystem.disks.values() for service in topology.services.values()):
+    if any(service.export and volume in service.required_filesystem.disks.values() for service in topology.services.values()):
         entries[EXPORT_DIRECTORY] = None
     return entries
 
