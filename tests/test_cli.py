@@ -57,6 +57,7 @@ def test_the_set_of_commands():
     assert set(ALL_COMMANDS) == {
         ("doctor",),
         ("import",),
+        ("lint",),
         ("adopt",),
         ("accept",),
         ("replay",),
@@ -188,7 +189,7 @@ def test_every_command_leads_to_a_function(arguments):
     rest = {"up": ["t"], "ssh": ["n"], "console": ["n"], "judge": ["r"], "inject": ["f"], "check": ["f"],
             "compare": ["a", "b"], "import": ["a", "b"], "run": ["t"], "chaos replay": ["s"],
             "replay": ["r", "--until", "1s"], "sweep": ["s", "--fault", "hang"],
-            "shrink": ["s"], "nightly": ["p"], "worker": ["tcp://x:1"], "adopt": ["f"],
+            "shrink": ["s"], "nightly": ["p"], "worker": ["tcp://x:1"], "adopt": ["f"], "lint": ["f"],
             "scheduler": ["tls://x:1"], "certificates": ["d"],
             "cp": ["n:/a", "b"], "step": ["1s"], "note": ["begin", "n"]}
     args = make_parser().parse_args([*arguments, *rest.get(" ".join(arguments), rest.get(arguments[-1], []))])
@@ -368,7 +369,7 @@ def test_faults_are_described_in_full_sentences_and_can_be_filtered(capsys):
         lines = [line for line in fault_commands.describe(cls)[1:] if not line.startswith("      ")]
         assert lines[-1].endswith("."), lines
     assert main(["fault", "list", "sectors"]) == 0
-    assert "first: a whole number, the first of them, from 1 on\n" in capsys.readouterr().out
+    assert "first: the first bad sector: a whole number, at least 1\n" in capsys.readouterr().out
     assert main(["fault", "list", "nonsense"]) == 1
     assert "no fault has 'nonsense' in its name" in capsys.readouterr().err
 

@@ -8,13 +8,6 @@ import re
 from tests.test_imports import MODULES, ROOT
 
 GLOSSARY = (ROOT / "docs" / "reference" / "glossary.md").read_text()
-#: Terms that two classes share anyway, with the reason. Do not add to this list.
-SHARED_NAMES = {
-    "Fencing": "what a topology says of it, and one that took place",
-    "Finding": "what is wrong in the text of an adopted cluster is called so, too: the glossary says it",
-    "Host": "one in virtual time",
-    "Shape": "of a topology, and of an adopted cluster",
-}
 
 
 def terms(page: str) -> set[str]:
@@ -33,8 +26,8 @@ def classes() -> dict[str, list[str]]:
 
 def test_a_glossary_term_names_at_most_one_class():
     duplicates = {name: modules for name, modules in classes().items() if len(modules) > 1 and name in terms(GLOSSARY)}
-    assert duplicates.keys() == SHARED_NAMES.keys(), duplicates
+    assert duplicates == {}
 
 
 def test_the_glossary_terms_are_found():
-    assert {"Fault", "Cost", "Claim", "EventLog", "Run", "Finding"} <= terms(GLOSSARY)
+    assert {"Fault", "Impact", "Invariant", "EventLog", "CheckResult", "Diagnostic"} <= terms(GLOSSARY)

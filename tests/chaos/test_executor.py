@@ -156,7 +156,7 @@ def test_a_move_to_the_active_node_is_skipped(stage):
 def test_the_second_of_two_conflicting_actions_is_skipped(stage, tickle):
     ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.5},
                            {"fault": "tickle", "with": {"node": A}, "at": 0.2, "for": 0.1})).run()
-    assert "has tickle" in event_data(stage, "chaos.skipped")[0]["reason"]
+    assert "already holds tickle" in event_data(stage, "chaos.skipped")[0]["reason"]
 
 
 def test_an_ineffective_fault_is_recorded_and_healed(stage, tickle):

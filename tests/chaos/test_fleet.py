@@ -114,7 +114,7 @@ def test_no_episode_is_lost_or_counted_twice_when_workers_die(scheduler, workers
 
 def test_the_folder_of_a_running_episode_is_in_the_journal(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_STATE", str(tmp_path))
-    monkeypatch.setitem(fleet_module._WORKER, "crew", None)
+    monkeypatch.setitem(fleet_module._WORKER, "pool", None)
     seen = []
 
     def run_in_pool(job):

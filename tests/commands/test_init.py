@@ -137,7 +137,7 @@ def test_its_feature_is_collected_and_run(new_project):
     assert "features/first.feature::test_heartbeat_cut_triggers_fence_then_relocate" in done.stdout, done.stdout
     done = run_pytest(folder, ["-q", "--fenceline-driver=uml"])
     # It fails because a fake cluster has no cables, and not because a step is unknown.
-    assert "no step says" not in done.stdout and "1 failed" in done.stdout, done.stdout
+    assert "unknown step" not in done.stdout and "1 failed" in done.stdout, done.stdout
     assert len(list((folder / "reports" / "runs").iterdir())) == 1
 
 
@@ -223,5 +223,5 @@ def test_jenkins(new_project):
     assert text.count("{") == text.count("}") and text.count("(") == text.count(")")
     assert set(host_packages()) <= set(text.split("install -y")[1].split("'")[0].split())
     # Jenkins keeps the workspace between builds.
-    assert text.index("rm -rf junit.xml allure-results reports/runs") < text.index("pytest")
+    assert text.index("rm -rf junit.xml allure-results reports/runs") < text.index("bin/pytest")
     assert "junit 'junit.xml, " in text and "triggers { cron(" in text and "TimerTrigger" in text

@@ -187,7 +187,7 @@ def test_a_command_runs_while_everything_else_is_paused(lines, tmp_path):
 @pytest.mark.parametrize(("typed", "output"), [
     ("exec rs-01", "name a node and a command"), ("exec rs-02 id", "rs-02 is off at this moment"),
     ("exec rs-09 id", "no machine 'rs-09'; there are rs-01, rs-02"), ("fly", "gdb NODE [COMMAND]"),
-    ("go 1s", "is past"), ("step", "give a duration"), ("get rs-01", "usage: get NODE PATH"), ("gdb rs-02", "rs-02 is off")])
+    ("go 1s", "is past"), ("step", "is not a moment"), ("get rs-01", "usage: get NODE PATH"), ("gdb rs-02", "rs-02 is off")])
 def test_a_wrong_command_is_reported_and_the_prompt_stays_open(lines, typed, output):
     assert output in run_prompt(lines, typed)[2]
 

@@ -70,7 +70,7 @@ def confirmation_schedules(schedules: Iterable[Schedule], driver: str, times: in
 
 
 def confirmation_summaries(findings: Mapping[FindingKey, tuple[Schedule, Outcome]], driver: str, episodes: Iterable[Episode]) -> dict[FindingKey, str]:
-    """Return how often each finding was reproduced on ``driver``, as text such as "uml: 1 of 2"."""
+    """Return how often each finding was reproduced on ``driver``, as text such as "DRIVER: 1 of 2"."""
     runs: dict[str, list[Outcome]] = defaultdict(list)
     for episode in episodes:
         if episode.outcome is not None:

@@ -1,4 +1,4 @@
-"""libvirt's qemu.conf, for the host and for cluster nodes that run virtual machines."""
+"""The qemu.conf of libvirt, for the host and for cluster nodes that run virtual machines."""
 
 #: Run as root, without cgroups and security labels: libvirt can have neither on a host or container without systemd. On
 #: the host, the emulator that libvirt starts is a launcher that puts QEMU into the sandbox as an unprivileged user. The

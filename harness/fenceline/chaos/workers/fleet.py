@@ -75,7 +75,7 @@ def unreachable(scheduler: str, error: BaseException) -> HostError:
 
 def start_worker(identity: dict[str, str], command: Sequence[str], clusters: int) -> None:
     """Prepare this process to run ``clusters`` episodes at a time, each in a child process started with ``command``."""
-    _WORKER.update(identity=identity, crew=WorkerPool(command, clusters), lock=threading.Lock(), waiting={})
+    _WORKER.update(identity=identity, pool=WorkerPool(command, clusters), lock=threading.Lock(), waiting={})
 
 
 def stop_worker() -> None:
@@ -86,7 +86,7 @@ def stop_worker() -> None:
         for ended in _JOBS.copy():
             ended.wait(deadline.remaining_s)
         with _WORKER["lock"]:
-            _WORKER["crew"].close()
+            _WORKER["pool"].close()
 
 
 @contextlib.contextmanager
@@ -104,7 +104,7 @@ def running_job() -> Iterator[None]:
 def cancel_session(session: str) -> None:
     """End the jobs of the client ``session`` on this worker as Ctrl-C would. Returns at once."""
     _CANCELLED.add(session)
-    if "crew" in _WORKER:
+    if "pool" in _WORKER:
         threading.Thread(target=_remove_idle_clusters, name="removes idle clusters").start()
 
 
@@ -116,7 +116,7 @@ def is_cancelled(session: str) -> bool:
 def _remove_idle_clusters() -> None:
     with _WORKER["lock"]:
         if not _WORKER["waiting"]:
-            _WORKER["crew"].close()
+            _WORKER["pool"].close()
 
 
 def worker_identity() -> dict[str, str] | None:
@@ -130,7 +130,7 @@ def run_episode_job(job: dict[str, Any]) -> dict[str, str]:
     Raises:
         RuntimeError: If ``fenceline worker`` did not start this process.
     """
-    if "crew" not in _WORKER:
+    if "pool" not in _WORKER:
         raise RuntimeError("this dask worker was not started by `fenceline worker`")
     identity = secrets.token_hex(4)
     with running_job(), contextlib.ExitStack() as undo:
@@ -149,7 +149,7 @@ def _run_in_pool(job: Job) -> str:
     Raises:
         HostError: If the process ended without an outcome, or the job was cancelled.
     """
-    pool, lock, waiting = _WORKER["crew"], _WORKER["lock"], _WORKER["waiting"]
+    pool, lock, waiting = _WORKER["pool"], _WORKER["lock"], _WORKER["waiting"]
     inbox: queue.Queue[WorkerMessage] = queue.Queue()
     with lock:
         if is_cancelled(job.session):
