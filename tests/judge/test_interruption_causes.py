@@ -315,7 +315,7 @@ def test_the_reason_names_an_interruption_without_a_cause():
     assert "before any fault" in judged(mended(base(), 20, A)).reason
     assert "though hang on rs-01 had interrupted it already" in judged(flapping(3)).reason
     assert "config-change does not affect this service" in judged(moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B)).reason
-    assert "not to be whole again" in judged(base().listen(20, A, False)).reason
+    assert "never ran fully again" in judged(base().listen(20, A, False)).reason
 
 
 def test_an_outage_that_the_scenario_expects_is_not_judged():

@@ -56,7 +56,7 @@ def judged(log: Log):
     ("the standby had no quorum", lambda: on(off(base().quorum(10.5, B, False, B)), A), PASS),
     ("the standby noticed nothing", lambda: on(off(base(), noticed=False), A), PASS),
     ("a third one was eligible", lambda: on(off(base(3).off(5, B, "power_off").quorum(11, C, True, C)), A), PASS),
-    ("of three, one was fit", lambda: on(off(base(3).fault(5, "standby", C, id=2, cost=Impact(unfit=frozenset({C})))), A),
+    ("of three, one was eligible", lambda: on(off(base(3).fault(5, "standby", C, id=2, cost=Impact(unfit=frozenset({C})))), A),
      FAIL),
     ("its node can't be fenced", lambda: on(off(base().fault(
         5, "fence-refuse", A, id=2, cost=Impact(unfenceable=frozenset({A})))), A), PASS),
@@ -113,8 +113,8 @@ def test_with_sbd_a_standby_that_had_the_time_is_not_exempt():
 
 def test_the_reason_names_the_eligible_standby():
     result = judged(on(off(base()), A))
-    for word in (f"web was lost with {A} at 10.000 s and came back only with it, at 20.000 s", f"{B} was fit",
-                 "had noticed at 11.000 s"):
+    for word in (f"web was lost with {A} at 10.000 s and came back only with it, at 20.000 s", f"{B} was eligible",
+                 "had detected the loss at 11.000 s"):
         assert word in result.reason
 
 
