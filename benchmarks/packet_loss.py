@@ -19,7 +19,7 @@ from pathlib import Path
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import Timeout
-from fenceline.faults import FaultControl, make_fault
+from fenceline.faults import make_fault
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology, merged, parse_topology
 from fenceline.model.totem import Totem
@@ -39,7 +39,6 @@ def main() -> int:
     totem = Totem(topology.stack.token)
     with tempfile.TemporaryDirectory(prefix="fl-bench-") as scratch:
         cluster = Cluster(topology, EventLog(), Path(scratch) / "consoles", ClusterOptions(options.driver))
-        cluster.faults = FaultControl(cluster)
         cluster.up()
         try:
             print(f"{'percent':>8} {'packets':>8} {'per s':>9} {'links down':>11} {'splits':>6} {'first (s)':>10} {'model':>8}")

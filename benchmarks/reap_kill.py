@@ -30,13 +30,12 @@ _RUN_SCRIPT = """
 import sys
 from pathlib import Path
 from fenceline.cluster.cluster import Cluster, ClusterOptions
-from fenceline.faults import FaultControl, make_fault
+from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 folder = Path(sys.argv[1])
 cluster = Cluster(load_topology("web-iscsi"), EventLog(folder / "events.jsonl"), folder / "consoles",
                   ClusterOptions("uml"))
-cluster.faults = FaultControl(cluster)
 cluster.up()
 for fault in (make_fault("fence-device-lies", node="rs-02"),
               make_fault("partition", groups="rs-01|rs-02", networks="heartbeat"),

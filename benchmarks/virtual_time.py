@@ -24,7 +24,6 @@ from pathlib import Path
 
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.progress import Progress
-from fenceline.faults import FaultControl
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.model.load import load_topology
@@ -85,7 +84,6 @@ def measure(topology_name: str, seed: int, idle: float) -> Run:
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock("virtual", seed=seed))
         cluster = Cluster(topology, log, Path(folder) / "consoles", ClusterOptions("virtual"), Progress())
-        cluster.faults = FaultControl(cluster)
         run.count_steps_of(log.clock.calendar)
         try:
             with measure_phase(run, cluster, "power-on until healthy"):

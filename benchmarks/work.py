@@ -21,7 +21,6 @@ from pathlib import Path
 
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.progress import Progress
-from fenceline.faults import FaultControl
 from fenceline.machines.drivers import make_clock
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 from fenceline.model.load import load_topology
@@ -68,7 +67,6 @@ def measure(driver: str, runs: int, prepare: Callable[[Cluster], None] = lambda 
         log = EventLog(Path(folder) / "events.jsonl", make_clock(driver, seed=1))
         cluster = Cluster(load_topology("web-iscsi"), log, Path(folder) / "consoles", ClusterOptions(driver),
                           Progress(lambda line: print(line, file=sys.stderr)))
-        cluster.faults = FaultControl(cluster)
         try:
             cluster.up()
             prepare(cluster)

@@ -5,7 +5,9 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Collection, Sequence
 from dataclasses import asdict
+from typing import cast
 
+from fenceline.model.topology import Daemon
 from fenceline.core.errors import ClusterSilent
 from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.guest import audit
@@ -89,7 +91,7 @@ def _quick_reboot_hint(context: ScenarioContext, service: str) -> str:
     last_reply = next(filter(good_reply(service, since_ns), reversed(events)), None)
     boots = [event for event in events if last_reply and event.kind == "power.on" and event.node == last_reply.data["from"]
              and since_ns < event.t_ns < last_reply.t_ns]
-    if not boots or context.cluster.topology.boot_time:
+    if last_reply is None or not boots or context.cluster.topology.boot_time:
         return ""
     return (f"; it runs on {last_reply.data['from']}, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after the fault. These machines boot in seconds, whereas servers take minutes: set boot_time: 30s in the topology to delay them")
 
@@ -107,7 +109,7 @@ def relocates(context: ScenarioContext, service: str, node: str, seconds: str) -
             raise DeadlineMissed(f"{error}{_quick_reboot_hint(context, service)}") from None
         return
     # A real server sends the reply, so check which director had the VIP when the request was sent.
-    vip_owners, is_good_reply = VipTracker(context.cluster.log, str(settings.vip.address)), good_reply(service, context.moments.fault_injected_ns)
+    vip_owners, is_good_reply = VipTracker(context.cluster.log, str(settings.required_vip.address)), good_reply(service, context.moments.fault_injected_ns)
     context.since_fault.expect_event(lambda event: is_good_reply(event) and vip_owners.holder_at(event.data["sent_ns"]) == name, float(seconds),
                             f"{service} answered by way of {name}")
 
@@ -134,7 +136,7 @@ def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> No
     settings = context.cluster.topology.services[service]
     if settings.real_servers:
         # Any real server may answer, but through the director that has the VIP.
-        vip = str(settings.vip.address)
+        vip = str(settings.required_vip.address)
         context.from_now.expect_no_next_event(lambda since: lambda event: (
             event.kind == "address" and event.data["ip"] == vip and event.data["present"] and event.node != name),
             float(seconds), f"{vip} on another node than {name}")
@@ -165,7 +167,8 @@ def stays_down(context: ScenarioContext, service: str, seconds: str) -> None:
 def restarted_in_place(context: ScenarioContext, service: str, node: str, seconds: str) -> None:
     name = context.node(node)
     settings = context.cluster.topology.services[service]
-    context.since_fault.expect_event(is_event("listen", name, port=settings.daemon.port, present=True), float(seconds),
+    daemon = cast(Daemon, settings.daemon)
+    context.since_fault.expect_event(is_event("listen", name, port=daemon.port, present=True), float(seconds),
                             f"{service}'s daemon restarted on {name}")
     context.since_fault.expect_event(
         good_reply(service, context.moments.fault_injected_ns, None if settings.real_servers else name), float(seconds),

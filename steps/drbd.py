@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from fenceline.faults.storage.drbd import is_in_sync, repair_split_brain
+from typing import cast
+
+from fenceline.faults.storage.drbd import DrbdSplitBrain, is_in_sync, repair_split_brain
 from fenceline.judge import build_history
 from fenceline.judge.invariants.durability import lost_records
 from fenceline.judge.invariants.drbd_replicas import SPLIT_BRAIN
@@ -26,7 +28,7 @@ def _split_brain(drbd: str):
 def split_brain_repaired(context: ScenarioContext, drbd: str, node: str) -> None:
     victim = context.node(node)
     forced = [active for active in context.cluster.faults.active_by_name("drbd-split-brain")
-              if active.fault.resource == drbd and active.fault.node == victim]
+              if (split := cast(DrbdSplitBrain, active.fault)).resource == drbd and split.node == victim]
     if forced:
         context.faults.heal("drbd-split-brain", node=victim, resource=drbd)
     else:

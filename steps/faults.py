@@ -9,10 +9,10 @@ import inspect
 import re
 import string
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, cast
 
 from fenceline.core.errors import FaultError
-from fenceline.faults import FAULTS
+from fenceline.faults import FAULTS, Fault
 from fenceline.faults.base import make_fault
 from fenceline.faults.compatibility import incompatibility, need_templates
 from fenceline.faults.parameters import NETWORK, types_of
@@ -58,7 +58,7 @@ _KINDS = {
 }
 
 
-def placeholder(cls: type, name: str, kind: str) -> _Placeholder:
+def placeholder(cls: type[Fault], name: str, kind: str) -> _Placeholder:
     """Return the definition of the placeholder ``<name:kind>`` in a step text of a fault class.
 
     Raises:
@@ -79,12 +79,12 @@ def _escaped(text: str) -> str:
     return re.sub(r"[.^$*+?{}\[\]\\|()]", r"\\\g<0>", text)
 
 
-def regex(cls: type, step_text: StepText, keyword: str) -> str:
+def regex(cls: type[Fault], step_text: StepText, keyword: str) -> str:
     """Return the regular expression of a step text for ``keyword``, "when" or "given"."""
     return step_text.render(keyword, lambda name, kind: placeholder(cls, name, kind).pattern.replace("NAME", name), _escaped) + "$"
 
 
-def display_text(cls: type, step_text: StepText, keyword: str) -> str:
+def display_text(cls: type[Fault], step_text: StepText, keyword: str) -> str:
     """Return a step text as documentation shows it. A second node is shown as OTHER-NODE."""
     nodes: list[str] = []
 
@@ -97,19 +97,19 @@ def display_text(cls: type, step_text: StepText, keyword: str) -> str:
     return step_text.render(keyword, display)
 
 
-def _placeholders(cls: type, step_text: StepText, texts: dict[str, str]) -> dict[str, _Placeholder]:
+def _placeholders(cls: type[Fault], step_text: StepText, texts: dict[str, str]) -> dict[str, _Placeholder]:
     kinds = {name: kind for keyword in step_text.texts for name, kind in step_text.placeholders(keyword)}
     return {name: placeholder(cls, name, kinds[name]) for name in texts}
 
 
-def parameters(cls: type, step_text: StepText, context: ScenarioContext, texts: dict[str, str]) -> dict[str, Any]:
+def parameters(cls: type[Fault], step_text: StepText, context: ScenarioContext, texts: dict[str, str]) -> dict[str, Any]:
     """Return the fault parameters that a step supplies, given the matched text of each placeholder."""
     arguments = {name: definition.convert(context, texts[name]) for name, definition in _placeholders(cls, step_text, texts).items()}
     return ({name: value for name, value in arguments.items() if name in types_of(cls)}
             | {name: value(context, arguments) if callable(value) else value for name, value in step_text.values.items()})
 
 
-def _for_each_network(cls: type, arguments: dict[str, Any]) -> Iterator[dict[str, Any]]:
+def _for_each_network(cls: type[Fault], arguments: dict[str, Any]) -> Iterator[dict[str, Any]]:
     """Yield one set of parameters per network, if the fault takes a single network and the step names a role."""
     network_parameters = [name for name, kind in types_of(cls).items() if kind is NETWORK and name in arguments]
     if not network_parameters:
@@ -119,22 +119,23 @@ def _for_each_network(cls: type, arguments: dict[str, Any]) -> Iterator[dict[str
         yield arguments | {network_parameters[0]: name}
 
 
-def literal_needs(cls: type, step_text: StepText, texts: dict[str, str]) -> Iterator[str]:
+def literal_needs(cls: type[Fault], step_text: StepText, texts: dict[str, str]) -> Iterator[str]:
     """Yield the fault's requirements on the topology that can be determined from the step's literal arguments."""
-    literal = {name: definition.convert(None, texts[name]) for name, definition in _placeholders(cls, step_text, texts).items() if definition.is_literal}
+    no_context = cast(ScenarioContext, None)  # a literal placeholder does not use it
+    literal = {name: definition.convert(no_context, texts[name]) for name, definition in _placeholders(cls, step_text, texts).items() if definition.is_literal}
     for need in need_templates(cls):
         if {name for _, name, _, _ in string.Formatter().parse(need) if name} <= set(literal):
             yield need.format(**literal)
 
 
-def _as_step(function: Callable[..., None], cls: type, step_text: StepText, keyword: str, faults: tuple[str, ...],
+def _as_step(function: Callable[..., None], cls: type[Fault], step_text: StepText, keyword: str, faults: tuple[str, ...],
             needs: Callable[[dict[str, str]], set[str]]) -> Callable[..., None]:
     """Give a generated step function the signature and attributes that pytest-bdd and scenario checks expect."""
     placeholder_parameters = [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name, _ in step_text.placeholders(keyword)]
     context = inspect.Parameter("context", inspect.Parameter.POSITIONAL_OR_KEYWORD)
-    function.__signature__ = inspect.Signature([context, *placeholder_parameters])
+    vars(function)["__signature__"] = inspect.Signature([context, *placeholder_parameters])
     function.__module__, function.__name__ = __name__, cls.name if faults else f"heal {cls.name}"
-    function.faults, function.needs_of, function.display = faults, needs, display_text(cls, step_text, keyword)
+    vars(function).update(faults=faults, needs_of=needs, display=display_text(cls, step_text, keyword))
 
     def understand(context: ScenarioContext, texts: dict[str, str]) -> None:
         """Resolve the step's arguments, and raise if the fault is incompatible with the topology."""
@@ -143,35 +144,35 @@ def _as_step(function: Callable[..., None], cls: type, step_text: StepText, keyw
             reason = incompatibility(make_fault(cls.name, **fault_parameters), context.cluster.topology)
             if reason:
                 raise FaultError(reason)
-    function.understand = understand
+    vars(function)["understand"] = understand
     return function
 
 
-def _inject_step(cls: type, step_text: StepText, keyword: str) -> Callable[..., None]:
+def _inject_step(cls: type[Fault], step_text: StepText, keyword: str) -> Callable[..., None]:
     def step(context: ScenarioContext, **texts: str) -> None:
         for fault_parameters in _for_each_network(cls, parameters(cls, step_text, context, texts)):
             context.faults.inject(cls.name, **fault_parameters)
     return _as_step(step, cls, step_text, keyword, (cls.name,), lambda texts: set(literal_needs(cls, step_text, texts)))
 
 
-def _heal_step(candidates: list[tuple[type, StepText]]) -> Callable[..., None]:
+def _heal_step(candidates: list[tuple[type[Fault], StepText]]) -> Callable[..., None]:
     """Return the step function for a heal step that one or more fault classes share."""
     def step(context: ScenarioContext, **texts: str) -> None:
         context.faults.heal_any([(cls.name, parameters(cls, step_text, context, texts)) for cls, step_text in candidates])
     function = _as_step(step, *candidates[0], "when", (), lambda texts: set.intersection(
         *(set(literal_needs(cls, step_text, texts)) for cls, step_text in candidates)))
     # A step that can also undo untracked effects does not require an earlier injection.
-    function.heals = () if any(hasattr(cls, "heal_untracked") for cls, _ in candidates) else tuple(cls.name for cls, _ in candidates)
+    vars(function)["heals"] = () if any(hasattr(cls, "heal_untracked") for cls, _ in candidates) else tuple(cls.name for cls, _ in candidates)
     return function
 
 
-def step_texts_of(cls: type, attribute: str) -> tuple[StepText, ...]:
+def step_texts_of(cls: type[Fault], attribute: str) -> tuple[StepText, ...]:
     """Return the ``inject_steps`` or ``heal_steps`` of a fault class.
 
     They are inherited from abstract base classes, but not from another registered fault.
     """
     for base in cls.__mro__:
-        if base is not cls and FAULTS.get(vars(base).get("name")) is base:
+        if base is not cls and FAULTS.get(vars(base).get("name", "")) is base:
             return ()
         if attribute in vars(base):
             return vars(base)[attribute]
@@ -180,7 +181,7 @@ def step_texts_of(cls: type, attribute: str) -> tuple[StepText, ...]:
 
 def fault_steps() -> Iterator[tuple[str, str, Callable[..., None]]]:
     """Yield (keyword, pattern, function) for every step of every fault."""
-    heal_candidates: dict[str, list[tuple[type, StepText]]] = {}
+    heal_candidates: dict[str, list[tuple[type[Fault], StepText]]] = {}
     for cls in FAULTS.values():
         for step_text in step_texts_of(cls, "inject_steps"):
             for keyword in step_text.texts:

@@ -6,11 +6,12 @@ import functools
 import inspect
 import re
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import Any, Literal, cast
 
 import pytest_bdd
 from pytest_bdd import parsers
 
+from fenceline.model.topology_fields import NetworkRole
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
@@ -70,7 +71,7 @@ def _with_context_fixture(function: Callable[..., Any]) -> Callable[..., Any]:
     def step(fenceline_scene: Any, *args: Any, **kwargs: Any) -> Any:
         return function(fenceline_scene, *args, **kwargs)
 
-    step.__signature__ = signature.replace(parameters=[context.replace(name="fenceline_scene"), *others])
+    vars(step)["__signature__"] = signature.replace(parameters=[context.replace(name="fenceline_scene"), *others])
     return step
 
 
@@ -107,12 +108,12 @@ def _argument_checker(pattern: str | parsers.StepParser) -> Callable[[Any, Mappi
         context, {name: value for name, value in arguments.items() if name not in custom})
 
 
-def _step(keyword: str, pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
+def _step(keyword: Literal["given", "when", "then"], pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
         if isinstance(pattern, parsers.re):
-            pattern.display = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
+            vars(pattern)["display"] = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
         if not hasattr(function, "understand"):
-            function.understand = _argument_checker(pattern)
+            vars(function)["understand"] = _argument_checker(pattern)
         pytest_bdd.step(pattern, keyword, stacklevel=2)(_with_context_fixture(function))
         return function
     return register
@@ -141,7 +142,7 @@ def networks(topology: Topology, text: str) -> tuple[str, ...]:
     """
     named = re.fullmatch(r'network "([^"]+)"', text)
     matching = tuple(network for network in topology.networks if network == named[1]) if named else (
-        topology.networks_with(text.removesuffix(" network")))
+        topology.networks_with(cast(NetworkRole, text.removesuffix(" network"))))
     if not matching:
         known = ", ".join(f"{network} ({settings.role})" for network, settings in topology.networks.items())
         raise FaultError(f"{topology.name} has no {text}; its networks are {known}")

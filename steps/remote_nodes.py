@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from typing import cast
+
+from fenceline.faults.base import OnNode
 from fenceline.scenario.step_requirements import injects
 from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.patterns import phrase, then, when
@@ -17,7 +20,7 @@ def holder_into_standby(context: ScenarioContext, node: str) -> None:
 def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
     """Assert that a member holds the connection, and that it is neither lost nor in standby."""
     name = context.node(node)
-    in_standby = {active.fault.node for active in context.cluster.faults.active_by_name("standby")}
+    in_standby = {cast(OnNode, active.fault).node for active in context.cluster.faults.active_by_name("standby")}
 
     def is_held() -> bool:
         holder = context.state().holder(name)

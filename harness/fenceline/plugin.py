@@ -11,7 +11,7 @@ import sys
 import threading
 from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 from _pytest.runner import runtestprotocol
@@ -32,14 +32,21 @@ from fenceline.scenario.names import REPEAT, REPEAT_TAG, CONTEXT_FIXTURE
 from fenceline.scenario.options import add_options, add_short_options, option_arguments, option, project_of
 from fenceline.scenario.result_output import TerminalWriter, failover_times, reraise_interrupt, record_in_history, report_result
 
+if TYPE_CHECKING:
+    from pytest_bdd.parser import Scenario, Step
+
+    from fenceline.faults.requirements import Environment
+    from fenceline.scenario.context import ScenarioContext
+    from fenceline.scenario.pool import ClusterPool
+
 #: The feature tags that Fenceline interprets.
 _MARKERS = (f"{REPEAT}(N): run the scenario N times",
             "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
             "twin: the control of a known_bad scenario, without the defect; every invariant must hold")
 
-_CONTEXT = pytest.StashKey()
-_POOL = pytest.StashKey()
-_FAULT_ENVIRONMENT = pytest.StashKey()
+_CONTEXT: pytest.StashKey[ScenarioContext] = pytest.StashKey()
+_POOL: pytest.StashKey[ClusterPool] = pytest.StashKey()
+_FAULT_ENVIRONMENT: pytest.StashKey[Environment] = pytest.StashKey()
 _WORKER_EXIT_TIMEOUT_S = 180  # xdist's default of 10 s is too short to judge a run and take its cluster down
 _WORKERS = pytest.StashKey[list[subprocess.Popen]]()  # the xdist workers that have features
 # the injection points (ns) of a swept scenario, and the point of the current rerun: see fenceline.scenario.sweep_step
@@ -95,6 +102,8 @@ def _configure_remote_runs(config: pytest.Config) -> None:
         raise pytest.UsageError("fenceline: scenarios that run on other hosts support neither -n (each worker sets its own number of clusters) nor --fenceline-deb (the files are on this host)")
     target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
     options = option_arguments(config, "seed", "repeat", "rebuild", "release")
+    assert target is not None
+    join: Callable[[], Fleet | SshWorker]
     if option(config, "scheduler"):
         join = functools.partial(Fleet, target, identity(), progress, run_scenario_job, option(config, "certificates"))
         options += option_arguments(config, "driver", "libvirt-uri")
@@ -142,7 +151,7 @@ def pytest_bdd_apply_tag(tag: str, function: Callable[..., object]) -> bool | No
     return True
 
 
-def pytest_terminal_summary(terminalreporter: object, config: pytest.Config) -> None:
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
     """Print the distribution of failover times for each scenario that ran more than once."""
     lines = failover_times(terminalreporter.getreports("passed"), option(config, "seed"))
     if lines:
@@ -228,14 +237,18 @@ def _end_on_sigterm(config: pytest.Config) -> None:
         for worker in config.stash.get(_WORKERS, []):
             signal_child(worker, signal.SIGTERM)
         raise Terminated("SIGTERM")
+
+    def restore_default(number: int) -> None:
+        signal.signal(number, signal.SIG_DFL)
+
     for number in (signal.SIGTERM, signal.SIGHUP):  # SIGHUP: the terminal was closed
         if signal.getsignal(number) == signal.SIG_DFL:
             signal.signal(number, end)
-            config.add_cleanup(functools.partial(signal.signal, number, signal.SIG_DFL))
+            config.add_cleanup(functools.partial(restore_default, number))
 
 
 @pytest.fixture(scope="session")
-def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[object]:
+def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
     """The session's cluster pool."""
     from fenceline.cluster.cluster import ClusterOptions
     from fenceline.core.progress import Progress
@@ -252,7 +265,7 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[object]:
 
 
 @pytest.fixture
-def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: object) -> Iterator[object]:
+def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: ClusterPool) -> Iterator[ScenarioContext]:
     """The ``ScenarioContext`` of the current scenario: its run, and its cluster once a step has brought one up."""
     from fenceline.scenario.run import Run, RunInfo
     from fenceline.scenario.context import ScenarioContext
@@ -327,8 +340,7 @@ def _stop_for_full_disk(session: pytest.Session, folder: Path) -> None:
 def _hit_full_disk(item: pytest.Item, error: BaseException) -> bool:
     """Whether a full disk is the reason why the scenario ``item`` failed with ``error``."""
     context = item.stash.get(_CONTEXT, None)
-    judgement = context and context.run.judgement
-    if judgement is None:
+    if context is None or (judgement := context.run.judgement) is None:
         return is_caused_by_full_disk(error)
     return judgement.verdict is Verdict.BROKEN and (
         reports_full_disk(judgement.reason, context.run.folder) or is_full(context.run.folder))
@@ -375,7 +387,7 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
             report_result(pyfuncitem, context, judgement, failed)
         except Exception as failure:  # a reporting error must hide neither the verdict nor the step's error
             reraise_interrupt(failure)
-            context.say(f"the result could not be reported: {failure!r}")
+            context.progress(f"the result could not be reported: {failure!r}")
     if error is not None:
         raise error
     if context.span is not None and context.run.info.point_ns is None:
@@ -396,7 +408,7 @@ class NotJudged(FencelineError):
     """The verdict is UNKNOWN, INVALID or BROKEN, so the run says nothing about the cluster."""
 
 
-def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: object) -> None:
+def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: Scenario) -> None:
     # create the context now, so that the first step is shown and recorded like the others
     if isinstance(request.node.parent, FeatureFile):
         _check_fault_requirements(request.config, scenario)
@@ -406,7 +418,7 @@ def pytest_bdd_before_scenario(request: pytest.FixtureRequest, scenario: object)
         request.getfixturevalue(CONTEXT_FIXTURE)
 
 
-def _check_fault_requirements(config: pytest.Config, scenario: object) -> None:
+def _check_fault_requirements(config: pytest.Config, scenario: Scenario) -> None:
     """Check, before anything is built, that this host can inject all faults of ``scenario``.
 
     Raises:
@@ -426,15 +438,15 @@ def _check_fault_requirements(config: pytest.Config, scenario: object) -> None:
         raise NotJudged("; ".join(problems))
 
 
-def pytest_bdd_before_step(request: pytest.FixtureRequest, step: object) -> None:
+def pytest_bdd_before_step(request: pytest.FixtureRequest, step: Step) -> None:
     _record_step(request, step, "begin")
 
 
-def pytest_bdd_after_step(request: pytest.FixtureRequest, step: object) -> None:
+def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
     _record_step(request, step, "passed")
 
 
-def pytest_bdd_step_error(request: pytest.FixtureRequest, step: object, exception: BaseException) -> None:
+def pytest_bdd_step_error(request: pytest.FixtureRequest, step: Step, exception: BaseException) -> None:
     # Only a failed assertion is the cluster's failure. Other errors have the events `broken` and `fault.unconfirmed`.
     # The judge decides whether a silent cluster was silent for too long.
     status = ("failed" if isinstance(exception, AssertionError) else
@@ -442,11 +454,11 @@ def pytest_bdd_step_error(request: pytest.FixtureRequest, step: object, exceptio
     _record_step(request, step, status, str(exception))
 
 
-def _record_step(request: pytest.FixtureRequest, step: object, status: str, error: str | None = None) -> None:
+def _record_step(request: pytest.FixtureRequest, step: Step, status: str, error: str | None = None) -> None:
     context = request.node.stash.get(_CONTEXT, None)
     if context is not None:
         context.run.log.record("scenario", None, "step", {
             "text": f"{step.keyword} {step.name}".strip(), "status": status, "error": error})
         if status == "begin":
             context.moments.mark_step_start(step.type)
-            context.say(f"{step.keyword} {step.name}")
+            context.progress(f"{step.keyword} {step.name}")

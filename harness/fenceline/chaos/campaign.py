@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import cast
 
 from fenceline.chaos.workers.pool import WorkerPool, WorkerMessage, Job
 from fenceline.chaos.disk_limit import enforce_limit, trim
@@ -17,7 +18,7 @@ from fenceline.chaos.workers.fleet import Fleet
 from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.campaign_store import EPISODES, CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome
-from fenceline.chaos.plan import Plan
+from fenceline.chaos.plan import CampaignPlan, Plan
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
 from fenceline.chaos.workers.process import OUTCOME, save_outcome
 from fenceline.chaos.workers.answer import redraw_page
@@ -49,17 +50,18 @@ class Campaign:
 
     Attributes:
         folder: Where the episodes' run folders go.
-        generator_for: Returns the schedule generator for a topology name and a profile name.
+        generator_for: Returns the schedule generator for a topology name and a profile name. None in a subclass
+            that supplies its own schedules.
         guide: Steers generation towards rare states, if given.
         reap: Removes the machines that a killed worker left.
         log_progress: Receives each line of progress.
     """
 
     folder: Path
-    plan: Plan
+    plan: CampaignPlan
     store: CampaignStore
     workers: WorkerPool | Fleet
-    generator_for: Callable[[str, str], ScheduleGenerator]
+    generator_for: Callable[[str, str], ScheduleGenerator] | None
     guide: Guide | None = None
     reap: Callable[[], None] = lambda: None
     log_progress: Callable[[str], None] = lambda line: None
@@ -96,9 +98,9 @@ class Campaign:
         if unfinished:
             self.log_progress(f"resuming: {len(unfinished)} unfinished episodes are run again")
             self.reap()
-        finished = [episode for episode in self.store.episodes() if episode.outcome is not None]
-        for episode in finished:
-            self._learn(episode.schedule, episode.outcome)
+        for episode in list(self.store.episodes()):
+            if episode.outcome is not None:
+                self._learn(episode.schedule, episode.outcome)
         next_number = self.store.next_number
         while True:
             while self.workers.free and (unfinished or self._has_more(next_number)):
@@ -123,6 +125,7 @@ class Campaign:
             with contextlib.suppress(OSError):  # the terminal may be gone, or the output may be on the full disk
                 self.on_stop()
         for message in self.workers.close():
+            assert message.number is not None  # it has an outcome
             self._unrecorded[message.number] = checked_outcome(message.outcome, self._episode_folder(message.number))
         finished = {}
         for episode in self.store.unfinished():
@@ -168,10 +171,12 @@ class Campaign:
 
     def _schedule(self, number: int) -> Schedule:
         """Return the schedule of the episode ``number``."""
-        topology, profile, seed = self.plan.episode_settings(number)
-        repertoire = self.generator_for(topology, profile)
-        return (self.guide.schedule(repertoire, seed, self.plan.length, self.plan.driver) if self.guide else
-                repertoire.generate(seed, self.plan.length, self.plan.driver))
+        assert self.generator_for is not None
+        plan = cast(Plan, self.plan)  # subclasses with another kind of plan override this method
+        topology, profile, seed = plan.episode_settings(number)
+        generator = self.generator_for(topology, profile)
+        return (self.guide.schedule(generator, seed, plan.length, plan.driver) if self.guide else
+                generator.generate(seed, plan.length, plan.driver))
 
     def _needs_full_folder(self, number: int) -> bool:
         """Return whether the episode's run folder must stay complete even if it passed."""

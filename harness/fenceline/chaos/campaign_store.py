@@ -14,7 +14,7 @@ from pathlib import Path
 import yaml
 
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
-from fenceline.chaos.plan import Plan
+from fenceline.chaos.plan import CampaignPlan
 from fenceline.chaos.schedule import check_topology_path, parse_schedule
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.errors import FencelineError
@@ -57,7 +57,7 @@ class CampaignStore:
         UnsafePathError: If the campaign would write, or remove files, through a symbolic link out of ``folder``.
     """
 
-    def __init__(self, folder: Path, plan: Plan) -> None:
+    def __init__(self, folder: Path, plan: CampaignPlan) -> None:
         self.path = confined(folder, NAME)
         confined(folder, RESULTS)
         episodes = confined(folder, EPISODES)

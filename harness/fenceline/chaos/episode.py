@@ -144,10 +144,10 @@ def _situation_at_violation(judgement: Judgement, events: list[Event], topology:
     """Return the cluster's state and the names of the active faults at the time of the first violation."""
     violation = next((result for result in judgement.results
                   if result.verdict is Verdict.FAIL and result.at_ns is not None), None)
-    if violation is None:
+    if violation is None or (at_ns := violation.at_ns) is None:
         return "", ()
-    tracker = track_states((event for event in events if event.t_ns <= violation.at_ns), topology)
+    tracker = track_states((event for event in events if event.t_ns <= at_ns), topology)
     records = fault_records(build_history(events, topology))
     return str(tracker.state), tuple(sorted({
         record.name for record in records
-        if record.begin.t_ns <= violation.at_ns and (record.healed_ns is None or record.healed_ns >= violation.at_ns)}))
+        if record.begin.t_ns <= at_ns and (record.healed_ns is None or record.healed_ns >= at_ns)}))

@@ -111,11 +111,13 @@ class ScheduleExecutor:
 
     def _start_timed(self, number: int, action: Action, start_ns: int) -> Task:
         def run() -> None:
+            assert action.at is not None  # an action without an anchor has a time
             if not self._finished.wait(max(0.0, action.at - (self.context.clock.now_ns() - start_ns) / 1e9)):
                 self._execute_guarded(number, action)
         return Task(self.context.clock, run, str(action))
 
     def _arm(self, number: int, action: Action) -> AnchoredAction:
+        assert action.after is not None
         return AnchoredAction(self.context.run.log, anchor_predicate(action.after, self._resolve_node), action.delay,
                         lambda: self._execute_guarded(number, action), str(action))
 

@@ -93,7 +93,7 @@ def _when_steps(schedule: Schedule, writer: StepWriter) -> Iterator[str]:
         if action.after is None:
             continue
         yield f"{round(action.delay * 1000)} ms after {_moment_text(action.after, writer)}: {injection_step(action, writer)}"
-        if _needs_healing_step(action):
+        if action.lasts is not None and _needs_healing_step(action):
             delay_ms = round((action.delay + action.lasts) * 1000)
             yield f"{delay_ms} ms after {_moment_text(action.after, writer)}: {writer.healing_step(action)}"
     timed: list[tuple[float, int, str]] = []
@@ -102,7 +102,7 @@ def _when_steps(schedule: Schedule, writer: StepWriter) -> Iterator[str]:
         if action.at is None:
             continue
         timed.append((action.at, number, injection_step(action, writer)))
-        if _needs_healing_step(action):
+        if action.lasts is not None and _needs_healing_step(action):
             timed.append((action.at + action.lasts, number, writer.healing_step(action)))
         end_s = max(end_s, action.at + (action.lasts or _own_duration_s(action)))
     now_s = 0.0

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import hashlib
 from pathlib import Path
+from typing import Protocol
 
 from pydantic import Field, ValidationError, field_validator
 
@@ -31,6 +32,23 @@ class PlanError(FencelineError):
     """A plan is invalid. The message names the file and each bad field."""
 
     status = 2
+
+
+class CampaignPlan(Protocol):
+    """The settings that every kind of campaign has. ``Plan`` describes them."""
+
+    @property
+    def key(self) -> str: ...
+    @property
+    def episodes(self) -> int: ...
+    @property
+    def time(self) -> float: ...
+    @property
+    def length(self) -> float: ...
+    @property
+    def hang(self) -> float: ...
+    @property
+    def disk(self) -> int: ...
 
 
 class Plan(Strict):

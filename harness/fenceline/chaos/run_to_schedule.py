@@ -52,6 +52,7 @@ def schedule_of_run(folder: Path) -> Schedule:
 def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> dict[str, Any]:
     duration_s = None  # The fault stays active.
     if record.healed_ns is not None and record.healed_ns < end_ns:
+        assert record.injected_ns is not None  # the caller skips other faults
         # An action's duration counts from its confirmation.
         duration_s = round(max(0, record.healed_ns - (record.confirmed_ns or record.injected_ns)) / SECOND, 6)
     return {

@@ -187,6 +187,7 @@ class Shrinker:
         It is run until it fails, or until a run without a failure would be unlikely at the original's rate.
         """
         result = self._result
+        assert result is not None
         failure_share = result.before.failures / result.before.runs
         # At the original's rate, this many runs would almost certainly include a failure.
         max_runs = 1 if failure_share == 1 else min(_MAX_RUNS, math.ceil(math.log(_ALPHA) / math.log(1 - min(failure_share, 0.95))))
@@ -253,10 +254,10 @@ class Shrinker:
             yield smaller
         for number in range(1, len(result.schedule.actions)):
             while True:
-                gap = _gap_s(result.schedule, number)
-                if gap is None or gap <= _MIN_GAP_S:
+                gap, at_s = _gap_s(result.schedule, number), result.schedule.actions[number].at
+                if gap is None or at_s is None or gap <= _MIN_GAP_S:
                     break
-                smaller = _moved(result.schedule, number, result.schedule.actions[number].at - round(
+                smaller = _moved(result.schedule, number, at_s - round(
                     max(gap / 2, gap - _MIN_GAP_S if gap < 2 * _MIN_GAP_S else 0), 1))
                 if smaller is None or not self._still_fails(
                         smaller, f"{result.schedule.actions[number].fault} sooner, "

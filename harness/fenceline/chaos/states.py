@@ -80,7 +80,7 @@ class StateTracker:
                 self._quorum[node], self._changed_ns = membership, event.t_ns
         elif kind == "bmc.request" and data.get("action") in POWER_CUT_ACTIONS and node is not None:
             self._fencing_since_ns[node] = event.t_ns
-        elif kind == "bmc.done" and data.get("action") in POWER_CUT_ACTIONS and self._power.get(node) == "off":
+        elif kind == "bmc.done" and data.get("action") in POWER_CUT_ACTIONS and node is not None and self._power.get(node) == "off":
             self._fencing_since_ns.pop(node, None)  # It was already off, so no power event will follow.
         elif kind == "agent.start" and node is not None:
             self._forget(node)

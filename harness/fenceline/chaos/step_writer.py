@@ -10,7 +10,7 @@ from typing import Any
 
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, resolve_roles
 from fenceline.core.errors import FencelineError
-from fenceline.faults import FAULTS, make_fault
+from fenceline.faults import FAULTS, Fault, make_fault
 from fenceline.faults.parameters import NETWORK, NameList, types_of
 from fenceline.faults.step_text import StepText
 from fenceline.model.topology import Topology
@@ -72,9 +72,9 @@ class StepWriter:
                       for node in active_nodes]
         except FencelineError:
             return None
-        for says in getattr(cls, which, ()):
-            if "when" in says.texts:
-                step = self._fill_in(cls, says, action, wanted, active_nodes, which == "inject_steps")
+        for step_text in getattr(cls, which, ()):
+            if "when" in step_text.texts:
+                step = self._fill_in(cls, step_text, action, wanted, active_nodes, which == "inject_steps")
                 if step is not None:
                     return step
         return None
@@ -83,19 +83,19 @@ class StepWriter:
         node_by_role = {role: node for node, role in self._role_of.items()}
         return lambda text: active_node if text == ACTIVE_NODE_NOW else node_by_role.get(text, text.removeprefix("node "))
 
-    def _fill_in(self, cls: type, says: StepText, action: Action, wanted: Sequence[Any], active_nodes: Sequence[str],
+    def _fill_in(self, cls: type[Fault], step_text: StepText, action: Action, wanted: Sequence[Any], active_nodes: Sequence[str],
                 must_match_fully: bool) -> str | None:
-        placeholders = says.placeholders("when")
+        placeholders = step_text.placeholders("when")
         candidates = [list(self._candidates(cls, name, kind, action, wanted)) for name, kind in placeholders]
         for combination in itertools.islice(itertools.product(*candidates), _MAX_COMBINATIONS):
             filled = dict(zip((name for name, _ in placeholders), combination, strict=True))
-            if all(self._means(cls, says, {name: fill.values[number] for name, fill in filled.items()}, fault, node,
+            if all(self._means(cls, step_text, {name: fill.values[number] for name, fill in filled.items()}, fault, node,
                                must_match_fully)
                    for number, (fault, node) in enumerate(zip(wanted, active_nodes, strict=True))):
-                return says.render("when", lambda name, kind, filled=filled: filled[name].text)
+                return _render(step_text, filled)
         return None
 
-    def _means(self, cls: type, says: StepText, values: dict[str, Any], wanted: Any, active_node: str, must_match_fully: bool) -> bool:
+    def _means(self, cls: type[Fault], step_text: StepText, values: dict[str, Any], wanted: Any, active_node: str, must_match_fully: bool) -> bool:
         """Return whether the step with these ``values`` produces the fault ``wanted`` while ``active_node`` is active.
         """
         context = SimpleNamespace(cluster=SimpleNamespace(topology=self.topology, serving=lambda service: active_node),
@@ -103,7 +103,7 @@ class StepWriter:
         types = types_of(cls)
         try:
             parameters = ({name: value for name, value in values.items() if name in types}
-                     | {name: value(context, values) if callable(value) else value for name, value in says.values.items()})
+                     | {name: value(context, values) if callable(value) else value for name, value in step_text.values.items()})
             # A network role resolves to a tuple of networks, but this parameter takes a single one.
             parameters = {name: value[0] if types[name] is NETWORK and isinstance(value, tuple) and len(value) == 1 else
                      value for name, value in parameters.items()}
@@ -115,7 +115,7 @@ class StepWriter:
 
     # Candidates for placeholders.
 
-    def _candidates(self, cls: type, name: str, kind: str, action: Action, wanted: Sequence[Any]) -> Iterator[_Candidate]:
+    def _candidates(self, cls: type[Fault], name: str, kind: str, action: Action, wanted: Sequence[Any]) -> Iterator[_Candidate]:
         count = len(wanted)
         values = tuple(getattr(fault, name, None) for fault in wanted)
         if "|" in kind:
@@ -157,3 +157,7 @@ def _literal_candidates(notation: str, values: tuple[Any, ...]) -> Iterator[_Can
         if text is not None:
             meaning = float(text.split()[0]) / 1000 if notation == "ms" else number
             yield _Candidate(text, (meaning,) * len(values))
+
+
+def _render(step_text: StepText, filled: dict[str, _Candidate]) -> str:
+    return step_text.render("when", lambda name, kind: filled[name].text)

@@ -138,6 +138,7 @@ def check_sweep(plan: SweepPlan, topology: Topology) -> None:
 class Sweep(Campaign):
     """A campaign that runs the base schedule, and then one episode for each of ``cases``."""
 
+    plan: SweepPlan
     cases: list[tuple[Point, dict[str, Any]]] = field(default_factory=list)
 
     def _schedule(self, number: int) -> Schedule:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from fenceline.cluster.access import close_ssh_connections
 from fenceline.core.key_derivation import derive_bytes
@@ -92,7 +92,8 @@ def make_sessions(topology: Topology, driver: Driver, fabric: Networks, secrets:
     """Return a session for each node. Each connects on first use, and ``undo`` closes them."""
     sessions = {}
     for node in topology.nodes:
-        sessions[node] = driver.session(node) or Session(
+        # A driver's own session has the same methods as an SSH session.
+        sessions[node] = cast("Session | None", driver.session(node)) or Session(
             node, _ssh_connector(topology, fabric, node), secrets.key, secrets.host_key, clock)
         undo.callback(sessions[node].close)
     return sessions

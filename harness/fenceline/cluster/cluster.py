@@ -7,7 +7,9 @@ import secrets
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import cast
 
+from fenceline.machines.network.protocols import HostNetworks
 from fenceline.cluster.access import write_access
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.builder import MachinePlan, Secrets, make_folder, make_sessions, open_journal
@@ -22,7 +24,7 @@ from fenceline.core.errors import ClusterError, ClusterSilent, FencelineError, H
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
 from fenceline.core.wait import POLL_INTERVAL_S, poll_until
-from fenceline.faults.cluster_handle import Faults
+from fenceline.faults.base import FaultControl
 from fenceline.fencing.bmc import BmcRack
 from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
@@ -82,7 +84,7 @@ class Cluster:
         self.services = Services(self)
         self.waits = Waits(self)
         self.guest_logs = GuestLogs(self)
-        self.faults: Faults | None = None  # set by the caller that injects faults
+        self.faults = FaultControl(self)
 
     # -- building ------------------------------------------------------------------------------------------
 
@@ -127,7 +129,7 @@ class Cluster:
         self._undo.callback(self.fabric.close)
         self.fabric.create()
         if needs_network(self.options.driver, self.options.uri):
-            write_access(self.folder, topology, self._secrets.host_key, self.fabric.command([]))
+            write_access(self.folder, topology, self._secrets.host_key, cast(HostNetworks, self.fabric).command([]))
         self.router = self.fabric.router()
         self._undo.callback(self.router.close)
         self.router.create()
@@ -273,7 +275,7 @@ class Cluster:
         return changed_versions(older, newer, self.driver.name)
 
     def poll(self, condition: Callable[[], bool], within: float, what: str,
-             error: type[FencelineError] = ClusterError, backoff: float = 0.0, interval_s: float = POLL_INTERVAL_S) -> float:
+             error: type[Exception] = ClusterError, backoff: float = 0.0, interval_s: float = POLL_INTERVAL_S) -> float:
         """Wait for a ``condition`` that no event announces, and return the seconds waited.
 
         See ``poll_until`` for ``backoff`` and ``interval_s``.

@@ -46,7 +46,7 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
     return problems
 
 
-def _nodes_that_requested_fencing(cluster: ClusterHandle) -> set[str]:
+def _nodes_that_requested_fencing(cluster: ClusterHandle) -> set[str | None]:
     return {event.node for event in cluster.log.events() if event.kind == "unclean"}
 
 

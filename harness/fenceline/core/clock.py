@@ -71,7 +71,7 @@ class HostClock:
 
     name = "real"
     is_repeatable = False
-    traffic = None
+    traffic: str | None = None
 
     def now_ns(self) -> int:
         return time.monotonic_ns()

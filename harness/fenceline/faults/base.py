@@ -9,7 +9,7 @@ import itertools
 import sys
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, fields
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 
 from fenceline.core.errors import FaultError, FencelineError, CommandIgnored, Timeout
 from fenceline.core.registry import Registry
@@ -60,6 +60,7 @@ class Fault(Protocol):
             False if chaos must never do so.
     """
 
+    __dataclass_fields__: ClassVar[dict[str, Any]]
     name: ClassVar[str]
 
     @property
@@ -134,7 +135,7 @@ def ending_fields(fault: Fault, topology: Topology) -> dict[str, Any]:
 
 
 #: All faults that can be injected, by name.
-FAULTS: Registry[type] = Registry("fault")
+FAULTS: Registry[type[Fault]] = Registry("fault")
 
 
 def fault(cls: type) -> type:
@@ -150,7 +151,7 @@ def fault(cls: type) -> type:
         raise TypeError(f'{cls.__name__}: a fault needs a name: add name: ClassVar[str] = "..."')
     if "__dataclass_fields__" not in vars(cls):
         raise TypeError(f"{subject} is not a dataclass: write @dataclass(frozen=True) between @fault and the class")
-    if cls.__doc__.startswith(f"{cls.__name__}("):  # the default docstring of a dataclass
+    if cast(str, cls.__doc__).startswith(f"{cls.__name__}("):  # the default docstring of a dataclass
         raise TypeError(f"{subject} has no docstring: add one, it becomes the entry in the fault reference")
     if not callable(getattr(cls, "impact", None)):
         raise TypeError(f"{subject} does not declare its impact: add impact(topology) -> Impact, so that the judge knows what to require of the cluster while the fault is active")
@@ -321,7 +322,8 @@ class FaultControl:
         A fault that fails to heal is retried after an older one has been healed, because the older one may have been
         the obstacle (for example, a node that is too slow to join).
         """
-        problems, should_retry = [], False
+        problems: list[str] = []
+        should_retry = False
         for active in list(reversed(self.active)):
             try:
                 self.heal(active)

@@ -49,7 +49,7 @@ def ended_by_restart_of(fault: Any, topology: Topology) -> tuple[str, ...]:
     """Return the machines whose restart undoes a fault completely; empty if any of its effects survives a restart."""
     claims = claims_of(fault, topology)
     machines = {claim.machine for claim in claims}
-    return () if None in machines else tuple(sorted(machines))
+    return () if None in machines else tuple(sorted(machine for machine in machines if machine is not None))
 
 
 def cable_claim(node: str, network: str, shared: bool = True) -> Claim:

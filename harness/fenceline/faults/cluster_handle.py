@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
     from fenceline.core.clock import Clock
-    from fenceline.core.errors import FencelineError
+    from fenceline.faults.claims import Claim
     from fenceline.guest.ssh import Session
     from fenceline.journal.journal import Journal
     from fenceline.machines.network.protocols import Networks
@@ -23,11 +23,12 @@ if TYPE_CHECKING:
 class Faults(Protocol):
     """The active faults. Implemented by ``fenceline.faults.FaultControl``."""
 
-    active: Sequence[Any]
-
+    @property
+    def active(self) -> Sequence[Any]: ...
     @property
     def blocking_recovery(self) -> Sequence[Any]: ...
     def active_by_name(self, name: str) -> Sequence[Any]: ...
+    def is_claimed_by_other(self, fault: Any, claim: Claim) -> bool: ...
 
 
 class Agents(Protocol):
@@ -50,15 +51,9 @@ class ClusterHandle(Protocol):
     """The cluster as a fault sees it. ``fenceline.cluster.cluster.Cluster`` documents the members."""
 
     topology: Topology
-    clock: Clock
     log: EventLog
     journal: Journal
     fabric: Networks
-    machines: Mapping[str, Machine]
-    agents: Agents
-    services: Services
-    #: The active faults. Set by the code that runs scenarios on the cluster; otherwise None.
-    faults: Faults | None
     bmc_password: str
     #: The operations differ by stack; see ``fenceline.stacks.capabilities``.
     stack: Any
@@ -67,6 +62,16 @@ class ClusterHandle(Protocol):
     pdus: Any
 
     @property
+    def clock(self) -> Clock: ...
+    @property
+    def machines(self) -> Mapping[str, Machine]: ...
+    @property
+    def agents(self) -> Agents: ...
+    @property
+    def services(self) -> Services: ...
+    @property
+    def faults(self) -> Faults: ...
+    @property
     def boot_deadline(self) -> float: ...
     def machine(self, node: str) -> Machine: ...
     def session(self, node: str) -> Session: ...
@@ -74,5 +79,5 @@ class ClusterHandle(Protocol):
     def power_on(self, node: str) -> None: ...
     def upgrade(self, node: str) -> dict[str, str]: ...
     def poll(self, condition: Callable[[], bool], within: float, what: str,
-             error: type[FencelineError] = ..., backoff: float = ...) -> float: ...
+             error: type[Exception] = ..., backoff: float = ...) -> float: ...
     def state(self, node: str | None = None) -> ClusterState: ...

@@ -113,6 +113,7 @@ class GuestFault(OnNode):
     ``claimed_resource`` names the part of the guest that no other fault may change meanwhile.
     """
 
+    name: ClassVar[str]
     claimed_resource: ClassVar[str] = ""
 
     def claims(self, topology: Topology) -> frozenset[Claim]:

@@ -16,7 +16,7 @@ import math
 import typing
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
-from typing import Annotated, Any, ClassVar
+from typing import Annotated, Any
 
 from fenceline.model.addressing import CLIENT_NAME
 from fenceline.model.stack import STACKS
@@ -35,7 +35,7 @@ class ParameterType:
         entity: The kind of topology object that the value names, if any.
     """
 
-    placeholder_kind: ClassVar[str] = "quoted"
+    placeholder_kind: str = "quoted"
     entity: Entity | None = None
 
     @property
@@ -71,7 +71,7 @@ class Number(ParameterType):
     unit: str = ""
     above: bool = False
     signed: bool = False
-    placeholder_kind: ClassVar[str] = "number"
+    placeholder_kind = "number"
 
     @property
     def description(self) -> str:
@@ -105,7 +105,7 @@ class Seconds(Number):
     """A number of seconds, or a duration such as "500ms" or "2min"."""
 
     unit: str = "s"
-    placeholder_kind: ClassVar[str] = "s"
+    placeholder_kind = "s"
 
     @property
     def description(self) -> str:
@@ -136,7 +136,7 @@ class Count(Number):
 
     low: float = -math.inf
     high: float = math.inf
-    placeholder_kind: ClassVar[str] = "count"
+    placeholder_kind = "count"
 
     @property
     def description(self) -> str:
@@ -195,7 +195,7 @@ class Entity(ParameterType):
     placeholder_kind: str = "quoted"
 
     @property
-    def entity(self) -> Entity:
+    def entity(self) -> Entity:  # type: ignore[override]  # never assigned
         return self
 
     @property
@@ -216,7 +216,7 @@ class NameList(ParameterType):
     min_length: int = 1
 
     @property
-    def placeholder_kind(self) -> str:
+    def placeholder_kind(self) -> str:  # type: ignore[override]  # never assigned
         return self.entity.placeholder_kind
 
     @property

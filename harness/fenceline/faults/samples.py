@@ -10,6 +10,7 @@ import re
 from dataclasses import dataclass
 from typing import Any
 
+from fenceline.model.topology_fields import NodeRole
 from fenceline.faults.base import make_fault
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import (
@@ -50,7 +51,7 @@ class RoleMap:
     def nodes(self) -> dict[str, str]:
         """The name of each machine, by role."""
         nodes = dict(zip(_ORDINALS, self.node_order or self.topology.preferred_nodes(self.service), strict=False))
-        sample_roles = {"storage": "storage-host", "quorum-device": "quorum-device", "real-server": "real-server",
+        sample_roles: dict[NodeRole, str] = {"storage": "storage-host", "quorum-device": "quorum-device", "real-server": "real-server",
                   "client": "client"}
         for role, sample_role in sample_roles.items():
             for number, node in enumerate(self.topology.nodes_with(role), 1):
@@ -95,7 +96,7 @@ class RoleMap:
 
 def _default_sample_value(kind: ParameterType) -> str:
     """Return the default sample value for a required parameter that is not a single node."""
-    roles = {NETWORK: "{heartbeat-net}", SERVICE: "{service}", LUN: "{lun}", DRBD_RESOURCE: "{drbd}"}
+    roles: dict[ParameterType, str] = {NETWORK: "{heartbeat-net}", SERVICE: "{service}", LUN: "{lun}", DRBD_RESOURCE: "{drbd}"}
     if isinstance(kind, Groups):
         return "{active}|{standby}"
     if isinstance(kind, NameList):
@@ -110,7 +111,7 @@ def samples(cls: type) -> tuple[str, ...]:
     node and its second is the standby.
     """
     if "samples" in vars(cls):
-        return cls.samples
+        return vars(cls)["samples"]
     nodes = iter(("{active}", "{standby}"))
     required = {name: kind for name, kind in types_of(cls).items() if default_of(cls, name) is None}
     return (" ".join(f"{name}={next(nodes) if kind is NODE else _default_sample_value(kind)}"
@@ -144,4 +145,4 @@ def fault_from_sample(role_map: RoleMap, name: str, sample: str) -> Any | None:
 
 def chaos_samples(cls: type) -> tuple[str, ...]:
     """Return the samples that chaos campaigns use for a fault class: its ``chaos_samples``, or else all its samples."""
-    return cls.chaos_samples if "chaos_samples" in vars(cls) else samples(cls)
+    return vars(cls)["chaos_samples"] if "chaos_samples" in vars(cls) else samples(cls)

@@ -8,10 +8,10 @@ from __future__ import annotations
 import shutil
 import subprocess
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, cast
 
 from fenceline.core.errors import HostError, Timeout
-from fenceline.machines.network.protocols import Networks
+from fenceline.machines.network.protocols import HostNetworks, Networks
 from fenceline.model.addressing import bmc_address
 from fenceline.model.fencing import BMC_USER
 
@@ -37,10 +37,11 @@ class BmcCluster(Protocol):
     """The parts of a cluster that are needed to query one of its BMCs."""
 
     topology: Topology
-    clock: Clock
     fabric: Networks
     bmc_password: str
 
+    @property
+    def clock(self) -> Clock: ...
     def is_running(self, node: str) -> bool: ...
     def session(self, node: str) -> Session: ...
 
@@ -72,8 +73,9 @@ def _run_on_host(cluster: BmcCluster, node: str, arguments: list[str], timeout_s
     # Check first: otherwise the wrapper command fails, which looks like a device that does not reply.
     if shutil.which("ipmitool", path=_PATH) is None:
         raise HostError("ipmitool is not installed: `fenceline doctor` shows how to install it")
+    fabric = cast(HostNetworks, cluster.fabric)  # the caller checked is_on_host
     try:
-        result = subprocess.run(cluster.fabric.command(arguments), env={"IPMI_PASSWORD": cluster.bmc_password, "PATH": _PATH},
+        result = subprocess.run(fabric.command(arguments), env={"IPMI_PASSWORD": cluster.bmc_password, "PATH": _PATH},
                               capture_output=True, text=True, timeout=timeout_s, check=False)
     except subprocess.TimeoutExpired:
         return None

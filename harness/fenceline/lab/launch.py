@@ -95,6 +95,7 @@ def launch(spec: ClusterSpec, log_progress: Callable[[str], None], command: Sequ
             start_new_session=True,
         )
     os.close(write_end)
+    assert child.stdin is not None
     with os.fdopen(read_end, encoding="utf-8") as lines:
         try:
             child.stdin.write(json.dumps(asdict(spec)).encode())

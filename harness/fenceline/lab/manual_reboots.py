@@ -31,13 +31,14 @@ class ManualRebootWatcher:
     def _on_event(self, event: Event) -> None:
         if is_self_shutdown(event):
             self._record_shutdown(event)
-        elif event.kind == "agent.start":
+        elif event.kind == "agent.start" and event.node is not None:
             with self._lock:
                 fault_id = self._down_nodes.pop(event.node, None)
             if fault_id is not None:
                 self._record(event.t_ns, "fault.healed", fault_id, evidence={"agent": "speaks again"})
 
     def _record_shutdown(self, event: Event) -> None:
+        assert event.node is not None  # a power event names its machine
         with self._lock:
             # An injected fault may be the cause.
             if self._cluster.faults.active or event.node in self._down_nodes:

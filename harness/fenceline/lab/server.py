@@ -50,6 +50,8 @@ class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
 
 
 class _Handler(socketserver.BaseRequestHandler):
+    server: Server
+
     def handle(self) -> None:
         self.request.settimeout(_REQUEST_TIMEOUT_S)
         try:

@@ -220,7 +220,7 @@ class Supervisor:
 
     def answer(self, request: dict[str, Any], has_left: Callable[[], bool] = lambda: False) -> dict[str, Any]:
         """Return the reply to one request. A long operation is cancelled once ``has_left`` returns True."""
-        operations = {"status": self._status, "inject": self._inject, "heal": self._heal, "note": self._note,
+        operations: dict[str, Callable[..., Any]] = {"status": self._status, "inject": self._inject, "heal": self._heal, "note": self._note,
                       "step": self._step, "run": self._run, "down": self._down}
         arguments = dict(request)
         operation = operations.get(arguments.pop("op", None))
@@ -320,12 +320,9 @@ def _cluster(
 ) -> Any:
     from fenceline.cluster.cluster import Cluster, ClusterOptions
     from fenceline.core.progress import Progress
-    from fenceline.faults import FaultControl
 
-    cluster = Cluster(topology, log, consoles, ClusterOptions(spec.driver, spec.uri, debs=tuple(spec.debs)),
+    return Cluster(topology, log, consoles, ClusterOptions(spec.driver, spec.uri, debs=tuple(spec.debs)),
                       Progress(log_progress))
-    cluster.faults = FaultControl(cluster)
-    return cluster
 
 
 def main(make_cluster: Callable[..., Any] = _cluster) -> int:

@@ -30,7 +30,7 @@ class Writer(Protocol):
     def stop(self) -> None:
         """Stop writing. An append in progress gets no event. Idempotent."""
 
-    def read(self, within: float) -> tuple[str, list[list[Any]]]:
+    def read(self, within: float) -> tuple[str | None, list[list[Any]]]:
         """Return (answering node, [[id, node, sequence], ...]) with all stored records in order.
 
         ``within`` is the timeout of each network operation, in seconds.

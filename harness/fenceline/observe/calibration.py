@@ -104,7 +104,9 @@ class Comparison:
     @property
     def within_bound(self) -> bool:
         """Whether the error is within the reported error bound."""
-        return self.reported is not None and abs(self.error) <= self.reported.plus_minus + self.known.plus_minus
+        if self.reported is None or self.error is None:
+            return False
+        return abs(self.error) <= self.reported.plus_minus + self.known.plus_minus
 
 
 class Switch:
@@ -125,7 +127,7 @@ class Switch:
         self._lib.nft_ctx_new.restype = ctypes.c_void_p
         self._lib.nft_ctx_get_error_buffer.restype = ctypes.c_char_p
         with fabric.entered():
-            self._context = ctypes.c_void_p(self._lib.nft_ctx_new(0))
+            self._context: ctypes.c_void_p | None = ctypes.c_void_p(self._lib.nft_ctx_new(0))
         self._lib.nft_ctx_buffer_error(self._context)
         self._run(_RULES.format(table=_TABLE))
 
@@ -189,7 +191,7 @@ def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Top
     events = list(events)
     reported = outages(build_history(events, topology))
     replies = [event for event in events if event.kind == "reply"]
-    sent = {(event.data["service"], event.t_ns): event.data["sent_ns"] for event in replies if event.data["ok"]}
+    sent: dict[tuple[str, int | None], int] = {(event.data["service"], event.t_ns): event.data["sent_ns"] for event in replies if event.data["ok"]}
 
     def overlap_ns(injected: KnownOutage, outage: Outage) -> int:
         until = injected.end_after_ns if outage.end_ns is None else outage.end_ns
@@ -203,7 +205,7 @@ def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Top
             continue
         probe_sent_ns = sent.get((best.service, best.end_ns), 0)
         # a probe from before the end that succeeded by retransmission counts as measurement error
-        answering_ns = best.end_ns - probe_sent_ns if probe_sent_ns >= injected.end_after_ns else 0
+        answering_ns = best.end_ns - probe_sent_ns if best.end_ns is not None and probe_sent_ns >= injected.end_after_ns else 0
         first_failed_ns = min((event.data["sent_ns"] for event in replies if not event.data["ok"]
                           and event.data["service"] == best.service and event.t_ns > best.start_ns),
                          default=injected.begin_before_ns)
@@ -238,6 +240,7 @@ def plain_server(fabric: Any, node: str, network: str, address: str) -> Iterator
         fabric.command(["unshare", "--net", sys.executable, "-S", "-c",
                         "import sys; sys.stdin.readline(); exec(sys.argv.pop(1))", _SERVER, node]),
         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    assert server.stdin is not None and server.stdout is not None
     try:
         _wait_for_namespace(server.pid, fabric)
         prefix = fabric.topology.networks[network].subnet.prefixlen

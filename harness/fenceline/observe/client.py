@@ -11,9 +11,10 @@ import os
 import socket
 import struct
 from collections.abc import Callable
+from typing import cast
 
 from fenceline.core.errors import HostError, Timeout
-from fenceline.machines.network.protocols import Sockets
+from fenceline.machines.network.protocols import HostNetworks, Sockets
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.observe.probers import PROBERS
@@ -198,7 +199,7 @@ class ClientObserver(TimedObserver):
         """Start a command as the probe. It makes its own connection, and its output is the reply."""
         sent_ns = self._log.clock.now_ns()
         try:
-            sock = dialogue.start(self._fabric, target.endpoint)
+            sock = dialogue.start(cast(HostNetworks, self._fabric), target.endpoint)
         except OSError as error:
             raise HostError(f"the probe command of {target.service} cannot be run: {error.strerror}") from error
         probe = _Probe(target, sock, dialogue, sent_ns)
@@ -233,6 +234,7 @@ class ClientObserver(TimedObserver):
         self._loop.add(probe.socket, lambda: self._guard(probe, self._on_readable), READ)
 
     def _on_readable(self, probe: _Probe) -> None:
+        assert probe.dialogue is not None  # a probe without one ends when it connects
         result = probe.dialogue.feed(probe.socket.recv(65536))
         if isinstance(result, Answer):
             self._finish(probe, result)

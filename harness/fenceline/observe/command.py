@@ -26,7 +26,7 @@ class CommandDialogue:
 
     opening = b""
 
-    def __init__(self, service: str, request: str) -> None:
+    def __init__(self, service: str, request: str | None) -> None:
         self._service, self._request = service, request
         self._output = b""
         self._process: subprocess.Popen | None = None
@@ -38,6 +38,7 @@ class CommandDialogue:
             HostError: If this host cannot provide the sandbox.
             OSError: If the command cannot be started.
         """
+        assert self._request is not None, "a command probe needs a command"
         sandbox = Sandbox(readable=[path for path in ALLOW_PATH.paths if path.exists()], shares_network=True,
                           environment={"ADDRESS": endpoint[0], "PORT": str(endpoint[1]), "SERVICE": self._service})
         reader, writer = socket.socketpair()
@@ -55,15 +56,16 @@ class CommandDialogue:
         self._output = (self._output + chunk)[:_MAX_BYTES]
         if chunk:
             return b""
+        assert self._process is not None
         try:
             # a command that has closed its output is normally about to exit
             status = self._process.wait(0.2)
         except subprocess.TimeoutExpired:
             raise ValueError("the command closed its output, and goes on") from None
-        words = self._output.decode(errors="replace").split()
+        tokens = self._output.decode(errors="replace").split()
         if status:
-            return Answer(False, status=status, error=f"the command ended with {status}: {' '.join(words)[:200]}")
-        return Answer(True, next(iter(words), None), status)
+            return Answer(False, status=status, error=f"the command ended with {status}: {' '.join(tokens)[:200]}")
+        return Answer(True, next(iter(tokens), None), status)
 
     def close(self) -> None:
         """Kill the command if it is still running."""

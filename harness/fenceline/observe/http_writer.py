@@ -88,7 +88,7 @@ class HttpWriter(TimedObserver):
         append.socket.close()
         self._appends.record_result(append.number, append.sent_ns, ok, node, error)
 
-    def read(self, within: float) -> tuple[str, list[list[Any]]]:
+    def read(self, within: float) -> tuple[str | None, list[list[Any]]]:
         """Return the answering node and all records.
 
         Raises:

@@ -100,7 +100,8 @@ class _WriterThread:
     def _disconnect(self) -> None:
         with self._lock:
             if self._connection is not None:
-                self._connection._force_close()  # close() would send COM_QUIT and wait
+                # close() would send COM_QUIT and wait
+                self._connection._force_close()  # type: ignore[attr-defined]
             elif self._socket is not None:
                 self._socket.close()
             self._connection = self._socket = None
@@ -118,7 +119,7 @@ def open_connection(target: tuple[str, int], sock: socket.socket, within: float)
                                     # MariaDB 11.4 and later offer TLS, which virtual sockets do not support
                                     ssl_disabled=True)
     # PyMySQL would send its pid and version, whose lengths would change the trace in virtual time
-    connection._connect_attrs = {}
+    connection._connect_attrs = {}  # type: ignore[attr-defined]
     connection.connect(sock)
     return connection
 

@@ -57,6 +57,9 @@ def _is_informational(event: Event) -> bool:
     """Return whether ``event`` is always kept but is no change: a log line or a status query."""
     return event.kind in ("log", "state") or (event.kind.startswith("bmc.") and event.data.get("action") == "status")
 
+#: What a repeated event is about: its kind, and an identity whose type depends on the kind.
+_Subject = tuple[str, Any]
+
 
 class ThinLog(EventLog):
     """An event log that drops repetitions far from any change. ``dropped`` counts them.
@@ -72,8 +75,8 @@ class ThinLog(EventLog):
 
     def _reset(self) -> None:
         self._held: deque[Event] = deque()
-        self._last: dict[Hashable, tuple[Hashable, int]] = {}  # (value, t_ns) of each subject's last event
-        self._sampled: dict[Hashable, int] = {}  # each subject's last sampled interval
+        self._last: dict[_Subject, tuple[Hashable, int]] = {}  # (value, t_ns) of each subject's last event
+        self._sampled: dict[_Subject, int] = {}  # each subject's last sampled interval
         self._keep_all_until_ns = self._silence_checked_ns = 0
         self._quiet: dict[str, Any] | None = None  # the data of the ``quiet`` event for the current period
 
@@ -125,6 +128,7 @@ class ThinLog(EventLog):
         """
         self.dropped += 1
         if event.kind == "append":
+            assert self._quiet is not None  # events are dropped only in a quiet period
             first, last = self._quiet["records"].get(event.data["service"], (event.data["id"],) * 2)
             self._quiet["records"][event.data["service"]] = [min(first, event.data["id"]), max(last, event.data["id"])]
 
@@ -141,7 +145,7 @@ class ThinLog(EventLog):
         self._held.clear()
         return released
 
-    def _silent_subjects(self, now_ns: int) -> list[Hashable]:
+    def _silent_subjects(self, now_ns: int) -> list[_Subject]:
         """Return the steady subjects that have gone silent. This is checked once per second."""
         if now_ns - self._silence_checked_ns < SECOND:
             return []
@@ -150,11 +154,11 @@ class ThinLog(EventLog):
                 if subject[0] in _STEADY_KINDS and now_ns - at_ns > SILENT_NS]
 
     @staticmethod
-    def _subject(event: Event) -> Hashable | None:
+    def _subject(event: Event) -> _Subject | None:
         repeated = _REPEATED.get(event.kind)
         return None if repeated is None else (event.kind, repeated[0](event))
 
-    def _is_change(self, event: Event, subject: Hashable) -> bool:
+    def _is_change(self, event: Event, subject: _Subject) -> bool:
         value = _REPEATED[event.kind][1](event)
         before = self._last.get(subject)
         self._last[subject] = (value, event.t_ns)

@@ -16,6 +16,7 @@ import struct
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
+from functools import partial
 
 from fenceline.machines.network.measurement import BROADCAST
 from fenceline.machines.network.protocols import Networks
@@ -112,7 +113,7 @@ class WireObserver(TimedObserver):
         super().__init__(log, loop)
         self._fabric, self._topology = fabric, topology
         self._vips = [str(vip.address) for service in topology.services.values() for vip in service.vips]
-        self._virtual_machine_ips = {str(service.vip.address) for service in topology.services.values() if is_virtual_machine(service)}
+        self._virtual_machine_ips = {str(service.required_vip.address) for service in topology.services.values() if is_virtual_machine(service)}
         # for the claims of virtual machines
         self._throttle_by_node = {node: Throttle() for node in topology.service_nodes}
         self._throttle, self._announcement_throttle, self._segment = Throttle(), Throttle(), -1
@@ -125,7 +126,7 @@ class WireObserver(TimedObserver):
         for network in self._topology.networks_with("service"):
             source = self._fabric.frames(network, ArpFrames())
             self._bridges.append((source, str(harness_address(self._topology, network))))
-            self._loop.add(source, lambda source=source: self._read(source, self._on_bridge_claim))
+            self._loop.add(source, partial(self._read, source, self._on_bridge_claim))
             for node in self._topology.service_nodes:
                 if network in self._topology.networks_of(node):
                     self._watch_cable(node, network)

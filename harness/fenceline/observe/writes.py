@@ -98,6 +98,7 @@ class WriteObserver(TimedObserver):
 
     def _read(self) -> None:
         for _ in range(200):  # then yield to the other observers
+            assert self._frames is not None
             if (received := self._frames.read()) is None:
                 return
             frame, t_ns = received

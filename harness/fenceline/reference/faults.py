@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Iterator
 
-from fenceline.faults import FAULTS
+from fenceline.faults import FAULTS, Fault
 from fenceline.faults.base import family_of
 from fenceline.faults.parameters import default_of, help_of, types_of
 from fenceline.reference.fault_evidence import Examples, format_evidence, load
@@ -45,9 +45,9 @@ The part of a section's title before the comma, in lower case, is the name of th
 """
 
 
-def families(faults: Iterable[type] | None = None) -> dict[tuple[str, str, str], list[type]]:
+def families(faults: Iterable[type[Fault]] | None = None) -> dict[tuple[str, str, str], list[type[Fault]]]:
     """Group the given fault classes, or all installed ones, by the ``FAMILY`` of their modules."""
-    by_family: dict[tuple[str, str, str], list[type]] = {}
+    by_family: dict[tuple[str, str, str], list[type[Fault]]] = {}
     for cls in FAULTS.values() if faults is None else faults:
         by_family.setdefault(family_of(cls), []).append(cls)
     return dict(sorted(by_family.items()))
@@ -63,7 +63,7 @@ def injecting_steps() -> dict[str, set[str]]:
     return by_fault
 
 
-def _entry(cls: type, steps: Iterable[str], examples: Examples) -> Iterator[str]:
+def _entry(cls: type[Fault], steps: Iterable[str], examples: Examples) -> Iterator[str]:
     """Yield the lines that describe one fault."""
     summary = " ".join((cls.__doc__ or "").split("\n\n")[0].split())
     yield from ("", f"### `{cls.name}`", "", summary.replace("``", "`"), "")
@@ -79,7 +79,7 @@ def _entry(cls: type, steps: Iterable[str], examples: Examples) -> Iterator[str]
             yield f"- Confirmed on {driver} (kernel {example['kernel']}): `{format_evidence(example['evidence'])}`"
 
 
-def page(faults: Iterable[type] | None = None) -> str:
+def page(faults: Iterable[type[Fault]] | None = None) -> str:
     """Return the page as Markdown, for the given fault classes or for all installed ones."""
     steps, examples = injecting_steps(), load()
     lines = _INTRODUCTION.splitlines()

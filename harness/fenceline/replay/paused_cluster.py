@@ -60,7 +60,8 @@ class PausedCluster:
             raise MachineError(f"{name} ended during `{command}`")
         if pending.answer is None:
             raise Timeout(f"{name}: `{command}` did not end within {timeout_s:g} s", timeout_s)
-        return (pending.answer["status"], *(base64.b64decode(pending.answer[stream]) for stream in ("out", "err")))
+        answer = pending.answer
+        return answer["status"], base64.b64decode(answer["out"]), base64.b64decode(answer["err"])
 
     @contextmanager
     def _running_only(self, name: str) -> Iterator[None]:

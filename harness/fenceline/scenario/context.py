@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from fenceline.cluster.cluster import Cluster
 from fenceline.core.clock import Clock
@@ -252,17 +252,21 @@ class ScenarioContext:
     @property
     def since_fault(self) -> TimedAssertions:
         """Assertions that count from the last fault or healing."""
-        return TimedAssertions(self.run.log, self._cluster, self.moments.last_fault_ns)
+        return self._assertions_from(self.moments.last_fault_ns)
 
     @property
     def since_when_steps(self) -> TimedAssertions:
         """Assertions that count from the start of the When steps before this Then step, even if they healed a fault."""
-        return TimedAssertions(self.run.log, self._cluster, self.moments.when_steps_start_ns)
+        return self._assertions_from(self.moments.when_steps_start_ns)
 
     @property
     def from_now(self) -> TimedAssertions:
         """Assertions that count from now."""
-        return TimedAssertions(self.run.log, self._cluster, self.clock.now_ns())
+        return self._assertions_from(self.clock.now_ns())
+
+    def _assertions_from(self, begin_ns: int) -> TimedAssertions:
+        # Not ``self.cluster``, which raises: some assertions only read the log.
+        return TimedAssertions(self.run.log, cast(Cluster, self._cluster), begin_ns)
 
     def await_event(self, predicate: Callable[[Event], bool], within: float, what: str) -> float:
         """Wait for an event that the scenario needs before it can continue, and return the seconds waited.

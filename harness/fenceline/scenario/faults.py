@@ -47,8 +47,8 @@ class ScenarioFaults:
         cluster = self._context.cluster
         chosen = [active for name, parameters in wanted for active in cluster.faults.active_by_name(name)
                   if all(getattr(active.fault, key) == value for key, value in parameters.items())]
-        if not chosen and not any(hasattr(FAULTS[name], "heal_untracked")
-                                  and FAULTS[name].heal_untracked(cluster, **parameters)
+        if not chosen and not any((heal_untracked := getattr(FAULTS[name], "heal_untracked", None))
+                                  and heal_untracked(cluster, **parameters)
                                   for name, parameters in wanted):
             raise ClusterError(f"no fault {' or '.join(name for name, _ in wanted)} is active, so there is nothing to heal")
         for active in chosen:

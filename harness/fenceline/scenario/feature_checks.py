@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from pytest_bdd.gherkin_parser import get_gherkin_document
+from pytest_bdd.parser import Feature
 from pytest_bdd.steps import step_function_context_registry
 
 from fenceline.core.registry import modules
@@ -76,7 +77,7 @@ def title_problems(path: Path) -> Iterator[str]:
             yield f"{path}:{line}: the scenario in line {first} has the same title: {scenario_data.name}"
 
 
-def tag_problems(path: Path, feature: object) -> Iterator[str]:
+def tag_problems(path: Path, feature: Feature) -> Iterator[str]:
     """Yield a message for each malformed ``@repeat(N)`` tag. Such a scenario would silently run once."""
     for template in feature.scenarios.values():
         for tag in sorted({*template.tags, *feature.tags}):
@@ -153,7 +154,7 @@ def _without_arguments(text: str) -> str:
     return re.sub(r"\b(\d+(\.\d+)?|N) seconds?\b|\b\d+(\.\d+)?\b", "X", text)
 
 
-def step_problems(path: Path, feature: object) -> Iterator[str]:
+def step_problems(path: Path, feature: Feature) -> Iterator[str]:
     """Yield a message for each step of ``feature`` that matches no definition, or more than one."""
     definitions = step_definitions()
     for template in feature.scenarios.values():

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import groupby
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any
+from typing import Any, cast
 
 import pytest
 
@@ -52,14 +52,14 @@ def group_by_cluster(items: Iterable[pytest.Item]) -> Iterator[pytest.Item]:
     for parent, siblings in groupby(items, lambda item: item.parent):
         if isinstance(parent, FeatureFile):
             seen: dict[Any, int] = {}
-            yield from sorted(siblings, key=lambda item: seen.setdefault(_cluster_key(item), len(seen)))
+            yield from sorted(siblings, key=lambda item: seen.setdefault(_cluster_key(cast(pytest.Function, item)), len(seen)))
         else:
             yield from siblings
 
 
 def _cluster_key(item: pytest.Function) -> tuple[str, str | None]:
     """Return the topology and its overrides, as the scenario's first step gives them."""
-    given = item.parent.templates[item.originalname].render(example_row(item)).steps[0]
+    given = cast(FeatureFile, item.parent).templates[item.originalname].render(example_row(item)).steps[0]
     return given.name.partition(" is up and ")[0], given.docstring
 
 

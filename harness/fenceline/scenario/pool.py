@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable
 from pathlib import Path
+from functools import partial
 
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.errors import FencelineError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.progress import Progress
-from fenceline.faults import FaultControl
 from fenceline.machines.drivers import make_clock
 from fenceline.model.load import dump_topology
 from fenceline.model.topology import Service, Topology
@@ -77,7 +77,6 @@ class ClusterPool:
         self.log.clock = make_clock(self._options.driver, self._options.uri, seed)
         begin()
         cluster = self._cluster = Cluster(topology, self.log, consoles, self._options, self.progress)
-        cluster.faults = FaultControl(cluster)
         try:
             cluster.up()
             # after trouble while forming, a healthy cluster may run a service on another node
@@ -141,7 +140,7 @@ def reset_placement(cluster: Cluster) -> None:
             with cluster.progress.step(f"moving {service} back to {home}"):
                 cluster.stack.move(service, home)
                 cluster.services.wait_for_reply_from(service, home)
-                cluster.poll(lambda service=service, home=home: cluster.state().owner(service) == home,
+                cluster.poll(partial(_is_owner, cluster, service, home),
                              cluster.boot_deadline, f"{service} to move back to {home}")
                 cluster.stack.clear_moves(service)
             cluster.waits.healthy(cluster.boot_deadline)
@@ -150,3 +149,7 @@ def reset_placement(cluster: Cluster) -> None:
 def has_preferred_node(service: Service) -> bool:
     """Return whether ``service`` prefers one node to the others."""
     return service.active == "one" and service.domain.ordered
+
+
+def _is_owner(cluster: Cluster, service: str, node: str) -> bool:
+    return cluster.state().owner(service) == node

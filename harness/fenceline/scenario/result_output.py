@@ -10,10 +10,16 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 import pytest
+from typing import TYPE_CHECKING, cast
 
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.scenario.names import example_row
 from fenceline.scenario.options import option
+
+if TYPE_CHECKING:
+    from _pytest.capture import CaptureManager
+
+    from fenceline.scenario.context import ScenarioContext
 
 OUTAGE_PROPERTY = "fenceline_outage_s"  # the test property that carries a scenario's outage, also from an xdist worker
 
@@ -22,7 +28,7 @@ class TerminalWriter:
     """Writes progress lines to the terminal, bypassing pytest's capture. An xdist worker's lines have its name."""
 
     def __init__(self, config: pytest.Config) -> None:
-        self._capture = config.pluginmanager.get_plugin("capturemanager")
+        self._capture = cast("CaptureManager", config.pluginmanager.get_plugin("capturemanager"))
         worker = getattr(config, "workerinput", {}).get("workerid", "")
         self._prefix = f"  {worker}: " if worker else "  "
         # several workers write at the same time, so they write complete lines only
@@ -51,7 +57,7 @@ def reraise_interrupt(error: BaseException) -> None:
         cause = cause.__context__
 
 
-def report_result(item: pytest.Function, context: object, judgement: Judgement, failed: bool) -> None:
+def report_result(item: pytest.Function, context: ScenarioContext, judgement: Judgement, failed: bool) -> None:
     """Report the result of a scenario. If it ``failed``, show every check result and collect the guests' logs."""
     from fenceline.report.allure_bridge import attach_run
     from fenceline.report.run_page import write_run_page
@@ -82,7 +88,7 @@ def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]
     for report in reports:
         for name, value in report.user_properties:
             if name == OUTAGE_PROPERTY:
-                test, title, seconds = value
+                test, title, seconds = cast(tuple[str, str, float], value)
                 samples.setdefault((test, title), []).append(seconds)
     repeated = [(title, values) for (_, title), values in samples.items() if len(values) > 1]
     if not repeated:
@@ -96,7 +102,7 @@ def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]
     return lines
 
 
-def _record_measurements(item: pytest.Function, context: object, judgement: Judgement) -> None:
+def _record_measurements(item: pytest.Function, context: ScenarioContext, judgement: Judgement) -> None:
     """Record the run in the history, and its longest failover for the terminal summary."""
     outage = max(judgement.failovers, key=lambda failover: failover.seconds, default=None)
     if judgement.verdict is Verdict.PASS and outage is not None and outage.end_ns is not None:
@@ -117,7 +123,7 @@ def record_in_history(config: pytest.Config, folder: Path, progress: Callable[[s
         progress(f"the run could not be recorded in the history {path}: {error}")
 
 
-def _title(item: pytest.Item, context: object) -> str:
+def _title(item: pytest.Item, context: ScenarioContext) -> str:
     """Return the scenario's title with its Examples values and its topology."""
     details = [*map(str, example_row(item).values())]
     if context.run.topology is not None and context.run.topology.name not in details:

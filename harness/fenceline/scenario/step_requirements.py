@@ -29,7 +29,7 @@ def needs(*capabilities: str) -> Callable:
     In a capability, ``{name}`` is replaced with the step's argument of that name.
     """
     def mark(function: Callable) -> Callable:
-        function.needs = capabilities
+        vars(function)["needs"] = capabilities
         return function
     return mark
 
@@ -37,7 +37,7 @@ def needs(*capabilities: str) -> Callable:
 def injects(*names: str) -> Callable:
     """Mark a step function whose own code injects the faults ``names``."""
     def mark(function: Callable) -> Callable:
-        function.faults = names
+        vars(function)["faults"] = names
         return function
     return mark
 
@@ -187,7 +187,8 @@ def capability_problems(path: Path, feature: Any, definitions: Iterable[Any], pr
             matched = list(_matched_steps(steps, definitions))
             faults = _all_injected_faults(matched)
             for step, kind, text, definition in matched:
-                problem = missing_capabilities_reason(topology, {*required_capabilities(definition, text), *_fault_capabilities(definition)}) or _unknown_reference(
-                    definition, text, candidates) or _nothing_to_heal(definition, faults)
+                required = {*required_capabilities(definition, text), *_fault_capabilities(definition)}
+                problem = (missing_capabilities_reason(topology, required)
+                           or _unknown_reference(definition, text, candidates) or _nothing_to_heal(definition, faults))
                 if problem:
                     yield f"{path}:{step.line_number}: {kind.capitalize()} {text}: {problem}"

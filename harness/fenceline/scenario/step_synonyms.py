@@ -33,7 +33,11 @@ _PARAPHRASES = tuple((re.compile(pattern), step_text) for pattern, step_text in 
 ))
 
 
+def _fill_groups(step_text: str, match: re.Match[str]) -> str:
+    return re.sub(r"\\(\d)", lambda group: match[int(group[1])] or "", step_text)
+
+
 def equivalent_steps(text: str) -> set[str]:
     """Return the real step texts that ``text`` may mean. Both have X in place of names and numbers."""
-    return {re.sub(r"\\(\d)", lambda group, match=match: match[int(group[1])] or "", step_text)
+    return {_fill_groups(step_text, match)
             for pattern, step_text in _PARAPHRASES if (match := pattern.fullmatch(text))}

@@ -103,11 +103,14 @@ class TimedAssertions:
             if results[0].verdict is Verdict.UNKNOWN:
                 raise Undecided(f"{error}; the check is undecided: {results[0].reason}") from None
             raise self._timeout_error(str(error), within, self._condition_waiter(is_violated, what)) from None
+        at_ns = results[0].at_ns
+        if at_ns is None:  # not an assert, which would count as a failure of the cluster
+            raise TypeError(f"the violation of {invariant!r} has no time")
         # an outage starts at the last good reply, before the fault
-        elapsed_s = max(0.0, (results[0].at_ns - self.begin_ns) / 1e9)
+        elapsed_s = max(0.0, (at_ns - self.begin_ns) / 1e9)
         if elapsed_s > within:
             raise self._lateness_error(f"waited for {what}: it came too late, after {elapsed_s:.1f} s; {within:g} s were allowed",
-                                within, results[0].at_ns)
+                                within, at_ns)
         self._cluster.progress(f"{invariant}: violated {elapsed_s:.2f} s after the fault")
 
     def expect_quiet_period(self, predicate: Callable[[int], Callable[[Event], bool]], within: float, quiet: float,

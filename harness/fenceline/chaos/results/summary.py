@@ -112,7 +112,9 @@ def summarize(name: str, episodes: Sequence[Episode], history: ChaosHistory, req
         if episode.outcome is not None and episode.outcome.failed:
             failures_by_key.setdefault((topology_of_episode(episode), episode.outcome.kind), []).append(episode)
     for (topology, kind), failures in failures_by_key.items():
-        history.record_finding(name, topology, kind, len(failures), failures[-1].outcome.folder)
+        last_outcome = failures[-1].outcome
+        assert last_outcome is not None
+        history.record_finding(name, topology, kind, len(failures), last_outcome.folder)
     records = history.findings()
     earlier = sorted({campaign for campaign, *_ in records if campaign < name})
     findings = [replace(_finding(records, *kind, name), confirmation=confirmations.get(kind, "")) for kind in sorted(failures_by_key)]

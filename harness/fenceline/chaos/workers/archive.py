@@ -84,8 +84,8 @@ def unpack(text: str, folder: Path) -> None:
 class _BoundedReader(lzma.LZMAFile):
     """tarfile reads an extended header into memory in one piece, whatever size the header claims."""
 
-    def read(self, size: int = -1) -> bytes:
-        if not 0 <= size <= _CHUNK_BYTES or self.tell() > 2 * MAX_UNPACKED_BYTES:
+    def read(self, size: int | None = -1) -> bytes:
+        if size is None or not 0 <= size <= _CHUNK_BYTES or self.tell() > 2 * MAX_UNPACKED_BYTES:
             raise BadArchiveError("the archive has oversized headers")
         return super().read(size)
 
@@ -116,5 +116,7 @@ def _extract_member(archive: tarfile.TarFile, member: tarfile.TarInfo, folder: P
         path.mkdir(parents=True, exist_ok=True)
         return
     create_file(folder, member.name, b"", 0o644 if member.mode & 0o044 else 0o600)
+    content = archive.extractfile(member)
+    assert content is not None  # it is a regular file
     with path.open("ab") as file:
-        shutil.copyfileobj(archive.extractfile(member), file, _CHUNK_BYTES)
+        shutil.copyfileobj(content, file, _CHUNK_BYTES)

@@ -119,6 +119,7 @@ class WorkerPool:
         state = self._workers[worker]
         state.job, state.started_s, state.topology = job, HOST_CLOCK.now(), job.topology
         state.initial_cpu_wait = waited_ns({"": [state.process.pid]})
+        assert state.process.stdin is not None
         try:
             state.process.stdin.write(json.dumps({"number": job.number, "schedule": job.schedule,
                                                  "folder": str(job.folder), "origin": job.origin}) + "\n")
@@ -136,6 +137,7 @@ class WorkerPool:
 
     @staticmethod
     def _read(worker: int, process: subprocess.Popen, messages: queue.Queue[WorkerMessage]) -> None:
+        assert process.stdout is not None
         for line in process.stdout:
             try:
                 fields: dict[str, Any] = json.loads(line)
@@ -186,6 +188,7 @@ class WorkerPool:
         """
         with uninterrupted():
             for worker, state in self._workers.items():
+                assert state.process.stdin is not None
                 with contextlib.suppress(OSError):  # it is gone already
                     state.process.stdin.close()
                 if state.job is not None:
@@ -197,6 +200,7 @@ class WorkerPool:
                 except subprocess.TimeoutExpired:
                     signal_group(state.process, signal.SIGKILL)
                     state.process.wait()
+                assert state.reader is not None
                 state.reader.join(1.0)
             self._workers.clear()
             unread, self._messages = self._messages, queue.Queue()

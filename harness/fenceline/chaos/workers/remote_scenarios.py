@@ -14,10 +14,10 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from itertools import count, groupby
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, cast
 
 import pytest
 from pydantic import AfterValidator, BaseModel, Field, ValidationError
@@ -148,10 +148,12 @@ class _Report(BaseModel):
             longrepr = longrepr if isinstance(longrepr, tuple) else (str(item.path), None, str(longrepr))
         elif self.outcome == "failed":
             longrepr = str(longrepr)
-        return pytest.TestReport(item.nodeid, item.location, dict.fromkeys(item.keywords, 1), self.outcome, longrepr,
+        extra: dict[str, Any] = {} if self.wasxfail is None else {"wasxfail": self.wasxfail}
+        # pytest accepts None as the line number of a skip, although its annotation does not.
+        return pytest.TestReport(item.nodeid, item.location, dict.fromkeys(item.keywords, 1), self.outcome, cast("str | tuple[str, int, str] | None", longrepr),
                                  self.when, self.sections, self.duration,
                                  user_properties=[(OUTAGE_PROPERTY, figure) for figure in self.figures],
-                                 **({} if self.wasxfail is None else {"wasxfail": self.wasxfail}))
+                                 **extra)
 
 
 class _Result(BaseModel):
@@ -196,9 +198,14 @@ def pack_project(root: Path) -> str:
     return packed(root, files_to_send(root))
 
 
+def _feature_id(item: pytest.Item) -> str:
+    assert item.parent is not None
+    return item.parent.nodeid
+
+
 def batches(items: Sequence[pytest.Item]) -> Iterator[list[pytest.Item]]:
     """Yield ``items`` in batches, each from one feature file."""
-    for _, group in groupby(items, lambda item: item.parent.nodeid):
+    for _, group in groupby(items, _feature_id):
         scenarios = list(group)
         for begin in range(0, len(scenarios), BATCH_SIZE):
             yield scenarios[begin:begin + BATCH_SIZE]
@@ -225,6 +232,7 @@ def run_remotely(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str
     submitted: dict[int, list[pytest.Item]] = {}
     with tempfile.TemporaryDirectory(prefix="fenceline-fleet-") as base:
         def collect(message: WorkerMessage, is_interrupted: bool = False) -> None:
+            assert message.number is not None
             with uninterrupted():
                 _report_job(submitted.pop(message.number), message, Path(base) / str(message.number), runs, allure, on_run_saved, is_interrupted)
 
@@ -237,7 +245,7 @@ def run_remotely(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str
                     submitted[number] = batch
                     request = {"scenarios": [item.nodeid for item in batch], "options": list(options), "project": project,
                            "allure": allure is not None}
-                    fleet.submit(0, Job(number, batch[0].parent.nodeid, json.dumps(request), Path(base) / str(number),
+                    fleet.submit(0, Job(number, _feature_id(batch[0]), json.dumps(request), Path(base) / str(number),
                                         PYTEST_ORIGIN, _SCENARIO_TIMEOUT_S * len(batch)))
                 message = fleet.next_message(1.0)
                 if message is not None and message.number in submitted:
@@ -317,7 +325,7 @@ class RemoteScenarios:
         self._runs, self._allure, self._on_run_saved = runs, allure, on_run_saved
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtestloop(self, session: pytest.Session) -> Iterator[object]:
+    def pytest_runtestloop(self, session: pytest.Session) -> Generator[None, object, object]:
         items = list(session.items)
         scenarios = [item for item in items if isinstance(item.parent, FeatureFile)]
         if session.config.option.collectonly or not scenarios:

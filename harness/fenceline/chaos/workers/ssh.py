@@ -87,7 +87,8 @@ class SshWorker:
         self._command = [parameters.get("command", "ssh"), "-T", "-o", "BatchMode=yes", "-o", "ServerAliveInterval=15",
                          *(["-p", str(parts.port)] if parts.port else []),
                          *(["-i", parameters["keyfile"]] if "keyfile" in parameters else []), destination, f"{program} worker {STDIN}"]
-        self._log_progress, self._job, self._last_output = log_progress, None, ""
+        self._log_progress, self._last_output = log_progress, ""
+        self._job: Job | None = None
         self._answers: queue.Queue[dict[str, Any] | None] = queue.Queue()
         # ssh may be set up to pass variables on (SendEnv), and the other host decides about its own trust options
         trusting = {permission.variable for permission in PERMISSIONS}
@@ -98,6 +99,8 @@ class SshWorker:
                                              start_new_session=True)
         except OSError as error:
             raise HostError(f"can't run {self._command[0]}: {error}") from error
+        assert self._process.stdin and self._process.stdout and self._process.stderr
+        self._stdin, self._stdout, self._stderr = self._process.stdin, self._process.stdout, self._process.stderr
         self._readers = [threading.Thread(target=reader, daemon=True) for reader in (self._read_answers, self._relay_output)]
         for reader in self._readers:
             reader.start()
@@ -109,18 +112,18 @@ class SshWorker:
 
     def _read_answers(self) -> None:
         """Queue each line as a JSON object, an empty one if the line is none; and None at the end."""
-        while line := self._process.stdout.readline(_MAX_ANSWER_BYTES):
+        while line := self._stdout.readline(_MAX_ANSWER_BYTES):
             try:
                 answer = json.loads(line)
             except (ValueError, RecursionError):
                 answer = None
             while line and not line.endswith("\n"):  # the rest of a line that is too long
-                line = self._process.stdout.readline(_MAX_OUTPUT_LINE_BYTES)
+                line = self._stdout.readline(_MAX_OUTPUT_LINE_BYTES)
             self._answers.put(answer if isinstance(answer, dict) else {})
         self._answers.put(None)
 
     def _relay_output(self) -> None:
-        while line := self._process.stderr.readline(_MAX_OUTPUT_LINE_BYTES):
+        while line := self._stderr.readline(_MAX_OUTPUT_LINE_BYTES):
             if line.strip():
                 self._last_output = printable(line.strip())
                 self._log_progress(f"{self._host}: {self._last_output}")
@@ -146,9 +149,9 @@ class SshWorker:
         """Send ``job`` to the host."""
         self._job = job
         with contextlib.suppress(OSError):  # ``next_message`` reports a closed connection.
-            self._process.stdin.write(json.dumps({"number": job.number, "schedule": job.schedule,
+            self._stdin.write(json.dumps({"number": job.number, "schedule": job.schedule,
                                                   "within": job.timeout_s}) + "\n")
-            self._process.stdin.flush()
+            self._stdin.flush()
 
     def next_message(self, timeout_s: float) -> WorkerMessage | None:
         """Return the result of the running job, or None after ``timeout_s``.
@@ -176,7 +179,7 @@ class SshWorker:
         """End the running job as Ctrl-C would, then the connection. Return the job's answer, if one came."""
         with uninterrupted():
             with contextlib.suppress(OSError):
-                self._process.stdin.close()
+                self._stdin.close()
             try:
                 self._process.wait(STOP_TIMEOUT_S)
             except subprocess.TimeoutExpired:
@@ -184,8 +187,8 @@ class SshWorker:
                 self._process.wait()
             for reader in self._readers:
                 reader.join(5)
-            self._process.stdout.close()
-            self._process.stderr.close()
+            self._stdout.close()
+            self._stderr.close()
             with contextlib.suppress(HostError):
                 if (message := self.next_message(0)) and message.outcome:
                     return [message]

@@ -105,7 +105,8 @@ def run(args: argparse.Namespace) -> int:
         with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
             guide = Guide(chaos_history.hits(generator.topology_name), chaos_history.corpus(generator.topology_name))
     log_progress(f"chaos of the profile {args.profile} on {topology.name}, seed {seed}; {folder}")
-    start_s, outcomes, status = HOST_CLOCK.now(), [], 0
+    outcomes: list[Outcome] = []
+    start_s, status = HOST_CLOCK.now(), 0
     try:
         with console_runner(folder, project, args.driver, args.libvirt_uri, history, reuse_worlds=args.keep) as runner:
             # A soak's duration is measured on the cluster's clock, which may be virtual.

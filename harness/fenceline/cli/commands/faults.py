@@ -7,7 +7,7 @@ import json
 import re
 import textwrap
 from collections.abc import Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.cli.commands.formatting import fault_text
@@ -15,10 +15,13 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.parameters import default_of, help_of, parse_parameters, types_of
 from fenceline.lab import control
 
+if TYPE_CHECKING:
+    from fenceline.faults import Fault
+
 _FAULT_TIMEOUT_S = 900.0  # Healing may have to wait for an emulated machine to boot.
 
 
-def describe(cls: type) -> list[str]:
+def describe(cls: type[Fault]) -> list[str]:
     """Return the lines of ``fault list`` for the fault class ``cls``: its usage, its summary and its parameters."""
     defaults = {name: default_of(cls, name) for name in types_of(cls)}
     arguments = [
@@ -34,7 +37,7 @@ def describe(cls: type) -> list[str]:
     ]
 
 
-def parameters_of(cls: type, pairs: Sequence[str]) -> dict[str, Any]:
+def parameters_of(cls: type[Fault], pairs: Sequence[str]) -> dict[str, Any]:
     """Parse ``KEY=VALUE`` arguments as the typed parameters of the fault class ``cls``.
 
     Raises:

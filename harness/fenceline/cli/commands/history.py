@@ -55,7 +55,7 @@ def report(args: argparse.Namespace) -> int:
 def compare(args: argparse.Namespace) -> int:
     """Compare two sets of runs. Return 1 if failover became slower, and 3 if there is too little data."""
     from fenceline.report import history
-    from fenceline.report.compare import compare as compared
+    from fenceline.report.compare import compare as compare_figures
     from fenceline.report.compare import comparison_text
 
     sides = []
@@ -64,7 +64,8 @@ def compare(args: argparse.Namespace) -> int:
             sides.append(history.load(source))
         except (OSError, ValueError) as error:
             raise NoHistoryError(f"{source}: {getattr(error, 'strerror', None) or error}") from error
-    comparisons = [comparison for comparison in compared(*sides, any_host=args.any_host) if comparison.before is not None or comparison.after is not None]
+    before, after = sides
+    comparisons = [comparison for comparison in compare_figures(before, after, any_host=args.any_host) if comparison.before is not None or comparison.after is not None]
     if not comparisons:
         log_progress("the two have no scenario in common that had a failover"
             + ("" if args.any_host else " on the same host; across hosts: --any-host"))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Sequence
+from typing import cast
 
 import yaml
 
@@ -25,7 +26,8 @@ def import_files(args: argparse.Namespace) -> int:
     from fenceline.config.convert.inputs.secret_search import without_secrets
 
     with masked_errors(), resource_limits(", ".join(args.files)):
-        sources, skipped = without_secrets(read_sources(args.files)), []
+        sources = without_secrets(read_sources(args.files))
+        skipped: list[tuple[str, str]] = []
         if [source.name for source in sources] != args.files:
             sources, skipped = _select_sources(sources, args.files)
         draft = import_sources(sources, args.name)
@@ -45,12 +47,13 @@ def _select_sources(sources: Sequence[Source], paths: Sequence[str]) -> tuple[li
     Returns:
         The cluster's files, from the first node if several nodes have one; and (name, reason) for each other file.
     """
+    from fenceline.config.source.archives import NoText
     from fenceline.config.source.input_files import NO_TEXT, classify_unpacked
     from fenceline.config.source.file_selection import select_files
     from fenceline.config.convert.file_kinds import IMPORTERS
 
     files, superseded = select_files(classify_unpacked(sources, paths))
-    skipped = [(file.name, file.source.why if file.kind == NO_TEXT else "not a cluster configuration file") for file in files
+    skipped = [(file.name, cast(NoText, file.source).why if file.kind == NO_TEXT else "not a cluster configuration file") for file in files
             if file.kind not in IMPORTERS]
     by_kind: dict[str, list[Source]] = {}
     for file in files:

@@ -49,6 +49,7 @@ def nightly(args: argparse.Namespace) -> int:
     guide = _guide(plan, history, project) if plan.guided else None
     store = CampaignStore(folder, plan)
     store.check(project.topologies)
+    workers: Fleet | WorkerPool
     if args.scheduler:
         from fenceline.chaos.workers.fleet import Fleet
         from fenceline.chaos.workers.identity import identity
@@ -122,7 +123,7 @@ def confirm(folder: Path, plan: Plan, store: CampaignStore, workers: WorkerPool,
                         [episode.schedule for episode in confirm_store.episodes()])
     log_progress(f"confirming the findings on {driver}: {len(schedules)} episodes")
     try:
-        Confirmation(confirm_folder, replace(confirm_plan, episodes=len(schedules)), confirm_store, workers, lambda *_: None, None, reap_dead, log_progress,
+        Confirmation(confirm_folder, replace(confirm_plan, episodes=len(schedules)), confirm_store, workers, None, None, reap_dead, log_progress,
                      origin="fenceline chaos nightly, confirmation", schedules=schedules).run()
     finally:
         for kind, summary in confirmation_summaries(findings, driver, confirm_store.episodes()).items():

@@ -43,7 +43,7 @@ def sweep(args: argparse.Namespace) -> int:
 
     def campaign(**overrides: Any) -> Sweep:
         workers = WorkerPool(worker_command(base.driver, history), args.jobs)
-        return Sweep(folder, dataclasses.replace(plan, **overrides), store, workers, lambda *_: None, None, reap_dead, log_progress,
+        return Sweep(folder, dataclasses.replace(plan, **overrides), store, workers, None, None, reap_dead, log_progress,
                      origin="fenceline sweep")
     log_progress(f"{folder}: to resume, give this folder to --output")
     cases: list = []

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast
 
 from fenceline.core.errors import FaultError
 from fenceline.daemons.nginx import config_path
@@ -19,7 +19,7 @@ from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
-    from fenceline.model.topology import Topology
+    from fenceline.model.topology import Daemon, Topology
 
 _BACKUP_SUFFIX = ".fenceline-good"
 
@@ -47,7 +47,7 @@ class ConfigurationCorrupted(OnNode):
         settings = cluster.topology.services.get(self.service)
         if settings is None or settings.daemon is None or settings.daemon.name != "nginx":
             raise FaultError(f"no service {self.service!r} with nginx in {cluster.topology.name}")
-        return shlex.quote(config_path(self.service, settings.daemon))
+        return shlex.quote(config_path(self.service, cast("Daemon", settings.daemon)))
 
     def inject(self, cluster: ClusterHandle) -> None:
         file = self._quoted_path(cluster)

@@ -66,7 +66,7 @@ class PduDead(OnCluster):
             raise FaultError(f"{self.unit} does not answer")
         return {"outlets": states}
 
-    def _outlet_states(self, cluster: ClusterHandle) -> dict[str, int] | None:
+    def _outlet_states(self, cluster: ClusterHandle) -> dict[str, int | bytes | tuple[int, ...] | None] | None:
         """Query the state of each outlet over SNMP (1: on, 2: off). Return None if the PDU does not answer."""
         states = {}
         topology = cluster.topology

@@ -102,7 +102,8 @@ class FenceWatchdogDead(GuestFault):
         return "true"
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        configured_s, last_timeout = self._configured_timeout_s(cluster), []
+        configured_s = self._configured_timeout_s(cluster)
+        last_timeout: list[float | None] = []
 
         def is_restored() -> bool:
             last_timeout[:] = [self._set_and_read_timeout_s(cluster)]

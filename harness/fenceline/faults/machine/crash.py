@@ -102,7 +102,7 @@ class Hang(MachineFault):
         if SBD not in topology.fencing.devices or self.node not in topology.cluster_nodes or any(
                 self.node in active.fault.targets for active in dead_watchdogs):
             return 0.0
-        return topology.fencing.sbd.watchdog_timeout
+        return topology.fencing.required_sbd.watchdog_timeout
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).pause(self._watchdog_timeout_s(cluster))

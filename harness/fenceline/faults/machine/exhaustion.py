@@ -82,7 +82,7 @@ class MemoryPressure(TimeLimited, _StressLoad):
                     f"--timeout {self.seconds:.0f}s")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        evidence = {}
+        evidence: dict[str, int] = {}
 
         def is_taken() -> bool:
             output = self._run(cluster, "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo; "

@@ -78,7 +78,9 @@ class CpuSlow(MachineFault):
         """Return the seconds that one system call takes on a node, and the seconds that the whole measurement took."""
         count, start_s = max(10, round(_SYSCALL_COUNT / self.times)), cluster.clock.now()
         output = cluster.session(node).run(f"dd if=/dev/zero of=/dev/null bs=1 count={count} 2>&1", within=within).out
-        return float(_DD_SECONDS.search(output)[1]) / (2 * count), cluster.clock.now() - start_s  # reads and writes
+        timing = _DD_SECONDS.search(output)
+        assert timing is not None, f"dd printed no time: {output!r}"
+        return float(timing[1]) / (2 * count), cluster.clock.now() - start_s  # reads and writes
 
     def heal(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).slow_down(cluster.topology.nodes[self.node].slowness)

@@ -36,6 +36,11 @@ _TICK_LATENCY_S = 1.0  # time that a tick may take from the guest to the event l
 class _Pause(MachineFault):
     """Base class of faults that pause a node's CPUs for ``seconds`` at a time."""
 
+    if TYPE_CHECKING:  # each subclass declares the parameter
+
+        @property
+        def seconds(self) -> float: ...
+
     def _resume(self, cluster: ClusterHandle) -> None:
         machine = cluster.machine(self.node)
         if machine.power() is Power.PAUSED:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Annotated, Any, ClassVar
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
@@ -163,7 +163,7 @@ class PortBlocked(_FirewallFault):
         return Impact(unfit_for=frozenset({(self.service, self.node)}))
 
     def _port(self, cluster: ClusterHandle) -> int:
-        return cluster.topology.services[self.service].port
+        return cast(int, cluster.topology.services[self.service].port)
 
     def inject(self, cluster: ClusterHandle) -> None:
         match = f'iifname != "lo" meta l4proto {{ tcp, udp }} th dport {self._port(cluster)}'

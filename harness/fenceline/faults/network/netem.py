@@ -147,7 +147,7 @@ class PacketDelay(_Netem):
         return Shaping(delay=self.delay, jitter=self.jitter)
 
     def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
-        if ping.mean_ms is None or ping.mean_ms < 700 * self.delay:
+        if ping.mean_ms is None or ping.deviation_ms is None or ping.mean_ms < 700 * self.delay:
             return None
         if self.jitter and ping.deviation_ms < 300 * self.jitter:
             return None
@@ -306,6 +306,8 @@ class PacketHold(_Netem):
 
     def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
         # A packet waits for anything between zero and a whole period.
-        if ping.mean_ms is None or ping.mean_ms < 300 * self.period or ping.deviation_ms < 150 * self.period:
+        if ping.mean_ms is None or ping.deviation_ms is None:
+            return None
+        if ping.mean_ms < 300 * self.period or ping.deviation_ms < 150 * self.period:
             return None
         return {"round_trip_ms": ping.mean_ms, "deviation_ms": ping.deviation_ms}

@@ -38,6 +38,11 @@ _MIN_SENT, _MIN_LOST = 60, 5
 class _LostLinks(BridgeRule, OnCluster):
     """Base class of faults that drop the frames on some directed links. Subclasses declare the field ``networks``."""
 
+    if TYPE_CHECKING:
+
+        @property
+        def networks(self) -> tuple[str, ...]: ...
+
     def impact(self, topology: Topology) -> Impact:
         try:
             links = self.links(topology)
@@ -158,19 +163,19 @@ class _LostLinks(BridgeRule, OnCluster):
                                            for network, sender, receiver in silent))
 
 
-def _one_against_rest(context: StepContext, arguments: Mapping[str, Any]) -> shapes.Groups:
+def _one_against_rest(context: StepContext, arguments: Mapping[str, Any]) -> tuple[tuple[str, ...], ...]:
     return shapes.isolate(context.cluster.topology.cluster_nodes, arguments["node"])
 
 
-def _halves(context: StepContext, arguments: Mapping[str, Any]) -> shapes.Groups:
+def _halves(context: StepContext, arguments: Mapping[str, Any]) -> tuple[tuple[str, ...], ...]:
     return shapes.halves(context.cluster.topology.cluster_nodes)
 
 
-def _all_isolated(context: StepContext, arguments: Mapping[str, Any]) -> shapes.Groups:
+def _all_isolated(context: StepContext, arguments: Mapping[str, Any]) -> tuple[tuple[str, ...], ...]:
     return tuple((node,) for node in context.cluster.topology.cluster_nodes)
 
 
-def _two_nodes(context: StepContext, arguments: Mapping[str, Any]) -> shapes.Groups:
+def _two_nodes(context: StepContext, arguments: Mapping[str, Any]) -> tuple[tuple[str, ...], ...]:
     return (arguments["node"],), (arguments["other"],)
 
 

@@ -244,7 +244,7 @@ class PacketSizeDrop(BridgeRule, OnCluster):
                 replies.append(parse_ping(cluster.session(source).run(command, within=30, check=False).out).received)
             except ValueError as error:
                 raise FaultError(f"not confirmed: {error}") from error
-        return f"{source} pinged {destination}", *replies
+        return f"{source} pinged {destination}", replies[0], replies[1]
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         description, small, big = self._pings(cluster)

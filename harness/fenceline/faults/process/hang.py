@@ -19,7 +19,9 @@ from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
-    from fenceline.model.topology import Daemon, Topology
+    from fenceline.model.declared_daemons import AgentResource
+    from fenceline.model.topology import Daemon as DaemonResource
+    from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Process, hangs and crash loops", "inside the guest", "SIGCONT is sent or the killing stops; a fenced machine is switched on")
@@ -67,7 +69,7 @@ class _ProcessHang(OnNode):
         if cluster.machine(self.node).power() is not Power.ON:
             raise FaultError(f"{self.node} does not run")
         wait_until_reachable(cluster, self.node)
-        last_states = []
+        last_states: list[str] = []
 
         def has_resumed() -> bool:
             with contextlib.suppress(MachineError):  # a resumed process may act on a pending request to reset the node
@@ -96,7 +98,7 @@ def process_ages(cluster: ClusterHandle, node: str, process: str) -> list[int]:
                                                           check=False).out.split()]
 
 
-def service_daemon(cluster: ClusterHandle, service: str) -> Daemon:
+def service_daemon(cluster: ClusterHandle, service: str) -> DaemonResource | AgentResource:
     """Return the settings of a service's application.
 
     Raises:
@@ -211,7 +213,8 @@ class DaemonRespawnLoop(GuestFault):
                 f"rm -f {self._pid_file}")
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        process, ages = daemon_process(cluster, self.daemon), []
+        process = daemon_process(cluster, self.daemon)
+        ages: list[float] = []
 
         def stays_up() -> bool:
             ages[:] = process_ages(cluster, self.node, process)

@@ -174,7 +174,7 @@ class ServiceKill(OneShot, OnNode):
             raise FaultError(f"no {daemon.name} runs on {self.node}")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        port = cluster.topology.services[self.service].daemon.port
+        port = service_daemon(cluster, self.service).port
         try:
             waited = wait_for_event(cluster, is_event("listen", self.node, port=port, present=False), 3,
                               f"port {port} of {self.node} to close", since_ns)

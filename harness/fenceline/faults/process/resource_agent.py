@@ -53,8 +53,8 @@ class _AgentFault(GuestFault):
 
     def _agent_path(self, cluster: ClusterHandle) -> str:
         settings = cluster.topology.services.get(self.service)
-        has_agents = settings is not None and not cluster.topology.stack.runs_everywhere
-        file = agent_file(settings) if has_agents else None
+        has_agents = not cluster.topology.stack.runs_everywhere
+        file = agent_file(settings) if settings is not None and has_agents else None
         if file is None:
             raise FaultError(f"no service {self.service!r} with an agent that starts and stops it in "
                              f"{cluster.topology.name}")

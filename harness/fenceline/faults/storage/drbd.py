@@ -129,7 +129,7 @@ class DrbdLinkCut(BridgeRule, OnCluster):
             raise FaultError(f"the rule that cuts the link of {self.resource} is still there")
         config = resource_settings(cluster, self.resource)
 
-        def connections() -> list[str]:
+        def connections() -> list[str | None]:
             return [cluster.agents.drbd_of(node, self.resource).get("connection")
                     for node in configured_nodes(cluster, self.resource)]
 
