@@ -45,8 +45,8 @@ def _declared_size(file: BinaryIO) -> int:
             "<32xQQ6xHHHH", header)
         file.seek(segments_at)
         extents = [struct.unpack_from("<8xQ16xQ", file.read(segment_size)) for _ in range(segments)]
-        return max([sections_at + sections * section_size, *(offset + size for offset, size in extents)])
+        return int(max([sections_at + sections * section_size, *(offset + size for offset, size in extents)]))
     if header[0x202:0x206] == b"HdrS":
         setup_sectors, paragraphs = struct.unpack_from("<B2xI", header, 0x1F1)
-        return (setup_sectors + 1) * 512 + (paragraphs - 1) * 16  # the last paragraph may be incomplete
+        return int((setup_sectors + 1) * 512 + (paragraphs - 1) * 16)  # the last paragraph may be incomplete
     return 0

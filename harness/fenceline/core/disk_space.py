@@ -75,8 +75,9 @@ def reporting_full_disk(folder: Path) -> Iterator[None]:
         # SQLite reports a journal that it cannot create as "unable to open database file"
         if is_caused_by_full_disk(error) or (isinstance(error, sqlite3.OperationalError) and is_full(folder)):
             filename = getattr(error, "filename", None)
-            is_elsewhere = isinstance(filename, str) and not Path(filename).is_relative_to(folder)
-            raise DiskFullError(Path(filename).parent if is_elsewhere else folder) from error
+            if isinstance(filename, str) and not Path(filename).is_relative_to(folder):
+                raise DiskFullError(Path(filename).parent) from error
+            raise DiskFullError(folder) from error
         raise
 
 

@@ -5,7 +5,6 @@ None of them is an AssertionError, so Allure shows them as broken and never as f
 
 from __future__ import annotations
 
-from typing import ClassVar
 
 
 class FencelineError(Exception):
@@ -16,7 +15,7 @@ class FencelineError(Exception):
         status: The exit status of the command that the error ends: 1, or 2 for invalid user input.
     """
 
-    status: ClassVar[int] = 1
+    status: int = 1
 
     def __init__(self, message: str, detail: str = "") -> None:
         super().__init__(message if not detail else f"{message}\n{detail}")

@@ -33,4 +33,4 @@ def uninterrupted() -> Iterator[None]:
         for number, handler in handlers.items():
             signal.signal(number, handler)
         if received:
-            handlers[received[0]](received[0], None)
+            handlers[signal.Signals(received[0])](received[0], None)

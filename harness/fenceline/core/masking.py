@@ -249,21 +249,21 @@ class Secrets:
             is_one_key = _ONE_WORD.fullmatch(text) and not _PUBLIC_FILE.fullmatch(base)
             is_secret_file = base in secret_files or (not text.startswith("#!") and (has_secret_name or is_one_key))
             spans = [*_named_spans(text), *_unnamed_spans(text, self._identifiers)]
-            spans += [match.span(match.lastindex) for match in _SECRET_LINE.finditer(text)] if is_secret_file else []
+            spans += [_last_group_span(match) for match in _SECRET_LINE.finditer(text)] if is_secret_file else []
             pending += [(text, span) for span in spans]
         variables = set(assigned)
         secret_spans: dict[str, list[Span]] = {}
         shell = {text: bool(_IS_SHELL.search(text)) for _, text in files}
         for text, (start, end) in pending:  # grows as variables are followed
             value = text[start:end]
-            variable = _VARIABLE.fullmatch(value)
+            reference = _VARIABLE.fullmatch(value)
             expands = shell[text] and text[start - 1:start] != "'"
             is_computed = _TEMPLATE.match(value) or (expands and value.startswith(("$(", "`")))
-            if variable and (expands or variable[1] in variables or variable[1].isupper() or "{" in value):
-                sources = [(other, span) for other, span in assigned.pop(variable[1], [])
+            if reference and (expands or reference[1] in variables or reference[1].isupper() or "{" in value):
+                sources = [(other, span) for other, span in assigned.pop(reference[1], [])
                            if other[slice(*span)] not in self._identifiers]
-                sources += [(text, (start + variable.start(2), start + variable.end(2)))] if variable[2] else []
-                is_setting = _AFTER_TOKEN.match(text, start) or variable[1].lower().endswith("port")
+                sources += [(text, (start + reference.start(2), start + reference.end(2)))] if reference[2] else []
+                is_setting = _AFTER_TOKEN.match(text, start) or reference[1].lower().endswith("port")
                 pending += [(other, span) for other, span in sources
                             if not (is_setting and _QUANTITY.fullmatch(other, *span))]
             elif _may_be_secret(value) and not is_computed:
@@ -301,12 +301,18 @@ def _is_reference(value: str) -> bool:
     return bool(_VARIABLE.fullmatch(value)) and ":" not in value
 
 
+def _last_group_span(match: re.Match[str]) -> Span:
+    """Return the span of the last group that matched. Each alternative of the pattern must have a group."""
+    assert match.lastindex is not None
+    return match.span(match.lastindex)
+
+
 def _values_after(pattern: re.Pattern[str], text: str) -> Iterator[tuple[re.Match[str], Span]]:
     """Yield each match of ``pattern`` with the value that follows it, without quotation marks."""
     syntax = _SHELL_VALUE if _IS_SHELL.search(text) else _VALUE
     for match in pattern.finditer(text):
         if value := syntax.match(text, match.end("sign") if "sign" in pattern.groupindex else match.end()):
-            yield match, value.span(value.lastgroup)
+            yield match, _last_group_span(value)
 
 
 def _assignments(text: str) -> Iterator[tuple[str, Span]]:
@@ -325,7 +331,7 @@ def _named_spans(text: str) -> Iterator[Span]:
     named += [(match["name"], match.span("value")) for pattern in _ELEMENTS for match in pattern.finditer(text)]
     named += [(match["name"], span) for match, span in _values_after(_OPTION, text) if match[0].startswith("--")]
     for tag in _TAG.finditer(text):
-        pair = {match[1]: match.span(match.lastindex) for match in _ATTRIBUTE.finditer(text, *tag.span())}
+        pair = {match[1]: _last_group_span(match) for match in _ATTRIBUTE.finditer(text, *tag.span())}
         if "value" in pair:
             named += [(html.unescape(text[slice(*pair[key])]), pair["value"]) for key in ("name", "key") if key in pair]
     for name, (start, end) in named:
@@ -372,7 +378,7 @@ def _in_sentences(text: str, comment: re.Match[str]) -> Iterator[Span]:
     """Yield the words after a secret's name in a comment: "the password is ..."."""
     for match in _IN_SENTENCE.finditer(text, *comment.span()):
         if is_secret(match["name"]) and (value := _VALUE.match(text, match.end("sign"), comment.end())):
-            yield value.span(value.lastgroup)
+            yield _last_group_span(value)
 
 
 def _any_of(values: Collection[str], before: str, after: str) -> re.Pattern[str]:

@@ -61,6 +61,6 @@ def seed_container(seed: Seed, service: Service) -> None:
 
 def parameters(service: Service) -> dict[str, str]:
     """Return the parameters of the container's resource agent."""
-    daemon = service.daemon
-    return {"root": daemon.document_root or service.filesystem.mountpoint, "port": str(daemon.port),
+    daemon = service.builtin_daemon
+    return {"root": daemon.document_root or service.required_filesystem.mountpoint, "port": str(daemon.port),
             "sync": str(int(daemon.sync))}

@@ -50,6 +50,7 @@ def parameters(name: str, service: Service, resource: AgentResource) -> dict[str
 
 def prepare_parameters(name: str, service: Service, resource: AgentResource) -> dict[str, str]:
     """Return the parameters of the agent that prepares the disk of ``resource``."""
+    assert resource.prepare is not None
     placeholders = placeholder_values(name, service, resource)
     return {"creates": fill_markers(resource.prepare.creates, placeholders), "run": fill_markers(resource.prepare.run, placeholders),
             "state": f"/run/fenceline-prepared-{shlex.quote(name)}"}

@@ -38,8 +38,8 @@ class Ledger(DaemonKind):
         seed.add("/usr/lib/ocf/resource.d/fenceline/ledger", _SCRIPT, 0o755)
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:
-        daemon = service.daemon
-        root = daemon.document_root or service.filesystem.mountpoint
+        daemon = service.builtin_daemon
+        root = daemon.document_root or service.required_filesystem.mountpoint
         shared = {"shared": "1"} if service.active == "all" else {}
         return {"file": f"{root}/{FILE}", "port": str(daemon.port), "sync": str(int(daemon.sync))} | shared
 

@@ -5,6 +5,9 @@ Its data is on the group's file system. It has one account and one table, in whi
 
 from __future__ import annotations
 
+from typing import cast
+
+from fenceline.model.topology_view import TopologyView
 from fenceline.guest.seed import Seed
 from fenceline.model.daemon import DAEMON_KINDS, DATABASE_USER, RECORDS_TABLE, DaemonKind
 from fenceline.model.topology import Service, Topology
@@ -43,7 +46,7 @@ class MariaDB(DaemonKind):
     def restarts(self, agent: str) -> bool:
         return agent == "lsb:mariadb"  # the init script runs mysqld_safe, which restarts the server
 
-    def problems(self, topology: Topology) -> list[str]:
+    def problems(self, topology: TopologyView) -> list[str]:
         messages, service_names = [], []
         for path, name, index in self.resources(topology):
             service = topology.services[name]
@@ -53,8 +56,8 @@ class MariaDB(DaemonKind):
                 messages.append(f"{path}: mariadb must start after the file system that holds its data")
             if resource.document_root is not None:
                 messages.append(f"{path}.document_root: mariadb keeps its data on the group's file system")
-            kind, disk = (topology.disk_of(service.filesystem) if service.filesystem else None) or (None, None)
-            if kind is not None and kind.is_block and disk.size < _MIN_DISK_BYTES:
+            kind, disk = (cast(Topology, topology).disk_of(service.filesystem) if service.filesystem else None) or (None, None)
+            if kind is not None and disk is not None and kind.is_block and disk.size < _MIN_DISK_BYTES:
                 filesystem_index = service.group.index(service.filesystem)
                 messages.append(f"services.{name}.group.{filesystem_index}.{kind.disk_field}: mariadb needs a file system of "
                              f"{_MIN_DISK_BYTES // 2**20}M at least, {disk.name!r} has {disk.size // 2**20}M")
@@ -82,12 +85,12 @@ DAEMON_KINDS.register(MariaDB.name, MariaDB())
 
 def data_folder(service: Service) -> str:
     """Return the data directory of the database."""
-    return f"{service.filesystem.mountpoint}/{DATA}"
+    return f"{service.required_filesystem.mountpoint}/{DATA}"
 
 
 def my_cnf(service: Service) -> str:
     """Return the text of my.cnf, tuned for little memory and a fast start."""
-    daemon = service.daemon
+    daemon = service.builtin_daemon
     lines = ["[client]", f"socket={_SOCKET}", "[mysqld]", "user=mysql", f"datadir={data_folder(service)}",
              f"socket={_SOCKET}", f"pid-file={_PID}", f"log-error={_LOG}", f"port={daemon.port}",
              "bind-address=0.0.0.0", "skip-name-resolve", f"init-file={INIT}",

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from typing import cast
+
+from fenceline.model.topology_view import TopologyView
 from fenceline.guest.seed import Seed
 from fenceline.model.addressing import harness_address, router_address
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
@@ -23,18 +26,19 @@ class Nginx(DaemonKind):
     agent = "ocf:heartbeat:nginx"
 
     def seed(self, seed: Seed, name: str, service: Service) -> None:
-        root = service.daemon.document_root or service.filesystem.mountpoint
+        daemon = service.builtin_daemon
+        root = daemon.document_root or service.required_filesystem.mountpoint
         # With an OCF agent, each service gets its own process.
-        pid = f"/run/nginx-{name}.pid" if service.daemon.agent.startswith("ocf:") else "/run/nginx.pid"
-        seed.add(config_path(name, service.daemon), nginx_conf(service.daemon.port, root, pid))
+        pid = f"/run/nginx-{name}.pid" if daemon.agent.startswith("ocf:") else "/run/nginx.pid"
+        seed.add(config_path(name, daemon), nginx_conf(daemon.port, root, pid))
         if service.filesystem is None:
             # Without a shared file system, every node gets the same page.
             seed.add(f"{root}/index.html", f"{name}\n")
         seed.setup.append("mkdir -p /var/lib/nginx /var/log/nginx")
 
-    def seed_helper(self, topology: Topology, node: str, seed: Seed) -> None:
+    def seed_helper(self, topology: TopologyView, node: str, seed: Seed) -> None:
         if topology.nodes[node].role == "real-server":
-            seed_real_server(topology, node, seed)
+            seed_real_server(cast(Topology, topology), node, seed)
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:
         return {"configfile": NGINX_CONF.format(service=name)}
@@ -50,7 +54,9 @@ def seed_real_server(topology: Topology, node: str, seed: Seed) -> None:
         if node not in service.real_servers:
             continue
         # Listen on the port of the virtual server. Services that share a port share a page.
-        roots.setdefault(service.port if service.virtual_server else 80, f"/srv/{name}")
+        port = service.port if service.virtual_server else 80
+        assert port is not None
+        roots.setdefault(port, f"/srv/{name}")
         if service.virtual_server and service.vip:
             seed.setup += _return_path_commands(topology, service)
     for port, root in roots.items():
@@ -64,7 +70,8 @@ def seed_real_server(topology: Topology, node: str, seed: Seed) -> None:
 
 def _return_path_commands(topology: Topology, service: Service) -> list[str]:
     """Return the commands that let a real server's replies reach the client, for the director's forwarding method."""
-    vip, forwarding = service.vip.address, service.virtual_server.forwarding
+    assert service.virtual_server is not None
+    vip, forwarding = service.required_vip.address, service.virtual_server.forwarding
     if forwarding == "nat":
         # The clients are in the same network, but replies must pass through the director, which rewrites the source.
         network = topology.networks_with("service")[0]

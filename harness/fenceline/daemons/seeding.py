@@ -30,7 +30,7 @@ def agent_parameters(name: str, service: Service) -> dict[str, str]:
         return machine.parameters(name)
     if container.is_container(service):
         return container.parameters(service)
-    return service.daemon.daemon_kind.parameters(name, service)
+    return service.builtin_daemon.daemon_kind.parameters(name, service)
 
 
 def export_parameters(topology: Topology, service: Service) -> dict[str, str]:

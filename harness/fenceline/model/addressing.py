@@ -21,7 +21,7 @@ from ipaddress import IPv4Address, IPv4Network
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from fenceline.model.topology_fields import TopologyFields
+    from fenceline.model.topology_fields import NodeRole, TopologyFields
 
 #: How many machines of a role fit in the first 256 addresses. Each other role has ``MAX_HELPERS`` addresses.
 _CAPACITY = {"cluster": 16}
@@ -30,7 +30,7 @@ MAX_HELPERS = 10
 _OVERFLOW_BLOCK = {"cluster": 1, "remote": 2}
 _OVERFLOW_FIRST = 11
 #: The largest supported number of machines of each role.
-MAX_OF_ROLE = {"cluster": 100, "remote": 100, "storage": MAX_HELPERS, "quorum-device": MAX_HELPERS,
+MAX_OF_ROLE: dict[NodeRole, int] = {"cluster": 100, "remote": 100, "storage": MAX_HELPERS, "quorum-device": MAX_HELPERS,
                "real-server": MAX_HELPERS, "client": MAX_HELPERS}
 VIP_FIRST = 128
 _FREE_LAST = 239  # higher addresses may be Fenceline's: see ``_free_address``

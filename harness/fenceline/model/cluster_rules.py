@@ -54,7 +54,7 @@ def _lock_manager_problems(topology: TopologyFields) -> list[str]:
     stack = topology.stack
     if not stack.on_corosync:
         return [f"stack.kind: a cluster file system needs Corosync's membership for its locks, which {stack.kind} does not provide"]
-    problems = []
+    problems: list[str] = []
     if stack.runs_own_configuration:
         return problems
     if stack.quorum.without_quorum != "freeze":

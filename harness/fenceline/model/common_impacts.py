@@ -43,7 +43,7 @@ def member_timeout_s(topology: Topology) -> float:
     return topology.stack.member_timeout_s
 
 
-def services_of(topology: Topology, host: str) -> frozenset[str]:
+def services_of(topology: Topology, host: str | None) -> frozenset[str]:
     """Return the services whose file system is on the storage host ``host``."""
     return frozenset(name for name in topology.services if topology.storage_host(name) == host)
 
@@ -160,10 +160,10 @@ def links_lost(topology: Topology, links: Collection[Link]) -> Impact:
     """Return the impact of ``links`` delivering nothing. The harness's own clients do not use these links."""
     members = set(topology.cluster_nodes)
     device = topology.stack.quorum.device
-    beats, management = heartbeat_networks(topology), topology.networks_with("management")
+    heartbeats, management = heartbeat_networks(topology), topology.networks_with("management")
     impact = Impact(unheard=frozenset(
         (network, sender, receiver) for network, sender, receiver in links
-        if (network in beats and {sender, receiver} <= members)
+        if (network in heartbeats and {sender, receiver} <= members)
         or (network in management and device in (sender, receiver) and {sender, receiver} & members)))
     for kind in storage_kinds_in(topology):
         impact |= kind.links_lost(topology, frozenset(links))
@@ -219,7 +219,7 @@ def path_lost(topology: Topology, host: str, nodes: frozenset[str]) -> Impact:
         return impact
     if topology.fencing.is_in_every_level(SCSI):
         impact |= Impact(disarmed=nodes)
-    if SBD in topology.fencing.devices and topology.fencing.sbd.luns:
+    if SBD in topology.fencing.devices and topology.fencing.required_sbd.luns:
         # such a node can neither read nor write poison pills
         impact |= Impact(victims=nodes, disarmed=nodes if topology.fencing.is_in_every_level(SBD) else frozenset())
     return impact
@@ -286,8 +286,7 @@ def sbd_disks_lost(topology: Topology, luns: Collection[str]) -> Impact:
 
     Without a majority of its disks, SBD cannot fence by poison pill, and nodes may reset themselves.
     """
-    sbd = topology.fencing.sbd
-    if SBD not in topology.fencing.devices or not sbd.luns:
+    if SBD not in topology.fencing.devices or not (sbd := topology.fencing.required_sbd).luns:
         return Impact()
     gone = frozenset(luns) & frozenset(sbd.luns)
     if 2 * len(gone) <= len(sbd.luns):

@@ -24,8 +24,15 @@ from fenceline.model.stack_rules import stack_problems
 from fenceline.model.storage import StorageKind, storage_kinds_in, storage_kinds
 
 if TYPE_CHECKING:
-    from fenceline.model.service import Filesystem
-    from fenceline.model.topology_fields import TopologyFields
+    from fenceline.model.service import Filesystem, Resource, Service, Vip
+    from fenceline.model.topology_fields import NetworkRole, TopologyFields
+
+#: The network roles that every topology needs, each with the reason.
+_REQUIRED_NETWORKS: dict[NetworkRole, str] = {
+    "heartbeat": "it carries the members' heartbeats",
+    "management": "Fenceline needs it to reach the machines, even without fence devices"}
+#: The roles that at most one network may have.
+_SINGLE_NETWORKS: tuple[NetworkRole, ...] = ("management", "storage", "service")
 
 
 def topology_problems(topology: TopologyFields) -> list[str]:
@@ -38,13 +45,12 @@ def topology_problems(topology: TopologyFields) -> list[str]:
 
 def _network_problems(topology: TopologyFields) -> list[str]:
     problems = []
-    for role, reason in (("heartbeat", "it carries the members' heartbeats"),
-                      ("management", "Fenceline needs it to reach the machines, even without fence devices")):
+    for role, reason in _REQUIRED_NETWORKS.items():
         if not topology.networks_with(role):
             problems.append(f"networks: no network has the role {role}: {reason}")
     if topology.services and not topology.networks_with("service"):
         problems.append("networks: services need a network with the role service")
-    for role in ("management", "storage", "service"):
+    for role in _SINGLE_NETWORKS:
         if len(topology.networks_with(role)) > 1:
             problems.append(f"networks: more than one network has the role {role}")
     prefix = longest_prefix(node.role for node in topology.nodes.values())
@@ -82,15 +88,15 @@ def _address_problems(topology: TopologyFields) -> list[str]:
         return problems
     for network in topology.networks:
         owners: dict[object, str] = {}
-        for node in topology.nodes:
-            if network in topology.networks_of(node):
-                node_address = address(topology, node, network)
-                if owners.setdefault(node_address, node) != node:
-                    problems.append(f"nodes.{node}.addresses.{network}: {node_address} is already used by {owners[node_address]}")
-        for node in topology.service_nodes if topology.networks[network].role == "management" else ():
-            node_address = bmc_address(topology, node)
-            if owners.setdefault(node_address, f"the BMC of {node}") != f"the BMC of {node}":
-                problems.append(f"nodes.{node}.bmc: {node_address} is already used by {owners[node_address]}")
+        for name in topology.nodes:
+            if network in topology.networks_of(name):
+                node_address = address(topology, name, network)
+                if owners.setdefault(node_address, name) != name:
+                    problems.append(f"nodes.{name}.addresses.{network}: {node_address} is already used by {owners[node_address]}")
+        for name in topology.service_nodes if topology.networks[network].role == "management" else ():
+            node_address = bmc_address(topology, name)
+            if owners.setdefault(node_address, f"the BMC of {name}") != f"the BMC of {name}":
+                problems.append(f"nodes.{name}.bmc: {node_address} is already used by {owners[node_address]}")
     return problems
 
 
@@ -155,6 +161,34 @@ def _disk_problems(topology: TopologyFields, path: str, filesystem: Filesystem) 
     return [f"{path}.{field}: the {kind.disk_noun} {name!r} has no file system"] if kind_and_disk[1].filesystem is None else []
 
 
+def _vip_problems(topology: TopologyFields, path: str, vip: Vip, network: str) -> list[str]:
+    problems = []
+    subnet = topology.networks[network].subnet
+    if vip.address not in subnet:
+        problems.append(f"{path}.address: {vip.address} is not in the service network {subnet}")
+    elif vip.address in (fixed := _fixed_addresses(topology, network)):
+        problems.append(f"{path}.address: {vip.address} is the fixed address of {fixed[vip.address]}; addresses from .{VIP_FIRST} up are free")
+    elif vip.address == subnet.broadcast_address:
+        problems.append(f"{path}.address: {vip.address} is the broadcast address of the service network")
+    return problems
+
+
+def _application_problems(topology: TopologyFields, path: str, service: Service, resource: Resource) -> list[str]:
+    problems = []
+    if resource.kind == "virtual-server" and not topology.stack.moves_addresses_only:
+        problems.append(f"{path}: a virtual-server is for the stack {stacks_with('moves_addresses_only')}")
+    if resource.kind == "virtual-server" or (resource.kind == "daemon" and resource.daemon_kind.is_proxy):
+        problems += _real_server_problems(topology, path, resource.real_servers)
+    elif resource.kind == "daemon" and resource.real_servers:
+        problems.append(f"{path}.real_servers: {resource.name} is not a proxy and has no real servers")
+    elif resource.kind == "daemon" and resource.daemon_kind.stored_data and service.filesystem is None:
+        problems.append(f"{path}: {resource.name} keeps {resource.daemon_kind.stored_data} on the group's file system, and there is "
+                     "none")
+    elif resource.kind == "daemon" and resource.document_root is None and service.filesystem is None:
+        problems.append(f"{path}.document_root: required, because the group has no file system")
+    return problems
+
+
 def _service_problems(topology: TopologyFields) -> list[str]:
     problems = []
     service_networks = topology.networks_with("service")
@@ -165,13 +199,7 @@ def _service_problems(topology: TopologyFields) -> list[str]:
         for index, resource in enumerate(service.group):
             path = f"services.{name}.group.{index}"
             if resource.kind == "vip" and service_networks:
-                subnet = topology.networks[service_networks[0]].subnet
-                if resource.address not in subnet:
-                    problems.append(f"{path}.address: {resource.address} is not in the service network {subnet}")
-                elif resource.address in (fixed := _fixed_addresses(topology, service_networks[0])):
-                    problems.append(f"{path}.address: {resource.address} is the fixed address of {fixed[resource.address]}; addresses from .{VIP_FIRST} up are free")
-                elif resource.address == subnet.broadcast_address:
-                    problems.append(f"{path}.address: {resource.address} is the broadcast address of the service network")
+                problems += _vip_problems(topology, path, resource, service_networks[0])
                 if resource.address in seen_vips:
                     problems.append(f"{path}.address: {resource.address} is already used by {seen_vips[resource.address]}")
                 seen_vips[resource.address] = name
@@ -184,17 +212,7 @@ def _service_problems(topology: TopologyFields) -> list[str]:
                     if seen_disks.setdefault(disk, name) != name:
                         problems.append(f"{path}.{disk[0]}: {disk[1]!r} is already used by {seen_disks[disk]}")
                 problems += _disk_problems(topology, path, resource)
-            if resource.kind == "virtual-server" and not topology.stack.moves_addresses_only:
-                problems.append(f"{path}: a virtual-server is for the stack {stacks_with('moves_addresses_only')}")
-            if resource.kind == "virtual-server" or (resource.kind == "daemon" and resource.daemon_kind.is_proxy):
-                problems += _real_server_problems(topology, path, resource.real_servers)
-            elif resource.kind == "daemon" and resource.real_servers:
-                problems.append(f"{path}.real_servers: {resource.name} is not a proxy and has no real servers")
-            elif resource.kind == "daemon" and resource.daemon_kind.stored_data and service.filesystem is None:
-                problems.append(f"{path}: {resource.name} keeps {resource.daemon_kind.stored_data} on the group's file system, and there is "
-                             "none")
-            elif resource.kind == "daemon" and resource.document_root is None and service.filesystem is None:
-                problems.append(f"{path}.document_root: required, because the group has no file system")
+            problems += _application_problems(topology, path, service, resource)
         if service.daemon and service.virtual_server:
             problems.append(f"services.{name}.group: use either a daemon or a virtual-server, not both")
         for node in service.domain.nodes:

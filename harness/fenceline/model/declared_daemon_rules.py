@@ -8,7 +8,7 @@ from fenceline.model.declared_daemons import AgentResource, fill_markers
 from fenceline.model.pacemaker_options import FIELD_BY_PROPERTY, misspelt_options
 
 if TYPE_CHECKING:
-    from fenceline.model.service import Service
+    from fenceline.model.service import Resource, Service
     from fenceline.model.topology_fields import TopologyFields
 
 #: For each kind of resource, the agent parameters that a topology field already sets.
@@ -33,10 +33,11 @@ def declared_problems(topology: TopologyFields) -> list[str]:
             problems.append(f"services.{name}.meta: {topology.stack.kind} has no meta attributes")
         problems += _duplicate_problems(topology, name, service)
     if topology.stack.manages_resources:
+        options = {field: getattr(topology.stack, field) for field in ("properties", "resource_defaults")}
         problems += [f"stack.properties.{key}: is already set by {field}" for key, field in FIELD_BY_PROPERTY.items()
-                  if key in topology.stack.properties]
-        for key in ("properties", "resource_defaults"):
-            problems += misspelt_options(f"stack.{key}", getattr(topology.stack, key))
+                  if key in options["properties"]]
+        for field, values in options.items():
+            problems += misspelt_options(f"stack.{field}", values)
         for name, service in topology.services.items():
             problems += misspelt_options(f"services.{name}.meta", service.meta)
     return problems
@@ -75,7 +76,7 @@ def _mentions(resource: AgentResource, marker: str) -> bool:
     return any(fill_markers(text, {marker: ""}) != text for text in texts)
 
 
-def _extra_problems(topology: TopologyFields, path: str, resource: object) -> list[str]:
+def _extra_problems(topology: TopologyFields, path: str, resource: Resource) -> list[str]:
     extra = getattr(resource, "extra", None)
     if extra is None or not (extra.parameters or extra.meta or extra.operations):
         return []
@@ -104,6 +105,6 @@ def _duplicate_problems(topology: TopologyFields, name: str, service: Service) -
     disks = [resource for resource in service.group if resource.kind == "filesystem"]
     if len(disks) > 1 and any(topology.filesystem_type(resource) == "nfs" for resource in disks):
         problems.append(f"{path}: more than one filesystem: all of them must be on disks (lun, drbd), not on an export")
-    ports = [resource.port for resource in service.daemons]
+    ports = [resource.port for resource in service.daemons if resource.port is not None]
     problems += [f"{path}: port {port} is there twice" for port in sorted(set(ports)) if ports.count(port) > 1]
     return problems

@@ -9,7 +9,7 @@ import stat
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import yaml
 from pydantic import ValidationError
@@ -19,7 +19,7 @@ _BOOLEAN = "tag:yaml.org,2002:bool"
 MAX_DOCUMENT_BYTES, MAX_VALUES, MAX_DEPTH = 16 * 2**20, 200_000, 64
 
 
-def _with_strict_booleans(loader: type) -> type:
+def _with_strict_booleans(loader: type[yaml.SafeLoader]) -> type[yaml.SafeLoader]:
     """Return a subclass of ``loader`` that takes only true and false as booleans.
 
     ``action: off`` and ``pcmk_reboot_action: off`` then stay strings. pydantic still accepts yes, no, on and off in
@@ -27,8 +27,9 @@ def _with_strict_booleans(loader: type) -> type:
     """
     resolvers = {first: [resolver for resolver in candidates if resolver[0] != _BOOLEAN]
                  for first, candidates in loader.yaml_implicit_resolvers.items()}
-    subclass = type(loader.__name__, (loader,), {"yaml_implicit_resolvers": resolvers})
-    subclass.add_implicit_resolver(_BOOLEAN, re.compile("(?:true|True|TRUE|false|False|FALSE)$"), list("tTfF"))
+    subclass: type[yaml.SafeLoader] = type(loader.__name__, (loader,), {"yaml_implicit_resolvers": resolvers})
+    add_resolver: Callable[..., None] = subclass.add_implicit_resolver  # the stubs leave it untyped
+    add_resolver(_BOOLEAN, re.compile("(?:true|True|TRUE|false|False|FALSE)$"), list("tTfF"))
     return subclass
 
 
@@ -57,20 +58,23 @@ def _check_extent(text: str, loader: type) -> None:
             if isinstance(event, yaml.AliasEvent):
                 child = anchors.get(event.anchor, _Extent())
             else:
-                is_scalar = isinstance(event, yaml.ScalarEvent)
-                anchor, child = (event.anchor, _Extent(characters=len(event.value))) if is_scalar else unfinished.pop()
+                if isinstance(event, yaml.ScalarEvent):
+                    anchor, child = event.anchor, _Extent(characters=len(event.value))
+                else:
+                    anchor, child = unfinished.pop()
                 anchors[anchor] = child
             parent = unfinished[-1][1]
             parent.values += child.values
             parent.characters += child.characters
             parent.depth = max(parent.depth, child.depth + 1)
         extent = unfinished[-1][1]
+        mark = cast("yaml.Mark | None", event.start_mark)  # libyaml's marks have the same attributes
         if len(unfinished) + extent.depth > MAX_DEPTH:
             raise _LimitError(problem=f"nested more than {MAX_DEPTH} levels deep: flatten it",
-                              problem_mark=event.start_mark)
+                              problem_mark=mark)
         if extent.values > MAX_VALUES or extent.characters > MAX_DOCUMENT_BYTES:
             raise _LimitError(problem=f"more than {MAX_VALUES} values or {MAX_DOCUMENT_BYTES >> 20} MiB with its "
-                                      "aliases expanded: shorten it", problem_mark=event.start_mark)
+                                      "aliases expanded: shorten it", problem_mark=mark)
 
 
 class _LimitError(yaml.MarkedYAMLError):
@@ -110,8 +114,8 @@ def parse_json(text: str | bytes) -> Any:
         value = json.loads(text)
     except RecursionError:
         raise ValueError(too_deep) from None
-    brackets = ("[", "{") if isinstance(text, str) else (b"[", b"{")
-    if sum(map(text.count, brackets)) > MAX_DEPTH and _is_too_deep(value):  # the count spares most events the walk
+    brackets = text.count("[") + text.count("{") if isinstance(text, str) else text.count(b"[") + text.count(b"{")
+    if brackets > MAX_DEPTH and _is_too_deep(value):  # the count spares most events the walk
         raise ValueError(too_deep)
     return value
 

@@ -70,6 +70,12 @@ class Fencing(Strict):
         return frozenset(device for level in self.effective_levels for device in level)
 
     @property
+    def required_sbd(self) -> Sbd:
+        """The settings of the device sbd. Validation ensures that they exist if ``devices`` has it."""
+        assert self.sbd is not None, "fencing.sbd is not set"
+        return self.sbd
+
+    @property
     def needs_network(self) -> bool:
         """Whether every level needs the management network, so that a node without it cannot fence."""
         return bool(self.effective_levels) and all(set(level) - {SBD, SCSI} for level in self.effective_levels)

@@ -137,7 +137,7 @@ def _watchdog_only_problems(topology: TopologyFields) -> Iterable[str]:
 
 
 def _sbd_timeout_problems(topology: TopologyFields) -> list[str]:
-    fencing, sbd, stack = topology.fencing, topology.fencing.sbd, topology.stack
+    fencing, sbd, stack = topology.fencing, topology.fencing.required_sbd, topology.stack
     problems: list[str] = []
     if stack.quorum.policy == "qdevice" and sbd.watchdog_timeout < stack.quorum_device_s:
         problems.append(Mistake("watchdog-below-quorum-device",

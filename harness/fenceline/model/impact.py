@@ -120,7 +120,8 @@ class Impact:
         unknown = sorted(set(data) - {field.name for field in fields(Impact)})
         if unknown:
             raise ValueError(f"an impact has no field {', '.join(unknown)}")
-        return Impact(**{name: _frozen(value) if isinstance(value, Iterable) else value for name, value in data.items()})
+        values: dict[str, Any] = {name: _frozen(value) if isinstance(value, Iterable) else value for name, value in data.items()}
+        return Impact(**values)
 
 
 def _combine(name: str, first: Any, second: Any) -> Any:

@@ -237,7 +237,7 @@ def _friendly_message(item: Mapping[str, Any]) -> str | None:
     return None
 
 
-def merged(base: dict, patch: dict) -> dict:
+def merged(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
     """Return ``base`` with ``patch`` merged over it recursively. An empty mapping clears the value that it replaces."""
     result = dict(base)
     for key, value in patch.items():

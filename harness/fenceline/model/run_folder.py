@@ -94,7 +94,7 @@ def read_run_facts(folder: Path) -> dict[str, Any]:
         OSError: See ``read_run_file``.
         ValueError: If the file is not JSON, or a key has the wrong type.
     """
-    facts = parse_json(read_run_file(folder, "run.json"))
+    facts: dict[str, Any] = parse_json(read_run_file(folder, "run.json"))
     try:
         _Facts.model_validate(facts)
     except ValidationError as error:

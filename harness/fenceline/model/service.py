@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ipaddress import IPv4Address
-from typing import Annotated, Literal
+from typing import TYPE_CHECKING, Annotated, Literal
 
 from pydantic import AfterValidator, Field, model_validator
 
@@ -27,7 +27,15 @@ class _Mounted(Strict):
     kind: Literal["filesystem"]
 
 
-class Filesystem(with_disk_fields(_Mounted)):
+# The disk fields come from the installed kinds of storage, so a type checker cannot know their names.
+if TYPE_CHECKING:
+    class _OnADisk(_Mounted):
+        def __getattr__(self, disk_field: str) -> str | None: ...
+else:
+    _OnADisk = with_disk_fields(_Mounted)
+
+
+class Filesystem(_OnADisk):
     """A file system on a disk of the topology's storage, mounted on the node that runs the service."""
 
     mountpoint: Mountpoint = "/srv/www"
@@ -204,6 +212,27 @@ class Service(Strict):
     def export(self) -> NfsExport | None:
         """The group's export, if it has one."""
         return next((resource for resource in self.group if isinstance(resource, NfsExport)), None)
+
+    @property
+    def required_vip(self) -> Vip:
+        """``vip``, for callers that know that the group has one."""
+        vip = self.vip
+        assert vip is not None, "the service has no VIP"
+        return vip
+
+    @property
+    def required_filesystem(self) -> Filesystem:
+        """``filesystem``, for callers that know that the group has one."""
+        filesystem = self.filesystem
+        assert filesystem is not None, "the service has no file system"
+        return filesystem
+
+    @property
+    def builtin_daemon(self) -> Daemon:
+        """``daemon``, for callers that know that it is an application with built-in support."""
+        daemon = self.daemon
+        assert isinstance(daemon, Daemon), "the service has no built-in application"
+        return daemon
 
     @property
     def port(self) -> int | None:

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
-from typing import Annotated, Any, ClassVar, Literal
+from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Literal
 
 from pydantic import Field
 
@@ -119,6 +119,15 @@ class StackModel(Strict):
     #: (file, pattern with the group ``resource``) for the log lines in which a node begins to start or stop a resource.
     start_log: ClassVar[tuple[str, str] | None] = None
     stop_log: ClassVar[tuple[str, str] | None] = None
+
+    if TYPE_CHECKING:  # at run time, these properties would conflict with the subclasses' fields
+        @property
+        def quorum(self) -> Quorum:
+            """The quorum rules, or ``NO_QUORUM``."""
+
+        @property
+        def token(self) -> float:
+            """Corosync's token timeout in seconds. Only a stack with ``on_corosync`` has it."""
 
     @property
     def packets_port(self) -> int | None:
@@ -242,5 +251,5 @@ def default_stack() -> StackModel:
     """
     for model in STACKS.values():
         if model.is_default:
-            return model()
+            return model.model_validate({})
     raise HostError(f"no installed plug-in provides the default stack; there are {', '.join(STACKS) or 'none'}", stale_checkout())

@@ -229,7 +229,7 @@ def duplicate_problems(path: str, names: list[str]) -> list[str]:
 def host_problems(topology: TopologyView, kind: StorageKind) -> list[str]:
     """Return the configuration errors of the storage host of ``kind``."""
     path, host, problems = f"storage.{kind.name}", kind.host(topology), []
-    if host not in topology.nodes:
+    if host is None or host not in topology.nodes:
         problems.append(f"{path}.{kind.host_field}: there is no node {host!r}; there are {', '.join(topology.nodes)}")
     elif topology.nodes[host].role != "storage":
         problems.append(f"{path}.{kind.host_field}: {host!r} has the role {topology.nodes[host].role}, not storage")
@@ -240,12 +240,13 @@ def host_problems(topology: TopologyView, kind: StorageKind) -> list[str]:
 
 def storage_model() -> type[Strict]:
     """Build the model of a topology's ``storage`` section, with one field per installed kind."""
-    return create_model("Storage", __base__=Strict, __doc__="Shared storage of the cluster.", **{
-        kind.name: kind.section for kind in storage_kinds()})
+    fields: dict[str, Any] = {kind.name: kind.section for kind in storage_kinds()}
+    return create_model("Storage", __base__=Strict, __doc__="Shared storage of the cluster.", **fields)
 
 
 def with_disk_fields(base: type[Strict]) -> type[Strict]:
     """Extend the model ``base`` with the ``disk_field`` of each kind of storage."""
-    return create_model("OnADisk", __base__=base, **{
+    fields: dict[str, Any] = {
         kind.disk_field: (Name | None, Field(None, description=f"{kind.disk_title} of {kind.disks_path}"))
-        for kind in storage_kinds()})
+        for kind in storage_kinds()}
+    return create_model("OnADisk", __base__=base, **fields)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network
-from typing import Annotated, Literal, Union
+from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
 
 from pydantic import Field
 
@@ -18,16 +18,24 @@ from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.guest import Guest
 from fenceline.model.virtual_machines import virtual_machine_packages
 from fenceline.model.service import Filesystem, Service
-from fenceline.model.stack import STACKS, default_stack
+from fenceline.model.stack import STACKS, StackModel, default_stack
 from fenceline.model.storage import Disk, StorageKind, storage_kinds_in, storage_kinds, storage_model
 from fenceline.model.strict import Name, Strict
 from fenceline.model.units import Bandwidth, Duration, Size
 
-#: The ``storage`` section, with one field per installed kind.
-Storage = storage_model()
-#: The ``stack`` section: one of the installed kinds, selected by ``kind``.
-# noqa: UP007 - the members are only known at run time
-Stack = Annotated[Union[tuple(STACKS.values())], Field(discriminator="kind")]  # noqa: UP007
+# Both sections are built from the installed plug-ins, so a type checker sees only what all plug-ins have in common.
+if TYPE_CHECKING:
+    class Storage(Strict):
+        """The ``storage`` section. Each field has the type that its kind declares in ``StorageKind.section``."""
+
+        def __getattr__(self, kind: str) -> Any: ...
+
+    Stack = StackModel
+else:
+    #: The ``storage`` section, with one field per installed kind.
+    Storage = storage_model()
+    #: The ``stack`` section: one of the installed kinds, selected by ``kind``.
+    Stack = Annotated[Union[tuple(STACKS.values())], Field(discriminator="kind")]  # noqa: UP007
 NodeRole = Literal["cluster", "remote", "storage", "quorum-device", "real-server", "client"]
 NetworkRole = Literal["heartbeat", "service", "storage", "management"]
 

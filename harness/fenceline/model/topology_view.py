@@ -13,14 +13,20 @@ from typing import Any, Protocol
 class TopologyView(Protocol):
     """The members of a topology that a plug-in may use."""
 
-    name: str
-    nodes: Mapping[str, Any]
-    networks: Mapping[str, Any]
-    services: Mapping[str, Any]
-    storage: Any
-    stack: Any
-    fencing: Any
-
+    @property
+    def name(self) -> str: ...
+    @property
+    def nodes(self) -> Mapping[str, Any]: ...
+    @property
+    def networks(self) -> Mapping[str, Any]: ...
+    @property
+    def services(self) -> Mapping[str, Any]: ...
+    @property
+    def storage(self) -> Any: ...
+    @property
+    def stack(self) -> Any: ...
+    @property
+    def fencing(self) -> Any: ...
     @property
     def cluster_nodes(self) -> tuple[str, ...]: ...
     @property
@@ -34,5 +40,7 @@ class TopologyView(Protocol):
 class MountedResource(Protocol):
     """A file system resource of a service."""
 
-    mountpoint: str
-    options: str
+    @property
+    def mountpoint(self) -> str: ...
+    @property
+    def options(self) -> str: ...

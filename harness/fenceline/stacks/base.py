@@ -137,10 +137,11 @@ def require_ability(stack: Any, ability: str) -> Any:
 class _NodeStatus(Protocol):
     """The status that a member reports. It says at least whether the stack is running there."""
 
-    running: bool
+    @property
+    def running(self) -> bool: ...
 
 
-_StatusT = TypeVar("_T", bound=_NodeStatus)
+_StatusT = TypeVar("_StatusT", bound=_NodeStatus)
 
 
 class SessionStack(ABC):

@@ -95,19 +95,25 @@ def capabilities_of(topology: Topology) -> frozenset[str]:
     if any(service.client for service in topology.services.values()):
         names.add("client")
     for name, service in topology.services.items():
-        if service.active == "one" and len(topology.preferred_nodes(name)) > 1:
-            names.add(f"failover {name}")
-        if service.daemon is not None and not is_virtual_machine(service):
-            names.add(f"process {name}")
-            if not service.daemon.kill_command:  # such an application consists of kernel threads
-                names.add(f"process {name} that a signal stops")
-        if agent_file(service) and not topology.stack.runs_everywhere:
-            names.add(f"agent {name}")
-        if service.filesystem is not None:
-            names.add(f"mount {name}")
+        names |= _service_capabilities(topology, name, service)
     return frozenset(names | {f"daemon {name}" for name in stack_daemons(topology)}
                      | {f"component {name}" for name in components(topology)}
                      | {f"packets {kind}" for kind in packet_kinds(topology)})
+
+
+def _service_capabilities(topology: Topology, name: str, service: Service) -> set[str]:
+    names = set()
+    if service.active == "one" and len(topology.preferred_nodes(name)) > 1:
+        names.add(f"failover {name}")
+    if service.daemon is not None and not is_virtual_machine(service):
+        names.add(f"process {name}")
+        if not service.daemon.kill_command:  # such an application consists of kernel threads
+            names.add(f"process {name} that a signal stops")
+    if agent_file(service) and not topology.stack.runs_everywhere:
+        names.add(f"agent {name}")
+    if service.filesystem is not None:
+        names.add(f"mount {name}")
+    return names
 
 
 def missing_capabilities_reason(topology: Topology, needed: Iterable[str]) -> str | None:

@@ -8,5 +8,7 @@ from fenceline.model.topology import Filesystem, Topology
 
 def mount_of(topology: Topology, filesystem: Filesystem) -> Mount:
     """Return the device, type and options with which ``filesystem`` is mounted."""
-    kind, disk = topology.disk_of(filesystem)
+    kind_and_disk = topology.disk_of(filesystem)
+    assert kind_and_disk is not None  # validation refuses an unknown disk
+    kind, disk = kind_and_disk
     return kind.mount(topology, filesystem, disk.name)

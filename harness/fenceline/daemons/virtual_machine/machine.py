@@ -104,20 +104,20 @@ def mac(address: IPv4Address) -> str:
 
 def domain(name: str, service: Service) -> str:
     """Return the libvirt domain XML of ``service``, with a placeholder for the node's bridge."""
-    address = service.vip.address
+    address = service.required_vip.address
     return _DOMAIN.format(name=name, uuid=uuid.uuid5(uuid.NAMESPACE_DNS, f"{name}.{address}"), mac=mac(address),
                           image=_image(name, service), host=_HOST_NAME_DISK, folder=watch.FOLDER)
 
 
 def _image(name: str, service: Service) -> str:
-    return f"{service.daemon.document_root}/{name}.img"
+    return f"{service.builtin_daemon.document_root}/{name}.img"
 
 
 def seed_machine(seed: Seed, name: str, service: Service) -> None:
     """Add to ``seed`` what runs the virtual machine of ``service``, if it is one."""
     if not is_virtual_machine(service):
         return
-    daemon, address = service.daemon, service.vip.address
+    daemon, address = service.builtin_daemon, service.required_vip.address
     seed.add(f"{_CONFIG_DIR}/program", base64.encodebytes(program()).decode())
     seed.add(f"{_CONFIG_DIR}/{name}.settings", f"{address} {daemon.port} {int(daemon.sync)}\n")
     seed.add(f"{_CONFIG_DIR}/{name}.image", _image(name, service) + "\n")

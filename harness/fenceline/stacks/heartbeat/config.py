@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from itertools import permutations
 
+from fenceline.stacks.heartbeat.settings import settings_of
 from fenceline.model.addressing import address, bmc_address, device, ping_address, service_subnet
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import BMC_USER, IPMI
@@ -21,7 +22,7 @@ _IPFAIL = "/usr/libexec/heartbeat/ipfail"
 
 def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
     """Return the text of ha.cf for ``node``. Interface names may differ between nodes."""
-    stack = topology.stack
+    stack = settings_of(topology)
     lines = [f"logfile {LOG}", f"debugfile {DEBUG_LOG}", "logfacility none",
              f"keepalive {_format_time(stack.keepalive)}", f"warntime {_format_time(stack.warntime)}",
              f"deadtime {_format_time(stack.deadtime)}", f"initdead {_format_time(stack.initdead)}"]

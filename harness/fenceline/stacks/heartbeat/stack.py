@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
+from fenceline.stacks.heartbeat.settings import settings_of
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.daemons.seeding import agent_parameters, seed_daemon
 from fenceline.guest.seed import Seed
@@ -35,7 +36,7 @@ class HeartbeatStack(SessionStack):
         """Add to ``seed`` what makes ``node`` a cluster member that starts Heartbeat at every boot."""
         topology = self.topology
         seed.add("/etc/ha.d/ha.cf", config.ha_cf(topology, node, self._bmc_password), 0o600)
-        seed.add("/etc/ha.d/authkeys", config.authkeys(topology.stack.auth, self._secret), 0o600)
+        seed.add("/etc/ha.d/authkeys", config.authkeys(settings_of(topology).auth, self._secret), 0o600)
         seed.add("/etc/ha.d/haresources", config.haresources(topology))
         # Debian's default path is one level too deep for Heartbeat's OCF wrapper.
         seed.add("/etc/sysconfig/heartbeat", "OCF_AGENTS=/usr/lib/ocf/resource.d\n")

@@ -92,4 +92,5 @@ def _is_running(status: NodeStatus, resource: Resource) -> bool:
         return str(resource.address) in status.addresses
     if resource.kind == "filesystem":
         return resource.mountpoint in status.mounts
+    assert resource.kind != "export"  # validation refuses it for this stack
     return resource.port in status.ports

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from fenceline.stacks.heartbeat.settings import HeartbeatSettings, settings_of
 from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.mistakes import Mistake
 
@@ -22,11 +23,20 @@ _RESERVED_DIRECTIVES = {
 
 def problems(topology: Topology) -> list[str]:
     """Return one message for each setting that Heartbeat cannot implement."""
-    stack = topology.stack
+    stack = settings_of(topology)
     messages = []
     if len(topology.cluster_nodes) != 2:
         messages.append(f"nodes: heartbeat's haresources are for two cluster nodes, there are "
                      f"{len(topology.cluster_nodes)}")
+    messages += _timing_problems(stack)
+    messages += [f"stack.extra.{directive}: is already set by {_RESERVED_DIRECTIVES[directive]}" for directive in stack.extra if directive in _RESERVED_DIRECTIVES]
+    if stack.media == "mcast" and not stack.mcast_group.is_multicast:
+        messages.append(f"stack.mcast_group: {stack.mcast_group} is not a multicast address")
+    return messages + _ping_problems(topology) + _service_problems(topology) + _fencing_problems(topology)
+
+
+def _timing_problems(stack: HeartbeatSettings) -> list[str]:
+    messages: list[str] = []
     for small, large in (("keepalive", "warntime"), ("warntime", "deadtime"), ("deadtime", "initdead")):
         if getattr(stack, small) >= getattr(stack, large):
             messages.append(Mistake(f"{large}-below-{small}", f"stack.{large}: {getattr(stack, large):g} s is not longer "
@@ -37,9 +47,12 @@ def problems(topology: Topology) -> list[str]:
         if seconds is not None and seconds <= 2 * stack.keepalive:
             messages.append(f"stack.{time}: {seconds:g} s is not longer than two times keepalive, {stack.keepalive:g} s: "
                          "heartbeat refuses to start")
-    messages += [f"stack.extra.{directive}: is already set by {_RESERVED_DIRECTIVES[directive]}" for directive in stack.extra if directive in _RESERVED_DIRECTIVES]
-    if stack.media == "mcast" and not stack.mcast_group.is_multicast:
-        messages.append(f"stack.mcast_group: {stack.mcast_group} is not a multicast address")
+    return messages
+
+
+def _ping_problems(topology: Topology) -> list[str]:
+    stack = settings_of(topology)
+    messages = []
     if stack.ipfail and not stack.pinged:
         messages.append("stack.ipfail: needs ping or ping_group")
     messages += [f"stack.ping_group.{name}: has no machine" for name, group in stack.ping_group.items() if not group]
@@ -51,6 +64,11 @@ def problems(topology: Topology) -> list[str]:
             messages.append(f"stack.ping: {name!r} is a member itself")
         elif ping_address(topology, name) is None:
             messages.append(f"stack.ping: {name!r} is in no network that all cluster nodes are in")
+    return messages
+
+
+def _service_problems(topology: Topology) -> list[str]:
+    messages = []
     failback = {service.domain.failback for service in topology.services.values()}
     if len(failback) > 1:
         messages.append("services: heartbeat has one auto_failback for all services; give every domain the same failback")
@@ -63,6 +81,11 @@ def problems(topology: Topology) -> list[str]:
         for index, resource in enumerate(service.group):
             if resource.kind in ("daemon", "resource") and resource.agent.startswith("systemd:"):
                 messages.append(f"{path}.group.{index}.agent: heartbeat has no class systemd; it has heartbeat, lsb, ocf")
+    return messages
+
+
+def _fencing_problems(topology: Topology) -> list[str]:
+    messages = []
     if topology.fencing.method != "none":
         if topology.fencing.action != "reboot":
             messages.append("fencing.action: heartbeat's own STONITH can only reset a node")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from fenceline.stacks.keepalived.settings import settings_of
 from fenceline.model.addressing import address, device, service_subnet
 from fenceline.model.topology import Service, Topology, VirtualServer
 
@@ -33,22 +34,22 @@ def keepalived_conf(topology: Topology, node: str) -> str:
              # The first burst may be lost while the switch starts, so repeat it a second later.
              "    vrrp_garp_master_delay 1",
              f"    vrrp_notify_fifo {RUN}/notify.fifo", f"    vrrp_notify_fifo_script {NOTIFY}",
-             *_extra_lines(topology.stack.extra.global_defs), "}"]
-    for name, script in topology.stack.track_scripts.items():
+             *_extra_lines(settings_of(topology).extra.global_defs), "}"]
+    for name, script in settings_of(topology).track_scripts.items():
         lines += [f"vrrp_script {name} {{", f'    script "{script.script}"', f"    interval {script.interval:g}",
                   f"    fall {script.fall}", f"    rise {script.rise}",
                   *([f"    weight {script.weight}"] if script.weight else []), "}"]
-    for name, members in topology.stack.sync_groups.items():
+    for name, members in settings_of(topology).sync_groups.items():
         # Without sync_group_tracking_weight, the members' track files and weights would be ignored.
         lines += [f"vrrp_sync_group {name} {{", "    group {", *(f"        {member}" for member in members), "    }",
                   "    sync_group_tracking_weight", "}"]
     for number, (name, service) in enumerate(topology.services.items()):
         lines += _checks(topology, name, service)
-        lines += _instance(topology, node, name, service, topology.stack.router_id_first + number)
+        lines += _instance(topology, node, name, service, settings_of(topology).router_id_first + number)
     for service in topology.services.values():
         if service.virtual_server:
             lines += _virtual_server(topology, service, service.virtual_server)
-    return "\n".join([*lines, *topology.stack.extra.text.splitlines()]) + "\n"
+    return "\n".join([*lines, *settings_of(topology).extra.text.splitlines()]) + "\n"
 
 
 def _extra_lines(keywords: Mapping[str, str], indent: int = 4) -> list[str]:
@@ -58,8 +59,8 @@ def _extra_lines(keywords: Mapping[str, str], indent: int = 4) -> list[str]:
 
 def priority(topology: Topology, service: str, node: str) -> int:
     """Return the VRRP priority of ``node``. The service's preferred node has the highest."""
-    if node in topology.stack.priorities:
-        return topology.stack.priorities[node]
+    if node in settings_of(topology).priorities:
+        return settings_of(topology).priorities[node]
     return _TOP_PRIORITY - _PRIORITY_STEP * topology.preferred_nodes(service).index(node)
 
 
@@ -70,17 +71,17 @@ def track_file(service: str) -> str:
 
 def _checks(topology: Topology, name: str, service: Service) -> list[str]:
     lines = [f"track_file weight-{name} {{", f"    file {track_file(name)}", "    weight 1", "}"]
-    weight = [f"    weight {topology.stack.check_weight}"] if topology.stack.check_weight else []
-    if service.daemon and topology.stack.check == "process":
+    weight = [f"    weight {settings_of(topology).check_weight}"] if settings_of(topology).check_weight else []
+    if service.daemon and settings_of(topology).check == "process":
         lines += [f"vrrp_track_process check-{name} {{", f"    process {service.daemon.name}", *weight, "}"]
     elif service.daemon:
         lines += [f"vrrp_script check-{name} {{", f'    script "/usr/bin/pgrep -x {service.daemon.name}"',
-                  f"    interval {topology.stack.check_interval:g}", "    fall 1", "    rise 1", *weight, "}"]
+                  f"    interval {settings_of(topology).check_interval:g}", "    fall 1", "    rise 1", *weight, "}"]
     return lines
 
 
 def _instance(topology: Topology, node: str, name: str, service: Service, router_id: int) -> list[str]:
-    stack = topology.stack
+    stack = settings_of(topology)
     network = topology.networks_with(stack.adverts_on)[0]
     interface = device(topology, node, topology.networks_with("service")[0])
     lines = [f"vrrp_instance {name} {{", f"    state {stack.states.get(node, 'BACKUP')}",
@@ -96,7 +97,7 @@ def _instance(topology: Topology, node: str, name: str, service: Service, router
         lines += [f"        {address(topology, peer, network)}" for peer in topology.cluster_nodes if peer != node]
         lines.append("    }")
     lines += ["    virtual_ipaddress {",
-              f"        {service.vip.address}/{service_subnet(topology).prefixlen} dev {interface}", "    }"]
+              f"        {service.required_vip.address}/{service_subnet(topology).prefixlen} dev {interface}", "    }"]
     lines += ["    track_interface {", f"        {interface}", "    }"]
     lines += ["    track_file {", f"        weight-{name}", "    }"]
     scripts = [script for script, settings in stack.track_scripts.items()
@@ -113,12 +114,12 @@ def _instance(topology: Topology, node: str, name: str, service: Service, router
 
 def _virtual_server(topology: Topology, service: Service, virtual_server: VirtualServer) -> list[str]:
     network = topology.networks_with("service")[0]
-    lines = [f"virtual_server {service.vip.address} {virtual_server.port} {{", f"    delay_loop {virtual_server.interval:g}",
+    lines = [f"virtual_server {service.required_vip.address} {virtual_server.port} {{", f"    delay_loop {virtual_server.interval:g}",
              f"    lb_algo {virtual_server.algorithm}", f"    lb_kind {virtual_server.forwarding.upper()}", "    protocol TCP",
-             *_extra_lines(topology.stack.extra.virtual_server)]
+             *_extra_lines(settings_of(topology).extra.virtual_server)]
     for name in virtual_server.real_servers:
         lines += [f"    real_server {address(topology, name, network)} {virtual_server.port} {{"]
-        lines += _extra_lines({"weight": "1"} | topology.stack.extra.real_server, 8)
+        lines += _extra_lines({"weight": "1"} | settings_of(topology).extra.real_server, 8)
         if virtual_server.check == "http":
             lines += ["        HTTP_GET {", "            url {", "                path /",
                       "                status_code 200", "            }"]
@@ -132,9 +133,9 @@ def _virtual_server(topology: Topology, service: Service, virtual_server: Virtua
 def haproxy_cfg(topology: Topology, name: str, service: Service) -> str:
     """Return the text of haproxy.cfg. HAProxy runs on every director, and serves on the one that has the VIP."""
     network = topology.networks_with("service")[0]
-    interval = round(service.daemon.monitor * 1000)
+    interval = round(service.builtin_daemon.monitor * 1000)
     servers = "".join(f"    server {server} {address(topology, server, network)}:80 check inter {interval} "
-                      "fall 1 rise 1\n" for server in service.daemon.real_servers)
+                      "fall 1 rise 1\n" for server in service.builtin_daemon.real_servers)
     return f"""\
 global
     maxconn 2000
@@ -149,7 +150,7 @@ defaults
     option redispatch 1
     option httpchk GET /
 frontend {name}
-    bind {service.vip.address}:{service.daemon.port} transparent
+    bind {service.required_vip.address}:{service.builtin_daemon.port} transparent
     default_backend {name}
 backend {name}
     balance roundrobin

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from fenceline.stacks.keepalived.settings import settings_of
 from fenceline.core.errors import UnreadableOutput
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
@@ -79,11 +80,11 @@ def cluster_state(topology: Topology, statuses: Mapping[str, DirectorStatus], se
     members = tuple(MemberState(name, name in statuses and statuses[name].running) for name in topology.cluster_nodes)
     resources, failures = [], []
     network = topology.networks_with("service")[0]
-    if topology.stack.check == "process":
+    if settings_of(topology).check == "process":
         failures += [f"the kernel of {node} sends no process events to keepalived: set check: script"
                      for node, status in statuses.items() if not status.tracks]
     for name, service in topology.services.items():
-        vip = str(service.vip.address)
+        vip = str(service.required_vip.address)
         masters = tuple(node for node, status in statuses.items() if status.running and status.vrrp.get(name) == "MASTER")
         holders = tuple(node for node, status in statuses.items() if vip in status.addresses)
         failures += [f"{name} is in the state {status.vrrp.get(name, 'unknown')} on {node}" for node, status in statuses.items()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from fenceline.stacks.keepalived.settings import settings_of
 from fenceline.model.mistakes import Mistake
 
 if TYPE_CHECKING:
@@ -16,10 +17,10 @@ def problems(topology: Topology) -> list[str]:
     messages = []
     if topology.fencing.method != "none":
         messages.append("fencing.method: keepalived has no fencing; set it to none")
-    if not topology.networks_with(topology.stack.adverts_on):
-        messages.append(f"stack.adverts_on: no network has the role {topology.stack.adverts_on}")
+    if not topology.networks_with(settings_of(topology).adverts_on):
+        messages.append(f"stack.adverts_on: no network has the role {settings_of(topology).adverts_on}")
     messages += [*_tracking_problems(topology), *_extra_problems(topology), *_priority_problems(topology)]
-    if topology.stack.router_id_first + len(topology.services) > 255:
+    if settings_of(topology).router_id_first + len(topology.services) > 255:
         messages.append("stack.router_id_first: the ids of all services must be below 256")
     for name, service in topology.services.items():
         if service.vip is None:
@@ -46,7 +47,7 @@ _RESERVED_KEYWORDS = {
 
 
 def _extra_problems(topology: Topology) -> Iterable[str]:
-    extra = topology.stack.extra
+    extra = settings_of(topology).extra
     for name in extra.services:
         if name not in topology.services:
             yield (f"stack.extra.services.{name}: there is no service {name!r}; there are "
@@ -58,7 +59,7 @@ def _extra_problems(topology: Topology) -> Iterable[str]:
 
 
 def _priority_problems(topology: Topology) -> Iterable[str]:
-    stack, nodes = topology.stack, topology.cluster_nodes
+    stack, nodes = settings_of(topology), topology.cluster_nodes
     for field in ("priorities", "states"):
         yield from (f"stack.{field}.{name}: there is no cluster node {name!r}; there are {', '.join(nodes)}"
                     for name in getattr(stack, field) if name not in nodes)
@@ -79,7 +80,7 @@ def _priority_problems(topology: Topology) -> Iterable[str]:
 
 
 def _tracking_problems(topology: Topology) -> list[str]:
-    stack = topology.stack
+    stack = settings_of(topology)
     messages = [f"stack.track_scripts.{name}.services: there is no service {service!r}"
              for name, script in stack.track_scripts.items() for service in script.services
              if service not in topology.services]

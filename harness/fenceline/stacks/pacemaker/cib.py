@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.daemons import declared
 from fenceline.daemons.seeding import EXPORT_AGENT, agent_parameters, export_parameters
 from fenceline.model.addressing import service_subnet
@@ -79,17 +80,17 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
             dlm.add_constraints(constraints, resource_of(topology, name))
         constraints.extend(service_constraints(topology, name))
         if is_virtual_machine(service):
-            constraints.extend(migration_orders(topology, name, resource_name(name, service.daemon, service.group)))
+            constraints.extend(migration_orders(topology, name, resource_name(name, service.builtin_daemon, service.group)))
     add_ping(resources, constraints, topology)
     add_levels(configuration, topology)
     defaults = ET.SubElement(configuration, "rsc_defaults")
-    meta = {"resource-stickiness": str(topology.stack.resource_stickiness)}
-    if topology.stack.migration_threshold:
-        meta["migration-threshold"] = str(topology.stack.migration_threshold)
-    add_attributes(defaults, "meta_attributes", "rsc-options", meta | topology.stack.resource_defaults)
-    if topology.stack.operation_defaults:
+    meta = {"resource-stickiness": str(settings_of(topology).resource_stickiness)}
+    if settings_of(topology).migration_threshold:
+        meta["migration-threshold"] = str(settings_of(topology).migration_threshold)
+    add_attributes(defaults, "meta_attributes", "rsc-options", meta | settings_of(topology).resource_defaults)
+    if settings_of(topology).operation_defaults:
         add_attributes(ET.SubElement(configuration, "op_defaults"), "meta_attributes", "op-options",
-                   topology.stack.operation_defaults)
+                   settings_of(topology).operation_defaults)
     ET.SubElement(cib, "status")
     ET.indent(cib)
     return '<?xml version="1.0"?>\n' + ET.tostring(cib, encoding="unicode") + "\n"
@@ -97,10 +98,10 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
 
 def cluster_properties(topology: Topology) -> dict[str, str]:
     """Return the cluster properties (cib-bootstrap-options) for ``topology``."""
-    stack, fencing = topology.stack, topology.fencing
+    stack, fencing = settings_of(topology), topology.fencing
     # With diskless SBD, a lost node counts as fenced after this time, because its watchdog must have fired.
-    watchdog = {"stonith-watchdog-timeout": format_duration(fencing.sbd.message_wait)} if (
-        fencing.method == "sbd" and not fencing.sbd.luns) else {}
+    watchdog = {"stonith-watchdog-timeout": format_duration(fencing.required_sbd.message_wait)} if (
+        fencing.method == "sbd" and not fencing.required_sbd.luns) else {}
     priority = {"priority-fencing-delay": format_duration(fencing.priority_delay)} if fencing.priority_delay else {}
     return {
         **watchdog, **priority,
@@ -171,8 +172,8 @@ def _add_group_member(group: ET.Element, topology: Topology, name: str, service:
         parameters = declared.prepare_parameters(name, service, resource)
         prepare_operations = _add_primitive(group, f"{identity}-prepare", declared.PREPARE_AGENT, parameters, 10)
         override_operations(prepare_operations, f"{identity}-prepare", {"start": {"timeout": f"{PREPARE_TIMEOUT:g}s"}})
-    has_agent = isinstance(resource, (Daemon, AgentResource))
-    agent = resource.agent if has_agent else _AGENT_BY_TYPE[type(resource)]
+    assert resource.kind != "virtual-server"  # validation refuses it for this stack
+    agent = resource.agent if isinstance(resource, (Daemon, AgentResource)) else _AGENT_BY_TYPE[type(resource)]
     depth = resource.monitor_depth if isinstance(resource, Filesystem) else 0
     # Init scripts and systemd units have no parameters.
     parameters = _parameters(topology, name, resource) if agent.startswith("ocf:") else {}
@@ -180,7 +181,7 @@ def _add_group_member(group: ET.Element, topology: Topology, name: str, service:
     # A node that lost a cluster file system can neither unmount nor remount it without a reboot.
     is_shared = isinstance(resource, Filesystem) and resource.mountpoint in topology.cluster_mountpoints
     for op in operations:
-        op.attrib.update(on_fail(service.recovery, op.get("name")))
+        op.attrib.update(on_fail(service.recovery, op.attrib["name"]))
         if is_shared and op.get("name") == "monitor":
             op.set("on-fail", "fence")
     override_operations(operations, identity, resource.extra.operations)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.model.addressing import address, management_address
 from fenceline.model.topology import Topology
 
@@ -15,7 +16,7 @@ def node_id(topology: Topology, node: str) -> int:
 
 def corosync_conf(topology: Topology) -> str:
     """Return the text of corosync.conf, which is the same on all nodes."""
-    stack = topology.stack
+    stack = settings_of(topology)
     links = topology.networks_with("heartbeat")
     lines = ["totem {", "    version: 2", f"    cluster_name: {topology.name}", "    transport: knet",
              f"    token: {stack.token * 1000:.0f}",
@@ -61,6 +62,7 @@ def _quorum_lines(topology: Topology) -> list[str]:
             lines += ["    last_man_standing: 1",
                       f"    last_man_standing_window: {quorum.last_man_standing_window * 1000:.0f}"]
         return lines
+    assert quorum.device is not None  # validation requires it for this policy
     lines += ["    device {", "        model: net", f"        votes: {topology.device_votes}",
               f"        timeout: {quorum.device_timeout * 1000:.0f}",
               f"        sync_timeout: {quorum.sync_timeout * 1000:.0f}", "        net {",

@@ -52,7 +52,7 @@ def parse(seen_by: str, xml: str) -> ClusterState:
         resources=tuple(resources),
         # crm_mon escapes the reason twice
         failures=tuple(f"{failure.get('op_key', '?')} on {failure.get('node', '?')}: {failure.get('exitstatus', '?')}"
-                       f"{': ' + unescape(failure.get('exitreason')) if failure.get('exitreason') else ''}"
+                       f"{': ' + unescape(failure.attrib['exitreason']) if failure.get('exitreason') else ''}"
                        for failure in root.findall("failures/failure")),
         fencing=tuple({key: event.get(key, "") for key in
                        ("action", "target", "client", "origin", "status", "delegate", "completed")}

@@ -13,6 +13,7 @@ import dataclasses
 import re
 from pathlib import Path
 
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
 from fenceline.guest.seed import Seed
@@ -26,13 +27,19 @@ CIB, COROSYNC, FILES, SETUP = "cib.xml", "corosync.conf", "files", "setup.sh"
 _PLACEHOLDER = re.compile(r"@(bmc-user|bmc-password|(?:bmc|management|pdu) [A-Za-z0-9-]+)@")
 
 
+def _folder(topology: Topology) -> Path:
+    folder = settings_of(topology).config
+    assert folder is not None, "stack.config is not set"
+    return Path(folder)
+
+
 def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
     """Return the file ``name`` of the folder with its placeholders filled in, or None if it does not exist.
 
     Raises:
         FencelineError: If the file is a symbolic link that leads out of the folder, or is not text.
     """
-    path = confined(Path(topology.stack.config), name)
+    path = confined(_folder(topology), name)
     if not path.is_file():
         return None
     try:
@@ -43,11 +50,13 @@ def read_file(topology: Topology, name: str, bmc_password: str) -> str | None:
 
 def seed_files(topology: Topology, seed: Seed, bmc_password: str) -> None:
     """Add the contents of ``files/`` to ``seed``, and run ``setup.sh`` at boot."""
-    root = confined(Path(topology.stack.config), FILES)
+    root = confined(_folder(topology), FILES)
     for path in sorted(root.rglob("*")) if root.is_dir() else ():
         if path.is_file():
             name = path.relative_to(root)
-            seed.add(f"/{name}", read_file(topology, f"{FILES}/{name}", bmc_password), path.stat().st_mode & 0o777)
+            text = read_file(topology, f"{FILES}/{name}", bmc_password)
+            assert text is not None
+            seed.add(f"/{name}", text, path.stat().st_mode & 0o777)
     script = read_file(topology, SETUP, bmc_password)
     if script is not None:
         seed.add("/etc/fenceline/own-setup.sh", script, 0o755)
@@ -71,12 +80,12 @@ def _fill_placeholders(topology: Topology, template: str, bmc_password: str) -> 
 
 def resource_id(topology: Topology, service: str) -> str:
     """Return the CIB id of ``service``."""
-    return topology.stack.ids.get(service, service)
+    return settings_of(topology).ids.get(service, service)
 
 
 def with_service_names(topology: Topology, state: ClusterState) -> ClusterState:
     """Return ``state`` with the CIB ids replaced by the topology's service names."""
-    names = {cib_id: service for service, cib_id in topology.stack.ids.items()}
+    names = {cib_id: service for service, cib_id in settings_of(topology).ids.items()}
     if not names:
         return state
     return dataclasses.replace(state, resources=tuple(

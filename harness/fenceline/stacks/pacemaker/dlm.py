@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.guest.seed import Seed
 from fenceline.model.managed_resources import AgentOperation, ManagedResource
 from fenceline.model.storage import storage_kinds_in
@@ -42,7 +43,7 @@ def add_constraints(constraints: ET.Element, resource: str) -> None:
 
 def seed_lock_manager(topology: Topology, seed: Seed) -> None:
     """Add dlm.conf to ``seed`` and load the kernel modules. The guests have no udev to load them."""
-    settings = topology.stack.dlm
+    settings = settings_of(topology).dlm
     seed.add("/etc/dlm/dlm.conf", f"post_join_delay={settings.post_join_delay:.0f}\n"
                                   f"enable_fencing={int(settings.fencing)}\n")
     fstypes = {topology.filesystem_type(resource) for service in topology.services.values() for resource in service.group

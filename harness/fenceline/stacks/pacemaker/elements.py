@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from xml.etree import ElementTree as ET
+from typing import TypeVar
 
 from fenceline.model.managed_resources import ManagedResource
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
+
+_OperationT = TypeVar("_OperationT", bound=str)
 
 
 def add_attributes(parent: ET.Element, tag: str, identity: str, pairs: Mapping[str, str]) -> None:
@@ -24,13 +27,12 @@ def add_operation(operations: ET.Element, resource: str, name: str, interval: fl
     identity = f"{resource}-{name}-{format_duration(interval)}"
     settings = {"id": identity, "name": name, "interval": format_duration(interval), "timeout": f"{timeout:g}s",
                 "role": role, "on-fail": on_fail}
-    settings = {key: value for key, value in settings.items() if value is not None}
-    element = ET.SubElement(operations, "op", settings)
+    element = ET.SubElement(operations, "op", {key: value for key, value in settings.items() if value is not None})
     if depth:
         add_attributes(element, "instance_attributes", f"{identity}-depth", {"OCF_CHECK_LEVEL": str(depth)})
 
 
-def override_operations(operations: ET.Element, resource: str, overrides: Mapping[str, Mapping[str, str]]) -> None:
+def override_operations(operations: ET.Element, resource: str, overrides: Mapping[_OperationT, Mapping[str, str]]) -> None:
     """Apply ``overrides``, {operation: {attribute: value}}, to the operations of ``resource``. Create missing ones."""
     for name, settings in overrides.items():
         matching = [op for op in operations if op.get("name") == name]

@@ -33,7 +33,7 @@ def add_devices(resources: ET.Element, constraints: ET.Element, topology: Topolo
             add_location(constraints, name, node, "-INFINITY")
             if len(topology.cluster_nodes) > _MAX_MEMBERS_FOR_PROBES:
                 _disable_probes(constraints, name)
-    if SBD in fencing.devices and fencing.sbd.luns:
+    if SBD in fencing.devices and fencing.required_sbd.luns:
         _add_device(resources, topology, _SBD_DEVICE, "external/sbd",
                 {"sbd_device": sbd.devices(topology), **_shared_device_parameters(topology, SBD)})
     if SCSI in fencing.devices:

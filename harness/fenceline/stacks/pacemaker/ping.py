@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.model.addressing import ping_address
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
@@ -15,7 +16,7 @@ _ATTRIBUTE = "pingd"  # the agent's default
 
 def add_ping(resources: ET.Element, constraints: ET.Element, topology: Topology) -> None:
     """Add the ping clone and a rule for each service that uses it, if the topology has ``stack.ping``."""
-    ping = topology.stack.ping
+    ping = settings_of(topology).ping
     if ping is None:
         return
     primitive = ET.SubElement(add_clone(resources, NAME), "primitive", {
@@ -33,7 +34,7 @@ def add_ping(resources: ET.Element, constraints: ET.Element, topology: Topology)
 
 
 def _add_rule(constraints: ET.Element, service: str, resource: str, topology: Topology) -> None:
-    ping, identity = topology.stack.ping, f"{service}-by-{NAME}"
+    ping, identity = settings_of(topology).ping, f"{service}-by-{NAME}"
     constraint = ET.SubElement(constraints, "rsc_location", {"id": identity, "rsc": resource})
     if ping.rule == "prefer":
         rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score-attribute": _ATTRIBUTE})

@@ -14,7 +14,7 @@ UNIT = "/usr/lib/systemd/system/sbd.service"
 
 def devices(topology: Topology) -> str:
     """Return the paths of the SBD disks on a member, separated by semicolons as sbd expects."""
-    return ";".join(scsi_storage_kind().device(topology, lun) for lun in topology.fencing.sbd.luns)
+    return ";".join(scsi_storage_kind().device(topology, lun) for lun in topology.fencing.required_sbd.luns)
 
 
 # sbd gives up if it is not healthy within the watchdog timeout, which happens on an overloaded host. Try three times.
@@ -25,7 +25,7 @@ case $(systemctl is-active sbd.service) in active) break 2;; failed) break;; esa
 
 def seed_member(topology: Topology, node: str, seed: Seed) -> None:
     """Add the SBD configuration to ``seed``. Corosync starts late, because sbd starts with it and needs its disks."""
-    sbd = topology.fencing.sbd
+    sbd = topology.fencing.required_sbd
     delay = f"{sbd.delay_start:.0f}" if sbd.delay_start else "no"
     seed.add("/etc/default/sbd", "\n".join([
         *([f'SBD_DEVICE="{devices(topology)}"'] if sbd.luns else []),
@@ -50,7 +50,7 @@ def seed_member(topology: Topology, node: str, seed: Seed) -> None:
 
 def seed_storage(topology: Topology, seed: Seed) -> None:
     """Add the commands that initialize the SBD disks, once, to the seed of the storage machine."""
-    sbd = topology.fencing.sbd
+    sbd = topology.fencing.required_sbd
     for lun in sbd.luns:
         disk = scsi_storage_kind().backing(topology, lun)
         seed.setup.append(f"sbd -d {disk} dump >/dev/null 2>&1 || sbd -d {disk} -1 {sbd.watchdog_timeout:.0f} "

@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Callable, Mapping
 from xml.etree import ElementTree as ET
 
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.errors import CommandFailed, FencelineError, UnreadableOutput
 from fenceline.daemons.seeding import seed_daemon
@@ -65,7 +66,7 @@ class PacemakerStack(SessionStack):
 
     def seed_member(self, node: str, seed: Seed) -> None:
         """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
-        custom_conf = custom_config.read_file(self.topology, custom_config.COROSYNC, self._bmc_password) if self.topology.stack.config else None
+        custom_conf = custom_config.read_file(self.topology, custom_config.COROSYNC, self._bmc_password) if settings_of(self.topology).config else None
         conf = custom_conf or corosync_conf(self.topology)
         seed.add("/etc/corosync/corosync.conf", conf)
         seed.add("/etc/corosync/authkey", self._authkey, 0o400)
@@ -76,7 +77,7 @@ class PacemakerStack(SessionStack):
             seed.setup += [f"mkdir -p {resource.mountpoint}" for resource in service.group if resource.kind == "filesystem"]
         if self.topology.cluster_mountpoints:
             dlm.seed_lock_manager(self.topology, seed)
-        if self.topology.stack.config:
+        if settings_of(self.topology).config:
             custom_config.seed_files(self.topology, seed, self._bmc_password)
         # Install the CIB only if there is none, so that a rebooted node keeps the cluster's later changes.
         seed.setup += ["mkdir -p /var/log/corosync /var/log/pacemaker /var/lib/nginx /var/log/nginx",
@@ -104,11 +105,11 @@ class PacemakerStack(SessionStack):
         Raises:
             FencelineError: If ``stack.config`` has no cib.xml.
         """
-        if not self.topology.stack.config:
+        if not settings_of(self.topology).config:
             return cib_xml(self.topology, self._bmc_password)
         xml = custom_config.read_file(self.topology, custom_config.CIB, self._bmc_password)
         if xml is None:
-            raise FencelineError(f"there is no {custom_config.CIB} in {self.topology.stack.config}, which stack.config names")
+            raise FencelineError(f"there is no {custom_config.CIB} in {settings_of(self.topology).config}, which stack.config names")
         return xml
 
     def seed_helper(self, node: str, seed: Seed) -> None:

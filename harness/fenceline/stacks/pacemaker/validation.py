@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.mistakes import Mistake
 
@@ -71,7 +72,7 @@ def _vote_problems(topology: Topology) -> Iterable[str]:
 
 
 def _ping_problems(topology: Topology) -> Iterable[str]:
-    ping, path = topology.stack.ping, "stack.ping"
+    ping, path = settings_of(topology).ping, "stack.ping"
     if ping is None:
         return
     for name in ping.hosts:
@@ -94,7 +95,7 @@ def _custom_config_problems(topology: Topology) -> list[str]:
 
     The existence of the ``stack.config`` folder is not checked, because a saved run is judged without it.
     """
-    stack = topology.stack
+    stack = settings_of(topology)
     if stack.config is None:
         return ["stack.ids: have no meaning without stack.config"] if stack.ids else []
     return [f"stack.ids.{name}: there is no service {name!r}" for name in stack.ids if name not in topology.services]

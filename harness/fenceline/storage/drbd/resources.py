@@ -140,6 +140,7 @@ def _mkfs_commands(topology: Topology, drbd: Drbd, runs_mkfs: bool) -> list[str]
 
     The first node runs mkfs as primary. The other node stays connected and receives every block.
     """
+    assert drbd.filesystem is not None
     # Name the type, because blkid would also recognize the DRBD metadata at the end of the disk.
     has_filesystem = f"blkid -p -n {drbd.filesystem} {backing_disk(drbd.name)} >/dev/null"
     connected = f'[ "$(drbdadm cstate {drbd.name})" = Connected ]'

@@ -1,5 +1,8 @@
 """The ``StorageKind`` for iSCSI."""
 
+# StorageKind cannot import Topology, so it declares protocols for the arguments that these methods name precisely.
+# mypy: disable-error-code="override"
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -91,6 +94,7 @@ class IscsiKind(StorageKind):
     def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
         from fenceline.storage.iscsi.clustered_lvm import volume_path
         lun = self.lun(topology, name)
+        assert lun.filesystem is not None  # validation refuses to mount a LUN without one
         return Mount(volume_path(name) if lun.clustered_lvm else self.device(topology, name), lun.filesystem,
                      part.options)
 

@@ -1,5 +1,8 @@
 """The ``StorageKind`` for NFS."""
 
+# StorageKind cannot import Topology, so it declares protocols for the arguments that these methods name precisely.
+# mypy: disable-error-code="override"
+
 from __future__ import annotations
 
 from collections.abc import Iterable
