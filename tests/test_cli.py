@@ -364,7 +364,7 @@ def test_every_fault_is_listed_and_each_of_its_parameters_explained(capsys):
 def test_faults_are_described_in_full_sentences_and_can_be_filtered(capsys):
     assert main(["fault", "list", "cut-one"]) == 0
     output = capsys.readouterr().out
-    assert output.splitlines()[2].endswith("the last one first.") and "power-off" not in output
+    assert output.splitlines()[1].endswith("one node every INTERVAL.") and "power-off" not in output
     for cls in FAULTS.values():
         lines = [line for line in fault_commands.describe(cls)[1:] if not line.startswith("      ")]
         assert lines[-1].endswith("."), lines

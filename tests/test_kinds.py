@@ -194,7 +194,7 @@ STORAGE_ALLOWED = {
 
 def storage_references(text: str, kind: str) -> list[str]:
     """Return the places where ``text`` names the storage ``kind`` or imports from its folder."""
-    return re.findall(rf'''\.storage\.{kind}\b|kind (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|STORAGE\[["']{kind}''', text)
+    return re.findall(rf'''(?<!faults)\.storage\.{kind}\b|kind (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|STORAGE\[["']{kind}''', text)
 
 
 @pytest.mark.parametrize("kind", STORAGE)

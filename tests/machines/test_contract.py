@@ -114,7 +114,7 @@ QEMU_CODE = bytes.fromhex(
 QEMU_KERNEL = bytes(0x1f1) + b"\x01" + bytes(12) + b"\x55\xaa" + QEMU_CODE.ljust(512, b"\0") + bytes(4096)
 
 
-class SimulatedClock:
+class World:
     """One machine, its events and its guest's output, on ``clock``. ``has_guest`` is false if it runs no guest."""
 
     def __init__(self, has_guest: bool, clock=HOST_CLOCK) -> None:
@@ -244,7 +244,7 @@ def virtual_world():
     clock = VirtualClock(seed=5)
     fabric = VirtualFabric(clock, load_topology("web-iscsi"), seed=5)
     journal = Journal(folder / "journal.jsonl")
-    made = SimulatedClock(True, clock)
+    made = World(True, clock)
     try:
         (folder / "rootfs.ext4").write_bytes(bytes(2**20))
         kernel = script(folder / "linux", VIRTUAL_KERNEL)
@@ -267,7 +267,7 @@ def world(request, tmp_path):
         yield made
         made.leave()
         return
-    made = SimulatedClock(request.param != "fake")
+    made = World(request.param != "fake")
     if request.param == "fake":
         log = EventLog()
         log.listeners.append(lambda event: made.listen(event.node, event.kind, event.t_ns, event.data))

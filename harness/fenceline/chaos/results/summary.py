@@ -28,7 +28,7 @@ class Finding:
         first: The name of the first campaign that had this finding.
         last: The name of the latest.
         campaign_count: How many campaigns had it.
-        confirmation: How often it was reproduced, as text such as "uml: 1 of 2".
+        confirmation: How often it was reproduced, as text such as "DRIVER: 1 of 2".
     """
 
     topology: str
