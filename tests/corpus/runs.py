@@ -55,13 +55,13 @@ def trace_hash(event_log: str) -> str:
 
 
 def judged(archive: Path) -> str:
-    """Judge a run, and return one line: the verdict, the checks that did not pass, and each outage."""
+    """Judge a run, and return one line: the verdict, the checks that found something, and each outage."""
     with tempfile.TemporaryDirectory() as folder:
         for name, text in unpack(archive).items():
             Path(folder, name).write_text(text)
         judgement = judge_folder(folder)
-    passed = [result.check for result in judgement.results if result.verdict is Verdict.PASS]
-    others = sorted(f"{result.check}: {result.verdict}" + (f" at {result.at_ns} ns" if result.at_ns else "")
-                    for result in judgement.results if result.verdict is not Verdict.PASS)
+    # An expected violation is a PASS that has a time.
+    notable = sorted(f"{result.check}: {result.verdict}" + (f" at {result.at_ns} ns" if result.at_ns else "")
+                     for result in judgement.results if result.verdict is not Verdict.PASS or result.at_ns)
     outages = [f"{outage.service} down {outage.seconds:.3f} s" for outage in judgement.outages]
-    return "; ".join([str(judgement.verdict), f"{len(passed)} checks passed", *others, *outages])
+    return "; ".join([str(judgement.verdict), f"{len(judgement.results)} checks", *notable, *outages])
