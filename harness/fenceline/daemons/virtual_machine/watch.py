@@ -1,8 +1,8 @@
-"""Tells the agent whether this node runs a virtual machine: while its processors run, not while QEMU only waits for one
-that is on its way, or has sent it.
+"""Reports to the guest agent whether this node runs a virtual machine.
 
-Comes with the seed beside agent.py, only where the topology has some; standard library only. QEMU pushes each change by
-its monitor, a socket in ``FOLDER``.
+A machine counts as running only while its CPUs run, not while QEMU waits for an incoming migration or has completed an
+outgoing one. QEMU pushes each change through its QMP socket in ``FOLDER``. The seed installs this module next to
+agent.py, so it may use only the standard library.
 """
 
 import json
@@ -11,40 +11,40 @@ import threading
 import time
 
 FOLDER = "/run/fenceline-machines"
-_PAUSE = 0.02  # s until a QEMU that was not there is looked for again: no longer than what is pushed may take
-_ASK = b'{"execute": "qmp_capabilities"}\n{"execute": "query-status"}\n'
+_PAUSE = 0.02  # seconds between connection attempts; no longer than the latency of a pushed change
+_STATUS_QUERY = b'{"execute": "qmp_capabilities"}\n{"execute": "query-status"}\n'
 
 
 def parse(line):
-    """Whether the machine runs, by a ``line`` of QEMU's monitor; None where it says nothing of that."""
-    said = json.loads(line)
-    if said.get("event") in ("RESUME", "STOP", "SHUTDOWN"):
-        return said["event"] == "RESUME"
-    told = said.get("return")
-    return told.get("running") if isinstance(told, dict) else None
+    """Return whether the QMP message ``line`` says that the machine runs, or None if it does not say."""
+    message = json.loads(line)
+    if message.get("event") in ("RESUME", "STOP", "SHUTDOWN"):
+        return message["event"] == "RESUME"
+    result = message.get("return")
+    return result.get("running") if isinstance(result, dict) else None
 
 
 class MachineWatch(threading.Thread):
-    """Calls ``tell`` with whether ``name`` runs here, each time that it changes."""
+    """Calls ``report`` with whether the machine ``name`` runs on this node, whenever that changes."""
 
-    def __init__(self, name, tell, folder=FOLDER):
+    def __init__(self, name, report, folder=FOLDER):
         super().__init__(daemon=True)
-        self._path, self._tell, self._runs = f"{folder}/{name}", tell, False
+        self._path, self._report, self._runs = f"{folder}/{name}", report, False
 
     def run(self):
         while True:
             try:
                 with socket.socket(socket.AF_UNIX) as monitor:
                     monitor.connect(self._path)
-                    monitor.sendall(_ASK)
+                    monitor.sendall(_STATUS_QUERY)
                     for line in monitor.makefile("rb"):
                         self._take(parse(line))
             except (OSError, ValueError):
-                pass  # it is not there, or has just ended
+                pass  # QEMU is not running, or has just exited
             self._take(False)
             time.sleep(_PAUSE)
 
     def _take(self, runs):
         if runs is not None and runs != self._runs:
             self._runs = runs
-            self._tell(runs)
+            self._report(runs)

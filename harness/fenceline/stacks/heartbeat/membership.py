@@ -1,6 +1,6 @@
-"""A watch that tells the agent who is a member: Heartbeat pushes nothing itself.
+"""Polls Heartbeat's membership for the guest agent, because Heartbeat pushes no notifications.
 
-Runs in the guests, beside agent.py; standard library only.
+This module runs in the guests next to agent.py, so it may use only the standard library.
 """
 
 import contextlib
@@ -18,8 +18,10 @@ _HEARTBEAT_END = re.compile(r"Heartbeat shutdown complete|Emergency Shutdown")
 
 
 def heartbeat_line(line):
-    """What a line of ha-log says of membership: (node, status), node "" for this one; ("", "init") when heartbeat
-    begins and ("", "gone") when it ends; None for other lines."""
+    """Parse a line of ha-log into (node, status), or return None if it is not about membership.
+
+    The node is "" for the local node. The status is "init" when Heartbeat starts and "gone" when it exits.
+    """
     if _HEARTBEAT_START.search(line):
         return "", "init"
     if _HEARTBEAT_END.search(line):
@@ -37,14 +39,16 @@ def heartbeat_line(line):
 
 
 class HeartbeatWatch(threading.Thread):
-    """Heartbeat's members, from its log and its pid file: it logs every change at once, and asking it by
-    ``cl_status`` costs a process each time. Heartbeat has no quorum: one that runs is "quorate"."""
+    """Reads the members from Heartbeat's log and PID file, because each ``cl_status`` call would cost a process.
 
-    def __init__(self, config, tell, log="/var/log/ha-log", pid="/run/heartbeat.pid"):
+    Heartbeat has no quorum, so a running Heartbeat counts as quorate.
+    """
+
+    def __init__(self, config, report, log="/var/log/ha-log", pid="/run/heartbeat.pid"):
         super().__init__(daemon=True)
-        self._own, self._nodes = config["self"], set(config["nodes"])
-        self._tell, self._log, self._pid = tell, log, pid
-        self._status, self._place, self._rest = {}, 0, ""
+        self._node, self._nodes = config["self"], set(config["nodes"])
+        self._report, self._log, self._pid = report, log, pid
+        self._status, self._offset, self._rest = {}, 0, ""
         self._alive = False
 
     def run(self):
@@ -53,29 +57,29 @@ class HeartbeatWatch(threading.Thread):
             time.sleep(POLL)
 
     def look(self):
-        """Reads what is new and tells what follows from it."""
+        """Read the new log lines and report the resulting state."""
         alive = is_process(self._pid)
         if self._alive and not alive:
             self._status = {}
         self._alive = alive
         for line in self._new_lines():
-            found = heartbeat_line(line)
-            if found == ("", "init"):
+            change = heartbeat_line(line)
+            if change == ("", "init"):
                 self._status = {}
-            if found:
-                self._status[found[0] or self._own] = found[1]
-        here = alive and self._status.get(self._own) in ("up", "active")
+            if change:
+                self._status[change[0] or self._node] = change[1]
+        is_up = alive and self._status.get(self._node) in ("up", "active")
         members = [name for name in sorted(self._nodes) if self._status.get(name) in ("up", "active")]
-        self._tell({"quorate": here, "members": members if here else []}, None)
+        self._report({"quorate": is_up, "members": members if is_up else []}, None)
 
     def _new_lines(self):
         try:
             with open(self._log, errors="replace") as file:
-                if os.fstat(file.fileno()).st_size < self._place:
-                    self._place, self._rest = 0, ""
-                file.seek(self._place)
+                if os.fstat(file.fileno()).st_size < self._offset:
+                    self._offset, self._rest = 0, ""
+                file.seek(self._offset)
                 text = file.read()
-                self._place = file.tell()
+                self._offset = file.tell()
         except OSError:
             return []
         *lines, self._rest = (self._rest + text).split("\n")
@@ -83,12 +87,12 @@ class HeartbeatWatch(threading.Thread):
 
 
 def is_process(path):
-    """Whether the process of the pid file ``path`` is there."""
+    """Return whether the process in the PID file ``path`` exists."""
     with contextlib.suppress(OSError, ValueError), open(path) as file:
         return os.path.exists(f"/proc/{int(file.read().strip())}")
     return False
 
 
-def watch(config, tell):
-    """The watch, which calls ``tell(state, problem)``."""
-    return HeartbeatWatch(config, tell)
+def watch(config, report):
+    """Return the watch thread, which calls ``report(state, problem)``."""
+    return HeartbeatWatch(config, report)

@@ -1,6 +1,6 @@
-"""A watch that tells the agent whether keepalived runs: it pushes nothing itself.
+"""Polls keepalived's state for the guest agent, because keepalived pushes no notifications.
 
-Runs in the guests, beside agent.py; standard library only.
+This module runs in the guests next to agent.py, so it may use only the standard library.
 """
 
 import contextlib
@@ -12,13 +12,15 @@ POLL = 0.100  # s
 
 
 class KeepalivedWatch(threading.Thread):
-    """Whether keepalived runs, and every instance of its has found its place: its notify script writes states. VRRP
-    knows no members: a node counts itself only."""
+    """Reports whether keepalived runs and all its instances are MASTER or BACKUP, as its notify script records.
 
-    def __init__(self, config, tell, folder="/run/fenceline", pid="/run/keepalived.pid"):
+    VRRP has no membership, so a node lists only itself.
+    """
+
+    def __init__(self, config, report, folder="/run/fenceline", pid="/run/keepalived.pid"):
         super().__init__(daemon=True)
-        self._own, self._instances = config["self"], config["instances"]
-        self._tell, self._folder, self._pid = tell, folder, pid
+        self._node, self._instances = config["self"], config["instances"]
+        self._report, self._folder, self._pid = report, folder, pid
 
     def run(self):
         while True:
@@ -26,10 +28,10 @@ class KeepalivedWatch(threading.Thread):
             time.sleep(POLL)
 
     def look(self):
-        """Tells what is the case now."""
-        here = is_process(self._pid) and all(
+        """Report the current state."""
+        is_up = is_process(self._pid) and all(
             self._state(name) in ("MASTER", "BACKUP") for name in self._instances)
-        self._tell({"quorate": here, "members": [self._own] if here else []}, None)
+        self._report({"quorate": is_up, "members": [self._node] if is_up else []}, None)
 
     def _state(self, name):
         with contextlib.suppress(OSError), open(f"{self._folder}/vrrp-{name}") as file:
@@ -38,12 +40,12 @@ class KeepalivedWatch(threading.Thread):
 
 
 def is_process(path):
-    """Whether the process of the pid file ``path`` is there."""
+    """Return whether the process in the PID file ``path`` exists."""
     with contextlib.suppress(OSError, ValueError), open(path) as file:
         return os.path.exists(f"/proc/{int(file.read().strip())}")
     return False
 
 
-def watch(config, tell):
-    """The watch, which calls ``tell(state, problem)``."""
-    return KeepalivedWatch(config, tell)
+def watch(config, report):
+    """Return the watch thread, which calls ``report(state, problem)``."""
+    return KeepalivedWatch(config, report)

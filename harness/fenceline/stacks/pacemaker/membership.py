@@ -1,6 +1,6 @@
-"""A watch that tells the agent who is a member, and whether they have quorum: Corosync's own notifications.
+"""Reports Corosync's membership and quorum to the guest agent.
 
-Runs in the guests, beside agent.py; standard library only.
+This module runs in the guests next to agent.py, so it may use only the standard library.
 """
 
 import ctypes
@@ -10,31 +10,31 @@ import time
 
 
 def parse_members(text):
-    """{nodeid: name} of the nodelist in corosync.conf's ``text``."""
-    found = {}
+    """Return {nodeid: name} from the nodelist in the corosync.conf ``text``."""
+    names_by_id = {}
     for block in re.findall(r"^\s*node\s*\{(.*?)\}", text, re.MULTILINE | re.DOTALL):
         values = dict(re.findall(r"^\s*(\w+)\s*:\s*(\S+)", block, re.MULTILINE))
         if values.get("nodeid", "").isdigit():
             name = values.get("name") or values.get("ring0_addr")
             if name:
-                found[int(values["nodeid"])] = name
-    return found
+                names_by_id[int(values["nodeid"])] = name
+    return names_by_id
 
 
 class CorosyncWatch(threading.Thread):
-    """Corosync's own notifications, by its client library.
+    """Receives Corosync's quorum notifications through libquorum, in a thread because the library blocks.
 
-    Not by ``corosync-quorumtool -m``: that keeps back what it writes to a pipe until 4 kB are together, and
-    after each notification it waits for a second one, of votequorum, before it says anything. In a thread, as
-    the library blocks while corosync does."""
+    ``corosync-quorumtool -m`` is unsuitable: it buffers 4 kB when it writes to a pipe, and after each notification it
+    waits for a second one from votequorum.
+    """
 
     CURRENT_AND_CHANGES, BLOCKING, OK = 3, 3, 1
     NOTIFY = ctypes.CFUNCTYPE(None, ctypes.c_uint64, ctypes.c_uint32, ctypes.c_uint64, ctypes.c_uint32,
                               ctypes.POINTER(ctypes.c_uint32))
 
-    def __init__(self, tell, conf="/etc/corosync/corosync.conf"):
+    def __init__(self, report, conf="/etc/corosync/corosync.conf"):
         super().__init__(daemon=True)
-        self._tell, self._conf = tell, conf
+        self._report, self._conf = report, conf
 
     def run(self):
         pause = 0.1
@@ -43,14 +43,14 @@ class CorosyncWatch(threading.Thread):
                 if self._follow():
                     pause = 0.1
             except OSError as error:  # the library is not installed
-                self._tell({"quorate": False, "members": []}, str(error))
+                self._report({"quorate": False, "members": []}, str(error))
                 return
-            self._tell({"quorate": False, "members": []}, None)
+            self._report({"quorate": False, "members": []}, None)
             time.sleep(pause)
             pause = min(1.0, pause * 1.5)
 
     def _follow(self):
-        """Tells changes until corosync is gone; returns whether it was there."""
+        """Report changes until Corosync exits. Return whether the connection was established."""
         library = ctypes.CDLL("libquorum.so.5")
         callbacks = (self.NOTIFY * 1)(self.NOTIFY(self._notified))  # quorum_callbacks_t has this one field
         handle, kind = ctypes.c_uint64(), ctypes.c_uint32()
@@ -70,11 +70,11 @@ class CorosyncWatch(threading.Thread):
                 names = parse_members(file.read())
         except OSError:
             names = {}
-        self._tell({"quorate": bool(quorate),
+        self._report({"quorate": bool(quorate),
                     "members": [names.get(view[index], str(view[index])) for index in range(count)],
                     "ring": ring}, None)
 
 
-def watch(config, tell):
-    """The watch, which calls ``tell(state, problem)``."""
-    return CorosyncWatch(tell)
+def watch(config, report):
+    """Return the watch thread, which calls ``report(state, problem)``."""
+    return CorosyncWatch(report)

@@ -1,9 +1,9 @@
-"""Watches DRBD for the agent: its own event stream, and the count of blocks out of sync.
+"""Reports DRBD's state and its out-of-sync count to the guest agent.
 
-Comes with the seed beside agent.py, only where the topology has DRBD; standard library only.
+The seed installs this module next to agent.py if the topology has DRBD, so it may use only the standard library.
 
-Roles, connections, disk states and calls of helpers are pushed by the kernel (``drbdsetup events2``). DRBD 8.4 pushes
-no change of the out-of-sync count while it only grows or shrinks: that one is read from /proc/drbd at each tick.
+The kernel pushes roles, connections, disk states and helper calls (``drbdsetup events2``). DRBD 8.4 does not push
+changes of the out-of-sync count, so that is read from /proc/drbd at each tick.
 """
 
 import re
@@ -15,14 +15,14 @@ _COMMAND = ("drbdsetup", "events2")
 _PAUSE = 0.5  # s until the stream is opened again
 _DEVICE = re.compile(r"^\s*(\d+): cs:")
 _OUT_OF_SYNC = re.compile(r"\boos:(\d+)")
-#: What is said of a resource that is not configured: DRBD itself then says nothing.
+#: The state of an unconfigured resource, for which DRBD reports nothing.
 ABSENT = {
     "drbd.role": {"role": "Unconfigured"},
     "drbd.connection": {"connection": "Unconfigured", "peer_role": "Unknown"},
     "drbd.disk": {"disk": "Unconfigured", "peer_disk": "DUnknown", "replication": "Off"},
 }
-#: By object of an event: the kind of ours, and how DRBD's own words are called there.
-_WORDS = {
+#: {events2 object: (our event kind, {DRBD's key: our key})}
+_EVENT_FIELDS = {
     "resource": ("drbd.role", {"role": "role"}),
     "connection": ("drbd.connection", {"connection": "connection", "role": "peer_role"}),
     "device": ("drbd.disk", {"disk": "disk"}),
@@ -31,33 +31,36 @@ _WORDS = {
 
 
 def parse_event(line):
-    """(action, object, {word: value}) of a line of ``drbdsetup events2``; None for the end of the first dump.
+    """Parse a line of ``drbdsetup events2`` into (action, object, {key: value}), or None at the end of the first dump.
 
-    Raises ValueError for anything else."""
-    words = line.split()
-    if words[:2] == ["exists", "-"]:
+    Raises:
+        ValueError: If the line is not such an event.
+    """
+    tokens = line.split()
+    if tokens[:2] == ["exists", "-"]:
         return None
-    if len(words) < 3 or words[0] not in ("exists", "create", "change", "destroy", "call", "response", "rename"):
+    if len(tokens) < 3 or tokens[0] not in ("exists", "create", "change", "destroy", "call", "response", "rename"):
         raise ValueError(f"not a line of events2: {line[:120]!r}")
-    return words[0], words[1], dict(word.split(":", 1) for word in words[2:] if ":" in word)
+    return tokens[0], tokens[1], dict(token.split(":", 1) for token in tokens[2:] if ":" in token)
 
 
 def parse_out_of_sync(text):
-    """{minor: KiB out of sync} from /proc/drbd's ``text``; devices that are not configured are left out."""
-    found, current = {}, None
+    """Return {minor: KiB out of sync} for the configured devices in the /proc/drbd ``text``."""
+    kib_by_minor, current = {}, None
     for line in text.splitlines():
         match = _DEVICE.match(line)
         if match:
             current = int(match.group(1))
         match = _OUT_OF_SYNC.search(line)
         if match and current is not None:
-            found[current] = int(match.group(1))
-    return found
+            kib_by_minor[current] = int(match.group(1))
+    return kib_by_minor
 
 
 class DrbdState:
-    """What is known of the resources of ``minors`` {resource: minor}. ``feed`` and ``look`` return what changed, as
-    (kind, data)."""
+    """The state of the resources in ``minors``, {resource: minor}. ``feed`` and ``look`` return changes as (kind,
+    data).
+    """
 
     def __init__(self, minors):
         self._minors = minors
@@ -66,58 +69,58 @@ class DrbdState:
         self.lost()
 
     def lost(self):
-        """The stream has ended: nothing is known."""
+        """Reset all resources to unconfigured, because the event stream has ended."""
         self._known = {name: {kind: dict(data) for kind, data in ABSENT.items()} for name in self._minors}
 
     def snapshot(self):
-        """All of it, as if nothing had been told."""
-        found = [(kind, {"resource": name, **data}) for name, kinds in self._known.items()
+        """Return the complete state as events."""
+        events = [(kind, {"resource": name, **data}) for name, kinds in self._known.items()
                  for kind, data in kinds.items()]
-        return found + [("drbd.oos", {"resource": name, "kib": kib}) for name, kib in self._blocks.items()]
+        return events + [("drbd.oos", {"resource": name, "kib": kib}) for name, kib in self._blocks.items()]
 
     def feed(self, line):
-        """Takes a line of events2 in."""
+        """Process a line of events2."""
         event = parse_event(line)
         if event is None:
             return []
-        action, what, words = event
-        name = words.get("name")
+        action, subject, fields = event
+        name = fields.get("name")
         if name not in self._known:
             return []
-        if what == "helper":
-            # a status as of wait(2): the exit code is its second byte
-            status = int(words["status"]) >> 8 & 0xff if action == "response" else None
-            return [("drbd.helper", {"resource": name, "helper": words.get("helper", ""), "status": status})]
-        if what not in _WORDS:
+        if subject == "helper":
+            # The status is a wait(2) status, with the exit code in its second byte.
+            status = int(fields["status"]) >> 8 & 0xff if action == "response" else None
+            return [("drbd.helper", {"resource": name, "helper": fields.get("helper", ""), "status": status})]
+        if subject not in _EVENT_FIELDS:
             return []
-        kind, names = _WORDS[what]
+        kind, names = _EVENT_FIELDS[subject]
         known = self._known[name][kind]
         before = dict(known)
-        for word, ours in names.items():
+        for key, our_key in names.items():
             if action == "destroy":
-                known[ours] = ABSENT[kind][ours]
-            elif word in words:
-                known[ours] = words[word]
+                known[our_key] = ABSENT[kind][our_key]
+            elif key in fields:
+                known[our_key] = fields[key]
         return [(kind, {"resource": name, **known})] if known != before else []
 
     def look(self, text):
-        """Takes /proc/drbd's ``text`` in."""
+        """Process the ``text`` of /proc/drbd."""
         now = parse_out_of_sync(text)
-        found = []
+        events = []
         for name, minor in self._minors.items():
             kib = now.get(minor)
             if kib is not None and kib != self._blocks.get(name):
                 self._blocks[name] = kib
-                found.append(("drbd.oos", {"resource": name, "kib": kib}))
-        return found
+                events.append(("drbd.oos", {"resource": name, "kib": kib}))
+        return events
 
 
 class DrbdWatch(threading.Thread):
-    """Follows the event stream and tells each line; None when it has ended."""
+    """Follows the event stream and reports each line, and None when the stream ends."""
 
-    def __init__(self, tell, command=_COMMAND):
+    def __init__(self, report, command=_COMMAND):
         super().__init__(daemon=True)
-        self._tell, self._command = tell, command
+        self._report, self._command = report, command
 
     def run(self):
         while True:
@@ -125,8 +128,8 @@ class DrbdWatch(threading.Thread):
                 with subprocess.Popen(self._command, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL,
                                       stderr=subprocess.DEVNULL, text=True) as process:
                     for line in process.stdout:
-                        self._tell(line)
+                        self._report(line)
             except OSError:
-                pass  # said by the silence of its states: Unconfigured
-            self._tell(None)
+                pass  # the resources are then reported as Unconfigured
+            self._report(None)
             time.sleep(_PAUSE)
