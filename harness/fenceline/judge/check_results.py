@@ -73,7 +73,7 @@ def check_overlap(left: Interval, right: Interval) -> tuple[Verdict, int]:
         return Verdict.FAIL, begin_ns
     first, second = (left, right) if _stops_first(left, right) else (right, left)
     earliest_begin_ns = max(left.start.earliest_ns, right.start.earliest_ns)
-    if earliest_begin_ns >= min(end.latest_ns for end in ends) or is_after(first.end, second.start):
+    if earliest_begin_ns >= min(end.latest_ns for end in ends) or is_after(first.required_end, second.start):
         return Verdict.PASS, begin_ns
     return Verdict.UNKNOWN, begin_ns
 
@@ -81,7 +81,7 @@ def check_overlap(left: Interval, right: Interval) -> tuple[Verdict, int]:
 def _stops_first(left: Interval, right: Interval) -> bool:
     if left.ended is Ended.OPEN or right.ended is Ended.OPEN:
         return right.ended is Ended.OPEN
-    return left.end.latest_ns <= right.end.latest_ns
+    return left.required_end.latest_ns <= right.required_end.latest_ns
 
 
 @dataclass(slots=True)

@@ -18,7 +18,7 @@ from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.exemptions.survivability import partition_victims, has_quorum, exemption_reason, unfenceable_nodes
 from fenceline.judge.invariants.failback import missing_failbacks
 from fenceline.judge.timeline.fault_records import FaultRecord, scheduled_end_ns, fault_records, serves_clients, targets_were_powered_off
-from fenceline.judge.timeline.history import OFF, ON, History, POWER_CUT_ACTIONS, slowdown
+from fenceline.judge.timeline.history import OFF, ON, History, POWER_CUT_ACTIONS, slowdown, node_of
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.invariants.liveness import ownership_outages, outage_deadline_ns
 from fenceline.judge.timeline.outages import outages, write_outages
@@ -261,7 +261,7 @@ def _recent_stops(history: History) -> Iterable[PendingItem]:
         for name, service in history.topology.services.items():
             if not serves_clients(service) or name in expected:
                 continue
-            requests, unavailable = availability_requests(history, name), frozenset({event.node})
+            requests, unavailable = availability_requests(history, name), frozenset({node_of(event)})
             if (_owner(history, name, requests, event.t_ns) == event.node
                     and not _is_answered(history, name, requests, event.t_ns, unavailable)):
                 yield PendingItem(f"the stop of {event.node}, which may not have shown yet", due_ns, name)

@@ -293,7 +293,8 @@ def _scenario_of(item: pytest.Item) -> Any:
     """Return the scenario that ``item`` runs, or None if it is an ordinary test."""
     with suppress(ImportError, TypeError):
         from pytest_bdd.scenario import scenario_wrapper_template_registry
-        return scenario_wrapper_template_registry.get(getattr(item, "obj", None))
+        function: Any = getattr(item, "obj", None)
+        return scenario_wrapper_template_registry.get(function)
     return None
 
 

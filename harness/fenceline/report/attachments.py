@@ -8,7 +8,7 @@ events and the ends of the logs, and a link to the run folder, which has everyth
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterator, Callable
 from pathlib import Path
 
 import allure
@@ -73,9 +73,9 @@ class _RunAttachments:
         allure.attach(body, name, kind)
 
 
-def _guarded(attach: object, *arguments: object) -> None:
+def _guarded(attach: Callable[..., object], *arguments: object) -> None:
     try:
-        attach(*arguments)  # type: ignore[operator]
+        attach(*arguments)
     except Exception as error:
         # A failed attachment must not change the verdict, but the reader should learn why it is missing.
         LOGGER.warning("%s%r: %s: %s", attach.__name__, arguments[1:2], type(error).__name__, error)

@@ -95,6 +95,7 @@ def _compare(series: Series, old: list[Figures], new: list[Figures], alpha: floa
                           *failed)
     delta, p_slower, p_faster = cliffs_delta(old_times, new_times), rank_test(old_times, new_times), rank_test(new_times, old_times)
     error_s = VIRTUAL_RESOLUTION_S if series.is_virtual else max(run.plus_minus for run in (*old_runs, *new_runs))
+    assert first is not None and second is not None
     exceeds_error = abs(second.median - first.median) > error_s
     answer = "same"
     if exceeds_error and p_slower < alpha and delta >= effect:

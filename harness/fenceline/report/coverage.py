@@ -17,7 +17,7 @@ _NAMES_PER_LINE = 12  # fault names per line of text
 
 def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence[str]) -> str:
     """Return a table of how often each of ``states`` was hit, and a list of the ``faults`` that never were."""
-    by_state = Counter()
+    by_state: Counter[str] = Counter()
     pairs: set[tuple[str, str]] = set()
     for (state, fault, _), count in hits.items():
         by_state[state] += count
@@ -27,7 +27,7 @@ def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence
              f"{len(pairs)} of {len(states) * len(faults)} pairs of state and fault, {len(hits)} with the role",
              "", f"{'state':<16}{'hits':>7}{'faults':>8}  roles"]
     for state in states:
-        roles = Counter()
+        roles: Counter[str] = Counter()
         for (hit_state, _, role), count in hits.items():
             if hit_state == state:
                 roles[role] += count

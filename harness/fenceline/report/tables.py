@@ -66,9 +66,9 @@ def headline(judgement: Judgement, has_client: bool = True) -> str:
 
     Pass ``has_client=False`` if no client probed, because "no outage" would then be misleading.
     """
-    if not judgement.failovers:
-        return "no outage was seen by the client" if has_client else "no client probed: outages are unknown"
     worst = worst_failover(judgement)
+    if worst is None:
+        return "no outage was seen by the client" if has_client else "no client probed: outages are unknown"
     more = len(judgement.failovers) - 1
     return outage_text(worst) + (f", and {more} more outage{'s' if more > 1 else ''}" if more else "")
 

@@ -112,15 +112,15 @@ def _draw_header(frame: Frame, events: list[Event], topology: Topology | None, j
 
 def _draw_results(frame: Frame, judgement: Judgement) -> None:
     """Draw a flag at the deciding moment of each check that did not pass, and of each expected violation."""
-    flagged = [result for result in judgement.results if lanes.is_flagged(result)
+    flagged = [(result, result.at_ns) for result in judgement.results if lanes.is_flagged(result)
            and result.at_ns is not None and frame.shows(result.at_ns)]
     if not flagged:
         return
     frame.lane_name("checks", bold=True)
-    for result in flagged:
-        frame.reserve_mark(frame.x(result.at_ns))
-    for result in flagged:
-        x = frame.x(result.at_ns)
+    for _, at_ns in flagged:
+        frame.reserve_mark(frame.x(at_ns))
+    for result, at_ns in flagged:
+        x = frame.x(at_ns)
         frame.tall_line(x, palette.FLAG, stroke_width=1.4, stroke_dasharray="2 3")
         frame.mark_label(x, f"{_flag_text(result)}: {result.check}", rows=4, colour=palette.FLAG, bold=True)
         frame.canvas.path(f"M{x:.1f} {frame.y + 13:.1f}l-4 -8h8z", fill=palette.FLAG, tip=result.reason)

@@ -27,7 +27,7 @@ def eligible_nodes(history: History, timeline: list[tuple[int, Impairment]], int
     ineligible. The most preferred member comes first.
     """
     topology = history.topology
-    impacts = [impairment.impact for index, (at_ns, impairment) in enumerate(timeline) if at_ns <= interruption.end_ns
+    impacts = [impairment.impact for index, (at_ns, impairment) in enumerate(timeline) if at_ns <= interruption.required_end_ns
               and (timeline[index + 1][0] if index + 1 < len(timeline) else history.log_end_ns) >= interruption.begin_ns]
     if any(exemption_reason(topology, interruption.service, impact) for impact in impacts):
         return
@@ -36,8 +36,8 @@ def eligible_nodes(history: History, timeline: list[tuple[int, Impairment]], int
                 node in impact.lost | impact.left | impact.unfit or (interruption.service, node) in impact.unfit_for
                 for impact in impacts):
             continue
-        if history.ran_throughout(node, interruption.begin_ns, interruption.end_ns) and any(
-                quorate.value and quorate.spans(interruption.begin_ns, interruption.end_ns) for quorate in history.quorum.get(node, ())):
+        if history.ran_throughout(node, interruption.begin_ns, interruption.required_end_ns) and any(
+                quorate.value and quorate.spans(interruption.begin_ns, interruption.required_end_ns) for quorate in history.quorum.get(node, ())):
             yield node
 
 
@@ -57,7 +57,7 @@ def judge_preference(history: History, tally: Tally, name: str, timeline: list[t
         for node in eligible_nodes(history, timeline, replace(interruption, begin_ns=min(since_ns, interruption.begin_ns))):
             if (domain.prefers(node, interruption.new_owner) and _is_member(history, node, interruption)
                     and not had_failed(history, causes, all_interruptions, node, interruption)):
-                tally.add(Verdict.FAIL, interruption.end_ns, f"{name} left {interruption.old_owner} at {history.at(interruption.begin_ns)} and moved to {interruption.new_owner} at {history.at(interruption.end_ns)}, though its failover domain prefers {node}, which was eligible all the time", *interruption.events)
+                tally.add(Verdict.FAIL, interruption.required_end_ns, f"{name} left {interruption.old_owner} at {history.at(interruption.begin_ns)} and moved to {interruption.new_owner} at {history.at(interruption.required_end_ns)}, though its failover domain prefers {node}, which was eligible all the time", *interruption.events)
                 break
 
 
@@ -90,7 +90,7 @@ def _was_directed(history: History, causes: Causes, interruption: Interruption) 
 
 def _is_member(history: History, node: str, interruption: Interruption) -> bool:
     """Return whether the new owner saw ``node`` as a member."""
-    views = [event for event in history.by_kind.get("quorum", ()) if event.node == interruption.new_owner and event.t_ns <= interruption.end_ns]
+    views = [event for event in history.by_kind.get("quorum", ()) if event.node == interruption.new_owner and event.t_ns <= interruption.required_end_ns]
     return not views or node in (views[-1].data.get("members") or ())
 
 
@@ -98,11 +98,11 @@ def had_failed(history: History, causes: Causes, all_interruptions: list[Interru
     """Return whether the service may have failed on ``node`` since it booted. The fail count then keeps it away."""
     booted_ns = max((event.t_ns for event in history.by_kind.get("power.on", ())
                      if event.node == node and event.t_ns <= interruption.begin_ns), default=history.start_ns)
-    tried = any(held.node == node and interruption.begin_ns < held.start.latest_ns < interruption.end_ns
+    tried = any(held.node == node and interruption.begin_ns < held.start.latest_ns < interruption.required_end_ns
                 for key in ownership_keys(history, interruption.service) for held in history.facts.get(key, ()))
     return tried or any(
         other.old_owner == node and other.how is LostBy.RELEASED and booted_ns <= other.begin_ns < interruption.begin_ns
         for other in all_interruptions) or any(
-        booted_ns <= cause.until_ns and cause.begin_ns <= interruption.end_ns
+        booted_ns <= cause.until_ns and cause.begin_ns <= interruption.required_end_ns
         and ((interruption.service, node) in cause.impact.unfit_for or node in cause.impact.victims or
              interruption.service in cause.impact.disturbed | cause.impact.stopped) for cause in causes.faults)

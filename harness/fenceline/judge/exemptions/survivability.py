@@ -160,7 +160,8 @@ def has_quorum(topology: Topology, impact: Impact, partition: Partition) -> bool
 def _tie_breaker(topology: Topology) -> str | None:
     """Return the member whose half survives an even split (``auto_tie_breaker``), or None."""
     setting, nodes = topology.stack.quorum.auto_tie_breaker, topology.cluster_nodes
-    return {"lowest": nodes[0], "highest": nodes[-1]}.get(setting, setting)
+    aliases: dict[str | None, str] = {"lowest": nodes[0], "highest": nodes[-1]}
+    return aliases.get(setting, setting)
 
 
 def _reaches_quorum_device(topology: Topology, impact: Impact, node: str) -> bool:

@@ -33,10 +33,10 @@ def stops_when_told(history: History) -> CheckResult:
 
 def ignored_commands(history: History) -> list[FaultRecord]:
     """Return the faults that were administrative commands which the cluster failed to carry out without a reason."""
-    given_up = [record for record in fault_records(history) if record.given_up_ns is not None]
+    given_up = [(record, record.given_up_ns) for record in fault_records(history) if record.given_up_ns is not None]
     if not given_up or history.topology.stack.runs_own_configuration:
         return []
     others = [cause for cause in Causes(history).faults if cause.impact != Impact()]
-    return [record for record in given_up if not any(
-        cause.record.id != record.id and cause.begin_ns <= record.given_up_ns and cause.until_ns >= record.begin.t_ns
+    return [record for record, given_up_ns in given_up if not any(
+        cause.record.id != record.id and cause.begin_ns <= given_up_ns and cause.until_ns >= record.begin.t_ns
         for cause in others)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from itertools import pairwise
+from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
@@ -81,7 +82,8 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
     first, newest = min(sent), max(sent) + 1  # one append may be in flight, without an event yet
     records = read.data.get("records") or []
     at = history.at(read.t_ns)
-    for (number, text, _), (following, _, _) in pairwise([*records, [None, "", None]]):
+    end_marker: list[Any] = [None, "", None]
+    for (number, text, _), (following, _, _) in pairwise([*records, end_marker]):
         if number is None and (verdict := _judge_line(text, following, sent)) is not Verdict.PASS:
             tally.add(verdict, read.t_ns, f"the ledger of {service}, read at {at}, has a line that nobody wrote: "
                       f"{text!r}", without_records(read))

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import cast
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally, is_after, check_overlap
 from fenceline.judge.exemptions.vrrp_handover import later_owner_yielded, regained_after_pause, has_not_heard, is_handover_pending, is_handover, is_takeover_from_paused
-from fenceline.judge.timeline.history import OFF, ON, PAUSED, Edge, Ended, History, Interval, Key, describe_start, POWER_CUT_ACTIONS
+from fenceline.judge.timeline.history import OFF, ON, PAUSED, Edge, Ended, History, Interval, Key, describe_start, POWER_CUT_ACTIONS, node_of
 from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
 from fenceline.judge.timeline.scsi_reservations import writable_pieces
@@ -100,7 +101,7 @@ def exclusive_ports(topology: Topology) -> dict[int, str]:
     """
     if topology.stack.runs_everywhere:
         return {}  # the applications always run on every member
-    return {daemon.port: f"{daemon.name} of {name}" for name, service in topology.services.items()
+    return {cast(int, daemon.port): f"{daemon.name} of {name}" for name, service in topology.services.items()
             if service.active == "one" for daemon in service.daemons}
 
 
@@ -204,10 +205,10 @@ def _acquired(intervals: Iterable[Interval], claim: Event, rival: Event) -> bool
 
 def _rival_yielded(history: History, intervals: Iterable[Interval], claim: Event, rival: Event) -> bool:
     """Return whether the rival yielded the address to the claiming node, after a simultaneous takeover or a pause."""
-    if any(second.node == rival.node and regained_after_pause(history, second, claim.node, claim.t_ns) for second in intervals):
+    if any(second.node == rival.node and regained_after_pause(history, second, node_of(claim), claim.t_ns) for second in intervals):
         return True
     return any(held.node == claim.node and second.node == rival.node and later_owner_yielded(history, held, second)
-               and second.start.earliest_ns - SECOND <= rival.t_ns <= second.end.latest_ns
+               and second.start.earliest_ns - SECOND <= rival.t_ns <= second.required_end.latest_ns
                and held.start.latest_ns <= second.start.latest_ns and (held.end is None or held.end.latest_ns >= claim.t_ns)
                for held in intervals for second in intervals)
 

@@ -13,7 +13,7 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.causes import DECISION_S, Cause, Causes, Split, manual_change_spans
 from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS
+from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS, node_of
 from fenceline.judge.timeline.node_losses import member_losses
 from fenceline.judge.invariants.interruption_causes import was_frozen
 from fenceline.judge.exemptions.failure_detection import was_detected
@@ -45,7 +45,7 @@ def fencings(history: History) -> list[Fencing]:
     result = []
     for event in history.fencing_events():
         request = _first_request(history, event) if event.kind == "power.off" else None
-        result.append(Fencing(event.node, event.t_ns, request.t_ns if request else event.t_ns,
+        result.append(Fencing(node_of(event), event.t_ns, request.t_ns if request else event.t_ns,
                              (request, event) if request else (event,)))
     for event in history.by_kind.get("bmc.done", ()):
         if event.node is None or event.data.get("action") not in POWER_CUT_ACTIONS or not event.data.get("ok"):
@@ -193,13 +193,14 @@ def one_fault_one_fencing(history: History) -> CheckResult:
         if None in conflicts:
             continue
         before = conflicts[0] if conflicts else last
+        assert before is not None  # a first fencing for a targeting fault was accepted above
         title = splitting[0].title if conflicts else targeting[0].title
         again = (f"{fencing.node} was fenced again at {history.at(fencing.at_ns)}" if before.node == fencing.node else
                  f"{fencing.node}, which had survived the fencing of {before.node}, was fenced at {history.at(fencing.at_ns)}")
         tally.add(Verdict.FAIL, fencing.at_ns, f"{again}, because of {title}, for which {before.node} had been fenced at {history.at(before.at_ns)}", *before.events, *fencing.events)
-    for event, before in _repeated_self_stops(history, causes):
+    for event, previous_stop in _repeated_self_stops(history, causes):
         verb = "rebooted" if event.data["why"] == "reboot" else "shut down"
-        tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {verb} by itself again at {history.at(event.t_ns)}, though no fault had begun since it went off at {history.at(before.t_ns)}", before,
+        tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {verb} by itself again at {history.at(event.t_ns)}, though no fault had begun since it went off at {history.at(previous_stop.t_ns)}", previous_stop,
                   event)
     return tally.result(f"{len(all_fencings)} fencings, none of them a second one for the same fault" if all_fencings
                          else "nobody was fenced after a fault")

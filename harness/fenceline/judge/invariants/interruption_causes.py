@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from itertools import pairwise
+from typing import cast
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.expected_outages import expected_outages, is_expected
@@ -13,7 +14,7 @@ from fenceline.judge.exemptions.causes import Cause, Causes, Split
 from fenceline.judge.invariants.cluster_fs import cluster_fs_losses
 from fenceline.judge.exemptions.survivability import coupled_services, has_quorum, affects_service, required_services, exemption_reason
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import Ended, History, resource_key, POWER_CUT_ACTIONS
+from fenceline.judge.timeline.history import Ended, History, resource_key, POWER_CUT_ACTIONS, Key
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.registry import invariant
 from fenceline.judge.exemptions.host_starvation import starvation_remark
@@ -87,7 +88,7 @@ def _describe(history: History, interruption: Interruption) -> str:
     if interruption.new_owner is None:
         return f"{text} and never ran fully again in this log,"
     how = "was there again" if interruption.new_owner == interruption.old_owner else f"was on {interruption.new_owner}"
-    return f"{text} and {how} from {history.at(interruption.end_ns)},"
+    return f"{text} and {how} from {history.at(interruption.required_end_ns)},"
 
 
 def _objection(history: History, causes: Causes, timeline: list[tuple[int, Impairment]], used: _UsedCauses,
@@ -152,9 +153,10 @@ def _had_two_owners(history: History, interruption: Interruption) -> bool:
     """Return whether a second node also held the service when it was interrupted."""
     service = history.topology.services[interruption.service]
     keys = {resource_key(resource) for resource in service.group if resource.kind != "daemon"} if service.active == "one" else ()
+    # An unobservable resource has the key None, under which there are no facts.
     return any(held.node != interruption.old_owner and held.covers(interruption.begin_ns)
                and any(running.covers(interruption.begin_ns) for running in history.running_intervals(held.node))
-               for key in keys for held in history.facts.get(key, ()))
+               for key in keys for held in history.facts.get(cast(Key, key), ()))
 
 
 def _lost_carrier(history: History, interruption: Interruption) -> bool:
@@ -232,7 +234,7 @@ def _made_room(history: History, causes: Causes, interruption: Interruption) -> 
             continue
         for other_interruption in interruptions(history, name):
             if other_interruption.new_owner != interruption.old_owner or other_interruption.begin_ns > (interruption.end_ns or history.log_end_ns) or (
-                    other_interruption.end_ns < interruption.begin_ns):
+                    other_interruption.required_end_ns < interruption.begin_ns):
                 continue
             reasons = [cause for cause in _possible_causes(history, causes, other_interruption) if isinstance(cause, Cause)]
             ineligible = {other_interruption.old_owner} | {node for cause in reasons for node in topology.service_nodes

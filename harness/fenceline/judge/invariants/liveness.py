@@ -15,7 +15,7 @@ from fenceline.judge.exemptions.survivability import affects_service, legitimate
 from fenceline.judge.exemptions.survivability import surviving_partitions as quorate_parts
 from fenceline.judge.timeline.fault_records import fault_records, serves_clients
 from fenceline.judge.check_results import TRUSTED_LATE_NS, Tally
-from fenceline.judge.timeline.history import OFF, ON, History, POWER_CUT_ACTIONS, slowdown
+from fenceline.judge.timeline.history import OFF, ON, History, POWER_CUT_ACTIONS, slowdown, node_of
 from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline, impairments_during
 from fenceline.judge.timeline.node_losses import fencing_outcome
@@ -94,7 +94,7 @@ def ownership_outages(history: History) -> list[Outage]:
         if service.active != "one" or not ownership_keys(history, name):
             continue
         ready_ns, since_ns = history.ready_ns() or history.start_ns, first_owned_ns(history, name)
-        gaps = [(ready_ns, since_ns, None, None)] if since_ns != ready_ns else []
+        gaps: list[tuple[int, int | None, str | None, str | None]] = [(ready_ns, since_ns, None, None)] if since_ns != ready_ns else []
         gaps += [(interruption.begin_ns, interruption.end_ns, interruption.old_owner, interruption.new_owner) for interruption in interruptions(history, name)]
         for begin_ns, until_ns, old, new in gaps:
             end_ns = history.end_ns if until_ns is None else until_ns
@@ -267,7 +267,7 @@ def _unclean_nodes(history: History, begin_ns: int, end_ns: int) -> frozenset[st
     """
     if "unclean.watch" not in history.by_kind:
         return frozenset(history.topology.service_nodes)
-    unclean = set()
+    unclean: set[str] = set()
     for event in history.events_of("unclean", "bmc.request", "power.off"):
         if event.t_ns - event.late_ns > end_ns:
             continue
@@ -276,7 +276,7 @@ def _unclean_nodes(history: History, begin_ns: int, end_ns: int) -> frozenset[st
         elif event.kind == "unclean":
             unclean.add(event.data["target"])
         elif event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS:
-            unclean.add(event.node)
+            unclean.add(node_of(event))
     return frozenset(unclean)
 
 

@@ -181,7 +181,7 @@ def _has_poison_pill(history: History, loss: Loss, until_ns: int) -> bool:
     Also return True if that cannot be seen: there is no such device, writes were not observed, or the log was thinned
     (``quiet``), which may drop a late poison pill as a repetition.
     """
-    luns = history.topology.fencing.sbd.luns
+    luns = history.topology.fencing.required_sbd.luns
     writes = history.by_kind.get("write", ())
     return not luns or not writes or "quiet" in history.by_kind or any(
         event.data.get("lun") in luns and event.node != loss.lost

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from itertools import islice, pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.causes import Causes, manual_change_spans
+from fenceline.judge.exemptions.causes import Causes, manual_change_spans, Cause, Split
 from fenceline.judge.exemptions.survivability import connected_partitions
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally
@@ -104,7 +104,8 @@ def _unexplained_since_ns(history: History, faults: Causes, pair: tuple[str, str
     """
     off_ns = min((event.t_ns for event in history.by_kind.get("power.off", ())
                   if event.node in pair and event.t_ns >= missed.t_ns), default=end_ns)
-    ends = sorted({cause.until_ns + 1 for cause in (*faults.faults, *faults.splits)} | {
+    causes: tuple[Cause | Split, ...] = (*faults.faults, *faults.splits)
+    ends = sorted({cause.until_ns + 1 for cause in causes} | {
         back_ns + faults.reaction_ns + 1 for node in pair for _, back_ns in faults.downtime.get(node, ())})
     for ns in (*([missed.t_ns] if at_once else []), *ends):
         if missed.t_ns <= ns < min(end_ns, off_ns) - allowed_ns and _may_hear(history, faults, pair, ns) and all(

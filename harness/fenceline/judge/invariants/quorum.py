@@ -178,7 +178,7 @@ def _judge_start(history: History, tally: Tally, inquorate: Interval, held: Inte
         return
     verdict = Verdict.FAIL if regained is False else Verdict.UNKNOWN
     doubt = "" if regained is False else f"; within the error bounds it may have regained it at " \
-        f"{history.at(inquorate.end.latest_ns)} before that"
+        f"{history.at(inquorate.required_end.latest_ns)} before that"
     tally.add(verdict, held.start.latest_ns,
               f"{held.node} {describe_start(held.key)} at {history.at(held.start.latest_ns)}, though it had no quorum since {history.at(inquorate.start.latest_ns)}{doubt}", *inquorate.events, *held.events)
 

@@ -1,6 +1,7 @@
 """Invariant: the cluster recovers after the faults have been healed."""
 
 from __future__ import annotations
+from typing import Any
 
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally
@@ -62,7 +63,7 @@ def _lost_since(history: History, recovery: Event) -> Event | None:
                  and (event.kind == "power.off" or is_fencing(event))), None)
 
 
-def _manual_actions(recovery: dict) -> str:
+def _manual_actions(recovery: dict[str, Any]) -> str:
     """Describe what an administrator had to do in addition to healing the faults."""
     actions = [f"{', '.join(recovery['switched_on'])} was left off and switched on by hand"] if recovery.get("switched_on") else []
     if recovery.get("rebooted"):

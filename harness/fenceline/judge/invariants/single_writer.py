@@ -11,7 +11,7 @@ from collections import defaultdict
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import OFF, Edge, Ended, History, Interval, POWER_CUT_ACTIONS
+from fenceline.judge.timeline.history import OFF, Edge, Ended, History, Interval, POWER_CUT_ACTIONS, node_of
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.registry import invariant
 from fenceline.judge.invariants.drbd_replicas import judge_primaries
@@ -55,7 +55,7 @@ def single_writer(history: History) -> CheckResult:
     if not writes:
         return tally.result(f"one primary at a time ({primaries})" if primaries else
                              "not judged: no write was seen on the storage network")
-    writers = "; ".join([*(f"{lun}: {', '.join(sorted({event.node for event in events}))}"
+    writers = "; ".join([*(f"{lun}: {', '.join(sorted({node_of(event) for event in events}))}"
                         for lun, events in writes.items()), *([primaries] if primaries else [])])
     count = sum(int(event.data.get("count", 1)) for events in writes.values() for event in events)
     shared = [lun for lun in writes if _is_shared(history, lun)]
@@ -87,15 +87,15 @@ def _judge_fenced(history: History, tally: Tally, lun: str, events: list[Event])
     """Check that a node does not write while it is off, or after its fence device reported it off."""
     for event in events:
         first_ns = event.t_ns - event.late_ns
-        for interval in history.power.get(event.node, ()):
+        for interval in history.power.get(node_of(event), ()):
             if interval.value != OFF or interval.start.event is None:
                 continue
             until_ns = interval.end.earliest_ns if interval.end is not None else history.log_end_ns + 1
             if interval.start.latest_ns + DRAIN_NS < event.t_ns < until_ns:
                 tally.add(Verdict.FAIL, event.t_ns, f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, though "
                           f"it was off since {history.at(interval.start.latest_ns)}", interval.start.event, event)
-        done = _last_fencing(history, event.node, first_ns - DRAIN_NS)
-        if done is not None and not _restarted(history, event.node, done, first_ns):
+        done = _last_fencing(history, node_of(event), first_ns - DRAIN_NS)
+        if done is not None and not _restarted(history, node_of(event), done, first_ns):
             tally.add(Verdict.FAIL, event.t_ns, f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, though its fence device had reported \"{done.data.get('action')}\" as done at {history.at(done.t_ns)}",
                       done, event)
 
@@ -122,15 +122,15 @@ def _judge_alternation(history: History, tally: Tally, lun: str, events: list[Ev
             if other == event.node:
                 continue
             other_write = other_writes[-1]
-            mounted_ns = _mounted_since(mounts.get(event.node, []), event)
-            own_writes = writes_by_node.get(event.node)
+            mounted_ns = _mounted_since(mounts.get(node_of(event), []), event)
+            own_writes = writes_by_node.get(node_of(event))
             is_simultaneous = other_write.t_ns > event.t_ns - event.late_ns and event.late_ns > 2 * DRAIN_NS // 100
             if is_simultaneous and other_write.t_ns - other_write.late_ns < event.t_ns:
                 _report_two_writers(history, tally, lun, own_writes[-1] if own_writes else event, other_write, event)
             elif mounted_ns is not None and other_write.t_ns > mounted_ns and (
                     own_writes and other_write.t_ns > own_writes[-1].t_ns or _holds(mounts, other, event.t_ns)):
                 _report_two_writers(history, tally, lun, own_writes[-1] if own_writes else None, other_write, event)
-        writes_by_node[event.node].append(event)
+        writes_by_node[node_of(event)].append(event)
 
 
 def _report_two_writers(history: History, tally: Tally, lun: str, previous: Event | None, other_write: Event, event: Event) -> None:
@@ -176,15 +176,15 @@ def _judge_mounted(history: History, tally: Tally, lun: str, events: list[Event]
     for event in events:
         holder = next((node for node in mounts if node != event.node and _holds(mounts, node, event.t_ns)
                        and _was_heard(heard[node], event.t_ns)), None)
-        if holder is not None and not any(_may_hold(interval, event) for interval in mounts.get(event.node, ())):
+        if holder is not None and not any(_may_hold(interval, event) for interval in mounts.get(node_of(event), ())):
             tally.add(Verdict.FAIL, event.t_ns, f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, while "
                       f"{holder} had it mounted, and {event.node} had not", event)
     timeline = impairment_timeline(history)
     unmounted_writes = [event for event in events
             if not any(_is_near(interval, event, timeline) and not _ended_with_power(interval, event)
-                       for interval in mounts.get(event.node, ()))]
+                       for interval in mounts.get(node_of(event), ()))]
     for event in unmounted_writes:
-        is_certain = _was_heard(heard[event.node], event.t_ns)
+        is_certain = _was_heard(heard[node_of(event)], event.t_ns)
         if not is_certain and not _others_may_write(mounts, unmounted_writes, event, timeline):
             continue
         doubt = "" if is_certain else "; its agent was silent around then, and may not have reported the mount"

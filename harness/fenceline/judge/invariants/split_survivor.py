@@ -52,8 +52,8 @@ def _judge_split(history: History, causes: Causes, tally: Tally, split: Split, s
             tally.add(Verdict.FAIL, fencing.at_ns, f"{fencing.node}, which had {services}, was fenced at {history.at(fencing.at_ns)} because of {split.title}, which its side could have survived", *fencing.events)
             return  # the consequences are not reported separately
     for name, node in serving.items():
-        for fencing in interruptions(history, name):
-            if fencing.old_owner == node and split.begin_ns <= fencing.begin_ns <= until_ns:
-                tally.add(Verdict.FAIL, fencing.begin_ns, f"{name} was interrupted on {node} at {history.at(fencing.begin_ns)} because of {split.title}, which its side could have survived",
-                          *fencing.events)
+        for interruption in interruptions(history, name):
+            if interruption.old_owner == node and split.begin_ns <= interruption.begin_ns <= until_ns:
+                tally.add(Verdict.FAIL, interruption.begin_ns, f"{name} was interrupted on {node} at {history.at(interruption.begin_ns)} because of {split.title}, which its side could have survived",
+                          *interruption.events)
                 return

@@ -51,7 +51,7 @@ def standby_takes_over(history: History) -> CheckResult:
             if interruption.new_owner != interruption.old_owner:
                 taken += interruption.new_owner is not None
                 continue
-            if not was_off and interruption.end_ns - interruption.begin_ns <= causes.reaction_ns:
+            if not was_off and interruption.required_end_ns - interruption.begin_ns <= causes.reaction_ns:
                 continue
             standby = next((candidate for candidate in _aware_standbys(history, timeline, interruption, was_unavailable)
                         if not (was_unavailable and had_failed(history, causes, service_interruptions, candidate[0], interruption))), None)
@@ -66,7 +66,7 @@ def standby_takes_over(history: History) -> CheckResult:
                 f"; but {interruption.old_owner} was a member again {since_ns / SECOND:.1f} s after a takeover became possible"
                 if since_ns is not None and since_ns < _TAKEOVER_START_NS else "")
             detail = f" and had detected the loss at {history.at(detected.t_ns)}" if detected else ""
-            tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, interruption.begin_ns, f"{name} was lost with {interruption.old_owner} at {history.at(interruption.begin_ns)} and came back only with it, at {history.at(interruption.end_ns)}, though {node} was eligible all the time{detail}{doubt}", *interruption.events, detected)
+            tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, interruption.begin_ns, f"{name} was lost with {interruption.old_owner} at {history.at(interruption.begin_ns)} and came back only with it, at {history.at(interruption.required_end_ns)}, though {node} was eligible all the time{detail}{doubt}", *interruption.events, detected)
     notes.append(f"{taken} takeovers" if taken else "nothing had to be taken over")
     return tally.result("; ".join(notes))
 
@@ -81,7 +81,7 @@ def _was_unavailable(history: History, timeline: list[tuple[int, Impairment]], i
 
     It may have been in standby, without its cluster stack, or cut off. Return False if the service was unmanaged.
     """
-    spans = list(impairment_spans(timeline, interruption.begin_ns, interruption.end_ns))
+    spans = list(impairment_spans(timeline, interruption.begin_ns, interruption.required_end_ns))
     if any(interruption.service in impairment.impact.unmanaged or (interruption.service, interruption.old_owner) in impairment.impact.unmanaged_on
            for _, _, impairment in spans):
         return False
@@ -102,8 +102,8 @@ def _rejoined_after_msgwait_ns(history: History, interruption: Interruption, nod
     if fencing.method != SBD or detected is None:
         return None
     back_ns = next((event.t_ns for event in history.by_kind.get("quorum", ()) if event.node == node
-                 and detected.t_ns < event.t_ns <= interruption.end_ns and interruption.old_owner in (event.data.get("members") or ())), None)
-    return None if back_ns is None else back_ns - detected.t_ns - round(fencing.sbd.message_wait * SECOND)
+                 and detected.t_ns < event.t_ns <= interruption.required_end_ns and interruption.old_owner in (event.data.get("members") or ())), None)
+    return None if back_ns is None else back_ns - detected.t_ns - round(fencing.required_sbd.message_wait * SECOND)
 
 
 def _failback_race_remark(history: History, interruption: Interruption, node: str) -> str:
@@ -116,10 +116,10 @@ def _failback_race_remark(history: History, interruption: Interruption, node: st
     if not (domain.failback and domain.prefers(interruption.old_owner, node)):
         return ""
     boots = [event.t_ns for event in history.by_kind.get("power.on", ())
-             if event.node == interruption.old_owner and interruption.begin_ns < event.t_ns <= interruption.end_ns]
+             if event.node == interruption.old_owner and interruption.begin_ns < event.t_ns <= interruption.required_end_ns]
     rejoined = next((event for event in history.by_kind.get("quorum", ()) if boots and event.node == node
-                 and max(boots) < event.t_ns <= interruption.end_ns and interruption.old_owner in (event.data.get("members") or ())), None)
-    if rejoined is None or not any(held.node == node and interruption.begin_ns < held.start.latest_ns < interruption.end_ns
+                 and max(boots) < event.t_ns <= interruption.required_end_ns and interruption.old_owner in (event.data.get("members") or ())), None)
+    if rejoined is None or not any(held.node == node and interruption.begin_ns < held.start.latest_ns < interruption.required_end_ns
                                and (held.end is None or held.end.latest_ns > rejoined.t_ns)
                                for key in ownership_keys(history, interruption.service) for held in history.facts.get(key, ())):
         return ""
@@ -137,7 +137,7 @@ def _aware_standbys(history: History, timeline: list[tuple[int, Impairment]], in
             yield from ((node, detected) for detected in _remote_loss_events(history, interruption)[:1])
             continue
         views = [event for event in history.by_kind.get("quorum", ())
-                if event.node == node and event.t_ns < interruption.end_ns]
+                if event.node == node and event.t_ns < interruption.required_end_ns]
         known = [event for event in views if event.t_ns <= interruption.begin_ns][-1:]
         detected = next((event for event in (*known, *(event for event in views if event.t_ns > interruption.begin_ns))
                         if interruption.old_owner not in (event.data.get("members") or ())), None)
@@ -151,6 +151,6 @@ def _remote_loss_events(history: History, interruption: Interruption) -> list[Ev
     A remote node is in no membership. Until these events, the cluster tries to reconnect, and a node that is back
     continues.
     """
-    return [event for event in history.between(interruption.begin_ns - CONFIRMATION_TOLERANCE_NS, interruption.end_ns)
+    return [event for event in history.between(interruption.begin_ns - CONFIRMATION_TOLERANCE_NS, interruption.required_end_ns)
             if event.kind == "unclean" and event.data.get("target") == interruption.old_owner
             or event.kind == "bmc.request" and event.node == interruption.old_owner and event.data.get("action") in POWER_CUT_ACTIONS]

@@ -6,7 +6,7 @@ The judge knows no fault by name. Each fault declares its own impact, and the ``
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, cast
 from weakref import WeakKeyDictionary
 
 from fenceline.core.clock import SECOND
@@ -76,15 +76,15 @@ def _build_records(history: History) -> tuple[FaultRecord, ...]:
         record = by_id.get(str(event.data.get("id")))
         if record is None:
             continue
-        change: dict[str, Any] = {
+        changes: dict[str, dict[str, Any]] = {
             "fault.injected": {"injected_ns": event.t_ns},
             "fault.confirmed": {"confirmed_ns": event.t_ns},
             "fault.unconfirmed": {"unconfirmed": str(event.data.get("reason", "")),
                                   "given_up_ns": event.t_ns if event.data.get("undone") else None},
             "fault.healed": {"healed_ns": event.t_ns},
             "fault.unhealed": {"unhealed": str(event.data.get("reason", ""))},
-        }[event.kind]
-        by_id[record.id] = replace(record, **change)
+        }
+        by_id[record.id] = replace(record, **changes[event.kind])
     records = [_with_end(history, record) for record in by_id.values()]
     return tuple(replace(record, impact=record.impact | _sbd_majority_impact(history, record, records)
                          | _unmanaged_departure_impact(history, record, records)) for record in records)
@@ -156,7 +156,7 @@ def _find_end_ns(history: History, record: FaultRecord) -> int | None:
     machines = record.begin.data.get("gone_with")
     if machines:
         return_times = [returned_ns(history, node, record.begin.t_ns) for node in machines]
-        ends.append(None if None in return_times else max(return_times))
+        ends.append(None if None in return_times else max(cast(list[int], return_times)))
     ended_ns = min((ns for ns in ends if ns is not None), default=None)
     return ended_ns if ended_ns is not None and ended_ns <= history.log_end_ns else None
 

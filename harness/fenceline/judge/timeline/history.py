@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 from itertools import chain
+from typing import cast
 
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event, is_fencing
@@ -69,6 +70,12 @@ class Interval:
     end: Edge | None = None
     ended: Ended = Ended.OPEN
     value: str | bool = True
+
+    @property
+    def required_end(self) -> Edge:
+        """The end of an interval that is known to have ended."""
+        assert self.end is not None, "the interval never ended"
+        return self.end
 
     def covers(self, ns: int) -> bool:
         """Return whether the interval contains ``ns``, going by the timestamps and ignoring their error bounds."""
@@ -202,6 +209,14 @@ def all_resource_keys(topology: Topology) -> frozenset[Key]:
     keys = {key for service in topology.services.values() for key in resource_keys(service)}
     return frozenset(keys | {("primary", disk.name) for kind in storage_kinds_in(topology) if kind.promotes
                               for disk in kind.disks(topology)})
+
+
+def node_of(event: Event) -> str:
+    """Return the node of an event whose kind always has one, such as a power or quorum event.
+
+    This only narrows the type. It checks nothing, so that one damaged event does not abort the judgement of a log.
+    """
+    return cast(str, event.node)
 
 
 def resource_key(resource: Resource) -> Key | None:

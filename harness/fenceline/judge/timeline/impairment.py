@@ -11,7 +11,7 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.replica_states import ReplicaStates
 from fenceline.judge.exemptions.survivability import partition_victims, legitimate_victims
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
-from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS
+from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS, node_of
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.model.event import Event, is_fencing
@@ -69,7 +69,7 @@ class _ImpairmentTracker:
 
     def apply(self, event: Event) -> bool:
         """Apply ``event``, and return whether it may have changed the impairment."""
-        node = event.node
+        node = node_of(event)
         if event.kind == "power.off":
             self._mark_off(event)
         elif event.kind == "power.on":
@@ -96,7 +96,7 @@ class _ImpairmentTracker:
     def _apply_quorum(self, event: Event) -> bool:
         """Track a member whose cluster stack a fault has stopped until it is quorate again. Return whether to update.
         """
-        node, seen = event.node, frozenset(event.data.get("members") or ())
+        node, seen = node_of(event), frozenset(event.data.get("members") or ())
         if event.data["quorate"]:
             return self.restarting.pop(node, None) is not None
         if node in self.restarting or not seen and node in self.current.impact.victims | self.current.impact.left:
@@ -143,7 +143,7 @@ class _ImpairmentTracker:
         return True
 
     def _mark_off(self, event: Event) -> None:
-        node = event.node
+        node = node_of(event)
         # A node that the cluster fenced without cause grants no exemption.
         if not is_fencing(event) or self._is_victim(node, event.t_ns):
             self.down_for_cause.add(node)
@@ -256,11 +256,11 @@ def _apply_sbd_start_delay(topology: Topology, events: Sequence[Event]) -> Seque
     delay_end_ns: dict[str, int] = {}
     for event in events:
         if event.kind == "power.on" and not event.data.get("baseline"):
-            delay_end_ns[event.node] = event.t_ns + round(sbd.delay_start * SECOND)
+            delay_end_ns[node_of(event)] = event.t_ns + round(sbd.delay_start * SECOND)
         elif event.kind == "power.off":
             adjusted = [earlier for earlier in adjusted if earlier.node != event.node or earlier.t_ns <= event.t_ns]
-        is_early = event.kind == "quorum" and event.t_ns < delay_end_ns.get(event.node, 0)
-        adjusted.append(replace(event, t_ns=delay_end_ns[event.node]) if is_early else event)
+        is_early = event.kind == "quorum" and event.t_ns < delay_end_ns.get(node_of(event), 0)
+        adjusted.append(replace(event, t_ns=delay_end_ns[node_of(event)]) if is_early else event)
     return sorted(adjusted, key=lambda event: event.t_ns)
 
 

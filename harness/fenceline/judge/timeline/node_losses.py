@@ -6,11 +6,12 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import groupby
 from weakref import WeakKeyDictionary
+from functools import partial
 
 from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS
 from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import OFF, History, POWER_CUT_ACTIONS
-from fenceline.judge.timeline.impairment import impairment_timeline, impairment_spans
+from fenceline.judge.timeline.history import OFF, History, POWER_CUT_ACTIONS, node_of
+from fenceline.judge.timeline.impairment import impairment_timeline, impairment_spans, Impairment
 from fenceline.judge.timeline.remote_nodes import is_fenced_and_not_back
 from fenceline.model.impact import Impact
 from fenceline.model.event import Event
@@ -67,15 +68,15 @@ def _find_losses(history: History) -> tuple[Loss, ...]:
     for event in history.events_of("quorum"):
         current = frozenset(event.data.get("members") or ())
         for node in sorted(current):
-            if (index := missed.pop((event.node, node), None)) is not None:
+            if (index := missed.pop((node_of(event), node), None)) is not None:
                 back[index] = event.t_ns
         # A node that has itself left is reported by the others.
-        for lost in sorted(members.get(event.node, frozenset()) - current if event.node in current else ()):
-            missed[event.node, lost] = len(gone)
+        for lost in sorted(members.get(node_of(event), frozenset()) - current if event.node in current else ()):
+            missed[node_of(event), lost] = len(gone)
             gone.append((event, lost))
-        members[event.node] = current
+        members[node_of(event)] = current
     confirmations = {lost: _stop_confirmations(history, lost) for lost in {lost for _, lost in gone}}
-    return tuple(Loss(event.node, lost, event, _known_stopped_ns(history, lost, event, confirmations[lost]), back.get(index))
+    return tuple(Loss(node_of(event), lost, event, _known_stopped_ns(history, lost, event, confirmations[lost]), back.get(index))
                  for index, (event, lost) in enumerate(gone))
 
 
@@ -88,7 +89,7 @@ def remote_losses(history: History) -> Iterator[Loss]:
     topology = history.topology
     for remote in topology.nodes_with("remote"):
         spans = impairment_spans(impairment_timeline(history), history.start_ns, history.log_end_ns)
-        for is_lost, lost_spans in groupby(spans, lambda span, remote=remote: _is_unreachable(remote, span[2].impact)):
+        for is_lost, lost_spans in groupby(spans, partial(_is_unreachable_during, remote)):
             if not is_lost:
                 continue
             (since_ns, until_ns, _), *more = lost_spans
@@ -99,6 +100,10 @@ def remote_losses(history: History) -> Iterator[Loss]:
             fenced_ns = _known_stopped_ns(history, remote, seen, _stop_confirmations(history, remote))
             back_ns = until_ns if until_ns < history.log_end_ns else None
             yield from (Loss(member, remote, seen, fenced_ns, back_ns) for member in topology.cluster_nodes)
+
+
+def _is_unreachable_during(remote: str, span: tuple[int, int, Impairment]) -> bool:
+    return _is_unreachable(remote, span[2].impact)
 
 
 def _is_unreachable(remote: str, impact: Impact) -> bool:
@@ -166,7 +171,7 @@ def _stop_confirmations(history: History, node: str) -> list[Event]:
         elif event.kind == "power.on":
             counts = event.node == node and not event.data.get("baseline")
         else:
-            counts = event.node == node and event.data.get("ok") and event.data.get("action") in {"status", *POWER_CUT_ACTIONS}
+            counts = event.node == node and bool(event.data.get("ok")) and event.data.get("action") in {"status", *POWER_CUT_ACTIONS}
         if counts:
             events.append(event)
     return sorted(events, key=lambda event: event.t_ns)

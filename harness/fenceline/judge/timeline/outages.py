@@ -7,9 +7,10 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from weakref import WeakKeyDictionary
+from typing import cast
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.history import Edge, History, Key, POWER_CUT_ACTIONS
+from fenceline.judge.timeline.history import Edge, History, Key, POWER_CUT_ACTIONS, node_of
 from fenceline.judge.timeline.requests import (
     LONG_GAP_NS,
     PROBE_NS,
@@ -209,10 +210,10 @@ class _Membership:
         self.events: dict[str, list[Event]] = defaultdict(list)
         for event in history.events_of("quorum"):
             members = frozenset(event.data.get("members") or ())
-            for gone in sorted(last.get(event.node, frozenset()) - members):
+            for gone in sorted(last.get(node_of(event), frozenset()) - members):
                 self._drops[gone].append(event)
-            last[event.node] = members
-            self.events[event.node].append(event)
+            last[node_of(event)] = members
+            self.events[node_of(event)].append(event)
 
     def drops_of(self, node: str, seen_by: str | None) -> list[Event]:
         """Return the events in which ``seen_by`` saw ``node`` leave. None stands for any other node."""
@@ -315,7 +316,7 @@ class _FailoverSteps:
         service = self.service
         return (("mount", service.filesystem.mountpoint) if service.filesystem else None,
                 ("address", str(service.vip.address)) if service.vip else None,
-                ("listen", service.daemon.port) if service.daemon else None)
+                ("listen", cast(int, service.daemon.port)) if service.daemon else None)
 
     def _resource_start(self, key: Key | None) -> Edge | None:
         """Return the last start of ``key`` on the new owner. Earlier, failed attempts did not restore the service."""

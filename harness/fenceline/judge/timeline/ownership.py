@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
+from typing import cast
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import OFF, PAUSED, Ended, History, Interval, Key, resource_keys
@@ -48,6 +49,12 @@ class Interruption:
     end_ns: int | None
     how: LostBy
     events: tuple[Event, ...]
+
+    @property
+    def required_end_ns(self) -> int:
+        """The end of an interruption that is known to have a ``new_owner``."""
+        assert self.end_ns is not None, "the interruption never ended"
+        return self.end_ns
 
     def overlaps(self, begin_ns: int, end_ns: int) -> bool:
         """Return whether the interruption overlaps the span."""
@@ -101,7 +108,8 @@ def interruptions(history: History, service: str) -> Iterator[Interruption]:
             current = node, begin_ns, lost[0] if lost is not None else begin_ns
         lost = None
     if current is not None and lost is not None and lost[0] >= ready_ns:
-        yield Interruption(service, *current[:1], None, *current[1:], lost[0], None, *lost[1])
+        how, events = lost[1]
+        yield Interruption(service, *current[:1], None, *current[1:], lost[0], None, how, events)
 
 
 def first_owned_ns(history: History, service: str) -> int | None:
@@ -142,8 +150,9 @@ def _ownership_spans(history: History, node: str, keys: list[Key]) -> list[tuple
         spans = [(max(owned[0], other[0]), *_first_end(owned[1:], other[1:])) for owned in spans for other in held
                  if (owned[1] is None or other[0] < owned[1]) and (other[1] is None or owned[0] < other[1])]
     ready_ns = history.ready_ns()
+    # A span without an end always meets the first condition.
     return sorted((span for span in spans if (span[1] or history.log_end_ns + MIN_OWNERSHIP_NS) - span[0] >= MIN_OWNERSHIP_NS
-                   or (ready_ns is not None and span[0] <= ready_ns <= span[1])), key=lambda span: span[0])
+                   or (ready_ns is not None and span[0] <= ready_ns <= cast(int, span[1]))), key=lambda span: span[0])
 
 
 def _first_end(first: tuple[int | None, _End], second: tuple[int | None, _End]) -> tuple[int | None, _End]:

@@ -46,7 +46,7 @@ class Gap:
 
 
 #: {kind: {service: requests}}, cached for each live history because many invariants need it.
-_CACHE: WeakKeyDictionary[History, dict[str, dict[str, list[Request]]]] = WeakKeyDictionary()
+_CACHE: WeakKeyDictionary[History, dict[str, dict[str | None, list[Request]]]] = WeakKeyDictionary()
 
 
 def requests_of(history: History, service: str, kind: str = DIRECT) -> list[Request]:

@@ -91,10 +91,10 @@ def _draw_latency(frame: Frame, replies: list[Event]) -> None:
         frame.canvas.text(LEFT - 5, height(ms) + 3, label, 8.5, anchor="end", fill=palette.MUTED)
     slowest: dict[int, tuple[float, int]] = {}
     for reply in replies:
-        ms = latency_ms(reply)
-        if ms is not None:
+        reply_ms = latency_ms(reply)
+        if reply_ms is not None:
             column = round(frame.x(reply.t_ns))
-            slowest[column] = (max(ms, slowest.get(column, (0.0, 0))[0]), reply.t_ns)
+            slowest[column] = (max(reply_ms, slowest.get(column, (0.0, 0))[0]), reply.t_ns)
     path, last_ns = "", None
     for column in sorted(slowest):
         ms, t_ns = slowest[column]

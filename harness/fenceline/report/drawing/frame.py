@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from typing import ClassVar
+from typing import ClassVar, TypedDict
 
 from fenceline.core.clock import SECOND
 from fenceline.report.drawing import palette
@@ -15,11 +15,20 @@ PLOT_WIDTH = RIGHT_EDGE - LEFT
 MIN_TICK_PX = 62
 
 
+class _Outline(TypedDict):
+    """The SVG attributes of an outline around text."""
+
+    stroke: str
+    stroke_width: int
+    stroke_linejoin: str
+    paint_order: str
+
+
 class Frame:
     """A canvas with a time axis. ``y`` is the top of the next lane, and ``plot_top`` the top of the first."""
 
     # A white outline keeps text readable on bands and dashed lines.
-    HALO: ClassVar[dict[str, object]] = {
+    HALO: ClassVar[_Outline] = {
         "stroke": "#ffffff", "stroke_width": 3, "stroke_linejoin": "round", "paint_order": "stroke"}
 
     def __init__(self, window: Window) -> None:

@@ -139,7 +139,8 @@ def power_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
 
 def link_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
     """Return the "cut" spans in which any link of ``node`` was down. The label names the networks."""
-    tracker, cut = _Tracker(), []
+    tracker = _Tracker()
+    cut: list[str] = []
     for event in events:
         if event.node != node or event.kind not in ("link.down", "link.up"):
             continue

@@ -51,7 +51,8 @@ def fit(text: str, width: float, size: float, bold: bool = False) -> str:
 
 def wrap(text: str, width: float, size: float, lines: int) -> list[str]:
     """Wrap ``text`` into at most ``lines`` lines of ``width`` (px). The last line is truncated to fit."""
-    words, done, current = clean(text).split(), [], ""
+    words, current = clean(text).split(), ""
+    done: list[str] = []
     for index, word in enumerate(words):
         longer = f"{current} {word}".strip()
         if current and text_width(longer, size) > width:
