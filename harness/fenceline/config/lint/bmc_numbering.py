@@ -50,11 +50,12 @@ def swapped_nodes(config: SourceConfig, bmcs: Mapping[str, str]) -> tuple[str, s
     Args:
         bmcs: {node: BMC address}.
     """
-    bmc_numbers = {name: trailing_number(address) for name, address in bmcs.items() if re.fullmatch(r"[\d.]+", address)}
+    bmc_numbers = {name: number for name, address in bmcs.items()
+                   if re.fullmatch(r"[\d.]+", address) and (number := trailing_number(address)) is not None}
     swapped = None
-    for node_numbers in _node_numberings(config):
-        if len(bmc_numbers) < 2 or bmc_numbers.keys() != bmcs.keys() or not bmc_numbers.keys() <= node_numbers.keys() or None in (
-                *bmc_numbers.values(), *(node_numbers[name] for name in bmc_numbers)):
+    for numbering in _node_numberings(config):
+        node_numbers = {name: number for name, number in numbering.items() if number is not None}
+        if len(bmc_numbers) < 2 or bmc_numbers.keys() != bmcs.keys() or not bmc_numbers.keys() <= node_numbers.keys():
             continue
         if len({bmc_numbers[name] - node_numbers[name] for name in bmc_numbers}) == 1:
             return None

@@ -17,10 +17,9 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
-from functools import partial
-from typing import Literal
+from typing import Literal, cast
 
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.core.registry import Registry
 
 # Values for ``shown_by``. The generator of the acceptance suite picks scenarios by matching words in these texts.
@@ -90,6 +89,7 @@ class Diagnostic:
 
 
 RuleFunction = Callable[[SourceConfig, float], Iterator[Diagnostic]]
+CibRuleFunction = Callable[[CibConfig, float], Iterator[Diagnostic]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,8 +148,11 @@ def rule(rule_id: str, reference: str, shown_by: str, needs_cib: bool = False,
     return register
 
 
-#: Like ``rule``, for a function that relies on ``config.cib`` being present.
-cib_rule = partial(rule, needs_cib=True)
+def cib_rule(rule_id: str, reference: str, shown_by: str,
+             severity: Severity = "error") -> Callable[[CibRuleFunction], Rule]:
+    """Return a decorator like ``rule``, for a rule that runs only if the configuration has a CIB."""
+    # The cast is safe because ``Rule.__call__`` skips the function if there is no CIB.
+    return cast(Callable[[CibRuleFunction], Rule], rule(rule_id, reference, shown_by, needs_cib=True, severity=severity))
 
 
 def split_location(location: str) -> tuple[str, int]:

@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path, PurePosixPath
-from typing import IO
+from typing import IO, cast
 
 from fenceline.config.formats.limits import MAX_FILE_BYTES, MIB, Allowance, InputLimitError
 from fenceline.config.formats.source import UTF16_BOMS, Source, decode_source
@@ -89,6 +89,13 @@ def read_sources(paths: Sequence[str]) -> list[Source]:
         if folders.count(path.parent) > 1 and path.is_symlink():
             confined(path.parent, path.name)
     return [source for path in paths for source in reader.read(path)]
+
+
+def open_tar_member(tar: tarfile.TarFile, entry: tarfile.TarInfo) -> IO[bytes]:
+    """Open ``entry``, which must be a regular file."""
+    stream = tar.extractfile(entry)
+    assert stream is not None, f"{entry.name} is not a regular file"
+    return stream
 
 
 class _MeteredStream:
@@ -173,9 +180,11 @@ class _Reader:
                                 _LINK if stat.S_ISLNK(entry.external_attr >> 16) else partial(archive.open, entry))
                         for entry in archive.infolist() if not entry.filename.endswith("/")], depth)
                 return
-            stream = next((opener(file) for start, opener in _COMPRESSED if magic.startswith(start)), file)
+            stream = cast(IO[bytes], next((opener(file) for start, opener in _COMPRESSED if magic.startswith(start)), file))
+            # In this mode tarfile calls only read, seek and tell.
+            metered = cast(IO[bytes], _MeteredStream(stream, self._unpacked, name))
             try:
-                tar = tarfile.open(fileobj=_MeteredStream(stream, self._unpacked, name), mode="r:")  # noqa: SIM115
+                tar = tarfile.open(fileobj=metered, mode="r:")  # noqa: SIM115
             except tarfile.ReadError:
                 if stream is file:
                     raise
@@ -193,7 +202,7 @@ class _Reader:
             if not entry.isdir():
                 reason = _LINK if entry.issym() or entry.islnk() else _SPECIAL
                 yield _Member(entry.name, PurePosixPath(entry.name),
-                              partial(tar.extractfile, entry) if entry.isfile() else reason)
+                              partial(open_tar_member, tar, entry) if entry.isfile() else reason)
 
     def _read_members(self, members: Sequence[_Member], depth: int) -> Iterator[Source]:
         """Yield the texts of ``members``. From a support report, yield only the cluster's configuration files."""

@@ -67,8 +67,8 @@ class Primitive:
     parameters: Settings
     meta: Settings
     operations: tuple[Operation, ...]
-    parents: tuple[Element, ...] = ()
-    element: Element | None = field(default=None, compare=False)
+    parents: tuple[Element, ...]
+    element: Element = field(compare=False)
 
     @property
     def agent(self) -> str:

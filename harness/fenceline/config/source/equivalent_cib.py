@@ -17,6 +17,7 @@ _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/(\d+))?(?:/([A-Za
 
 def with_cluster_conf_cib(config: SourceConfig) -> SourceConfig:
     """Return ``config`` with a CIB and a corosync.conf that are equivalent to its cluster.conf."""
+    assert config.cluster_conf is not None
     source, root = config.cluster_conf
     return replace(config, cib=Cib(source, CibTranslation(root).configuration),
                    corosync=BlockFile(source, cman_as_corosync_conf(root)))

@@ -6,9 +6,10 @@ import math
 import re
 from dataclasses import dataclass
 
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS, typical_start_s
 from fenceline.config.source.fence_devices import fencing_delays_s, typical_fencing_s
-from fenceline.config.source.source_config import SourceConfig, nodes_of
+from fenceline.config.source.source_config import CibConfig, SourceConfig, has_cib, nodes_of
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import parse_duration
@@ -87,7 +88,7 @@ def _slowest_restart(config: SourceConfig) -> BudgetTerm:
 
     Monitors with an interval of more than a minute are ignored here, because a lint rule reports them.
     """
-    if config.cib is None:
+    if not has_cib(config):
         return BudgetTerm("", 0.0)
     start_times, prerequisites = _start_graph(config)
 
@@ -110,11 +111,12 @@ def _terms(config: SourceConfig) -> list[BudgetTerm]:
     if config.ha_cf:
         return _heartbeat_terms(config)
     if config.cluster_conf is not None:
-        return _cman_terms(config)
+        return _cman_terms(config.cluster_conf[1])
+    assert has_cib(config)
     return _pacemaker_terms(config)
 
 
-def _pacemaker_terms(config: SourceConfig) -> list[BudgetTerm]:
+def _pacemaker_terms(config: CibConfig) -> list[BudgetTerm]:
     terms = _totem_terms(config)
     longest = max(fencing_delays_s(config).values(), default=0.0)
     priority = config.option("priority-fencing-delay")
@@ -140,14 +142,15 @@ def _totem_terms(config: SourceConfig) -> list[BudgetTerm]:
     extra_nodes = max(0, len(nodes_of(corosync)) - 2) if corosync else 0
     effective_token = token + _TOKEN_COEFFICIENT_S * extra_nodes
     consensus = corosync.last("totem", "consensus") if corosync else None
-    has_consensus = consensus is not None and re.fullmatch(r"\d{1,9}", consensus.value)
+    if consensus and not re.fullmatch(r"\d{1,9}", consensus.value):
+        consensus = None
     return [BudgetTerm("token" if not extra_nodes else f"token with {_TOKEN_COEFFICIENT_S:g} s for each node beyond two", round(effective_token, 2),
                  token_setting.location if token_setting else ""),
-            BudgetTerm("consensus", int(consensus.value) / 1000 if has_consensus else round(1.2 * effective_token, 2),
-                 consensus.location if has_consensus else "")]
+            BudgetTerm("consensus", int(consensus.value) / 1000 if consensus else round(1.2 * effective_token, 2),
+                 consensus.location if consensus else "")]
 
 
-def _start_times_s(config: SourceConfig) -> dict[str, float]:
+def _start_times_s(config: CibConfig) -> dict[str, float]:
     """Return the start time of each top-level resource."""
     totals: dict[str, float] = {}
     for resource in (resource for resource in config.cib.resources if not resource.is_remote):
@@ -155,7 +158,7 @@ def _start_times_s(config: SourceConfig) -> dict[str, float]:
     return totals
 
 
-def _start_graph(config: SourceConfig) -> tuple[dict[str, float], dict[str, set[str]]]:
+def _start_graph(config: CibConfig) -> tuple[dict[str, float], dict[str, set[str]]]:
     """Return each top-level resource's time to start or be promoted in a failover, and its prerequisites."""
     cib = config.cib
     # A clone already runs on the other node, so it takes time only if it must be promoted.
@@ -170,7 +173,7 @@ def _start_graph(config: SourceConfig) -> tuple[dict[str, float], dict[str, set[
     return start_times, prerequisites
 
 
-def _slowest_start(config: SourceConfig) -> tuple[str, float]:
+def _slowest_start(config: CibConfig) -> tuple[str, float]:
     """Return the id of the resource that is up last, and its start time including its prerequisites."""
     start_times, prerequisites = _start_graph(config)
 
@@ -215,8 +218,7 @@ def _vrrp_terms(config: SourceConfig) -> list[BudgetTerm]:
             BudgetTerm("the slowest check, times its fall count", min(_MAX_CHECK_TIME_S, max(checks, default=0.0)))]
 
 
-def _cman_terms(config: SourceConfig) -> list[BudgetTerm]:
-    root = config.cluster_conf[1]
+def _cman_terms(root: Element) -> list[BudgetTerm]:
     totem = next(root.all("totem"), None)
 
     def milliseconds(attribute: str, default: float) -> float:

@@ -99,7 +99,8 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
     Raises:
         FencelineError: If a source is a template, or none is a cluster configuration.
     """
-    classified, first_error = [], None
+    classified: list[tuple[Source, str]] = []
+    first_error: FencelineError | None = None
     for source in extract_code_blocks(add_written_files(sources)):
         if isinstance(source, NoText):
             classified.append((source, NO_TEXT))
@@ -118,10 +119,10 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
         names = [source.name for source, _ in classified]
         are_service_files = first_error is not None and " is not recognised;" in first_error.message and all(
             name.endswith((".cfg", ".cnf", ".conf")) for name in names)
-        error = first_error if first_error and not are_service_files else FencelineError(missing_services_message(names))
+        failure = first_error if first_error and not are_service_files else FencelineError(missing_services_message(names))
         if unread := unread_messages(sources):
-            raise FencelineError("\n  ".join((error.message, *unread)), error.detail)
-        raise error
+            raise FencelineError("\n  ".join((failure.message, *unread)), failure.detail)
+        raise failure
     files: list[InputFile] = []
     for source, kind in classified:
         is_copy = kind in (*CIB_KINDS, "corosync.conf") and any(file.kind == kind and file.source.text == source.text

@@ -40,9 +40,9 @@ def correct_misspelled_node(cib: Cib, members: Sequence[str], corosync: Directiv
     cib.__dict__.pop("nodes", None)  # Clear the cached property.
     for node in (node for block in (corosync.all("nodelist") if corosync else ())
                  for node in block.all("node")):
-        for child in node.body or ():
-            if child.name.rstrip(":") in ("name", "ring0_addr") and child.value == old:
-                child.words = (child.name, new)
-                location = location or at(child)
+        for directive in node.body or ():
+            if directive.name.rstrip(":") in ("name", "ring0_addr") and directive.value == old:
+                directive.words = (directive.name, new)
+                location = location or at(directive)
     return old, new, location or cib.source.at(next((number for number, line in enumerate(
         cib.source.text.splitlines(), 1) if re.search(rf"\b{re.escape(old)}\b", line)), 1))

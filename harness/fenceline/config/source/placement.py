@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.xml_tree import Element
 
@@ -89,14 +89,15 @@ def location_scores(config: SourceConfig, names: set[str], with_leftovers: bool 
         with_leftovers: Include the constraints for which ``is_leftover`` is true.
         promoted: Include the constraints for the promoted role.
     """
+    cib = config.require_cib
     totals: dict[str, int] = {}
-    for constraint in config.cib.constraints("rsc_location"):
-        if config.cib.location_targets(constraint) & names and (with_leftovers or not is_leftover(constraint)) and (
+    for constraint in cib.constraints("rsc_location"):
+        if cib.location_targets(constraint) & names and (with_leftovers or not is_leftover(constraint)) and (
                 promoted or not is_for_promoted_role(constraint)):
-            for node, score in _node_scores(config.cib, constraint):
+            for node, score in _node_scores(cib, constraint):
                 totals[node] = max(-INFINITY, min(INFINITY, totals.get(node, 0) + score))
-    exclusive_nodes = {node for constraint in config.cib.constraints("rsc_location") if constraint.get("resource-discovery") == "exclusive"
-            and config.cib.location_targets(constraint) & names for node, _ in _node_scores(config.cib, constraint)}
+    exclusive_nodes = {node for constraint in cib.constraints("rsc_location") if constraint.get("resource-discovery") == "exclusive"
+            and cib.location_targets(constraint) & names for node, _ in _node_scores(cib, constraint)}
     return totals | dict.fromkeys(set(config.members) - exclusive_nodes if exclusive_nodes else (), -INFINITY)
 
 
@@ -123,12 +124,12 @@ def allowed_nodes(config: SourceConfig, names: set[str], promoted: bool = False)
     """
     node_scores = location_scores(config, names, with_leftovers=True)
     promotion_scores = location_scores(config, names, with_leftovers=True, promoted=True) if promoted else {}
-    opt_in = not config.cib.is_on("symmetric-cluster", True)
+    opt_in = not config.require_cib.is_on("symmetric-cluster", True)
     return [name for name in config.members if node_scores.get(name, -1 if opt_in else 0) >= 0
             and promotion_scores.get(name, 0) > -INFINITY]
 
 
-def nothing_may_run(config: SourceConfig) -> bool:
+def nothing_may_run(config: CibConfig) -> bool:
     """Return whether symmetric-cluster is off and no location constraint allows any resource on any node."""
     return not config.cib.is_on("symmetric-cluster", True) and not any(
         score >= 0 for constraint in config.cib.constraints("rsc_location") for _, score in _node_scores(config.cib, constraint))

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TypeGuard
 
+from fenceline.config.source.archives import NoText
 from fenceline.config.source.allow_lists import check_names
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.source.input_files import HOW_TO_GET_CIB, NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE_FILE, InputFile, missing_services_message
@@ -55,6 +56,10 @@ class BlockFile:
         """Return the location of a directive."""
         return self.source.at(directive.line)
 
+    def at_key(self, block: Directive, key: str) -> str:
+        """Return the location of the last ``key`` in ``block``, or of the block itself if it has no such key."""
+        return self.at(block.last(key, f"{key}:") or block)
+
     def last(self, *path: str) -> LocatedValue | None:
         """Return the last value at ``path``, for example ("totem", "token")."""
         *blocks, name = path
@@ -101,6 +106,12 @@ class SourceConfig:
     misspelled_node: tuple[str, str, str] | None = None
 
     @property
+    def require_cib(self) -> Cib:
+        """The CIB, for a caller that knows that there is one."""
+        assert self.cib is not None, "the configuration has no CIB"
+        return self.cib
+
+    @property
     def members(self) -> list[str]:
         """The member names, as the cluster spells them."""
         if self.cib is not None and self.cib.nodes:
@@ -121,10 +132,19 @@ class SourceConfig:
         corosync_names = [_node_name(node) for node in nodes_of(self.corosync)] if self.corosync is not None else []
         return {name.lower() for name in (*names, *corosync_names) if name}
 
+    @property
+    def node_files(self) -> list[tuple[str, InputFile]]:
+        """(node name, file) for each service file that belongs to a particular node."""
+        return [(file.node, file) for file in self.service_files if file.node]
+
     def option(self, name: str) -> LocatedValue | None:
         """Return a cluster property of the CIB, or None if it is not set."""
         setting = self.cib.properties.get(name) if self.cib is not None else None
         return LocatedValue(*setting) if setting else None
+
+    def option_location(self, name: str) -> str:
+        """Return the location of a cluster property that is known to be set."""
+        return self.require_cib.properties[name][1]
 
     @property
     def has_quorum_device(self) -> bool:
@@ -187,7 +207,7 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
         FencelineError: If a file cannot be parsed, the files belong to two clusters, or none defines the services.
     """
     config = SourceConfig([file for file in files if file.kind != NO_TEXT])
-    config.skipped_files += [(file.name, file.source.why) for file in files if file.kind == NO_TEXT]
+    config.skipped_files += [(file.name, file.source.why) for file in files if isinstance(file.source, NoText)]
     files, superseded = select_files(config.files)
     config.skipped_files += superseded
     kinds = {file.kind for file in files}
@@ -354,21 +374,8 @@ def _count_unnamed_members(config: SourceConfig) -> int:
 
 def _check_complete(config: SourceConfig) -> None:
     """Check that the configuration has members and services. Infer the members of a CIB that lists none."""
-    cib = config.cib
-    if cib is not None:
-        if not cib.primitives:
-            message = f"{cib.source.name} defines no resources. Give {HOW_TO_GET_CIB}"
-            raise FencelineError("\n  - ".join((message, *config.unread)))
-        addresses = _count_unnamed_members(config)
-        if not config.members or addresses:
-            hosts = [host for file in config.drbd for block in file.root.all("resource") for on in block.all("on")
-                     for host in on.words[1:]]
-            config.members_inferred_from, names = infer_members(cib.root, dict.fromkeys(hosts), addresses)
-            if names:
-                cib.set_nodes(names)
-        if not config.members:
-            message = (f"{cib.source.name} names no node, and neither does any other file: add a corosync.conf with a nodelist, or give the CIB of a running cluster")
-            raise FencelineError("\n  - ".join((message, *config.unread)))
+    if config.cib is not None:
+        _check_cib_complete(config, config.cib)
         return
     if config.cluster_conf:
         source, root = config.cluster_conf
@@ -394,8 +401,25 @@ def _check_complete(config: SourceConfig) -> None:
         names = ", ".join(file.name for file in config.files if file.kind != SERVICE_FILE)
         raise FencelineError(f"the input has only {names}: give ha.cf and haresources together, preferably from each node")
     if config.corosync is not None:
-        raise MembershipOnlyError(_describe_corosync_only(config), config)
+        raise MembershipOnlyError(_describe_corosync_only(config, config.corosync), config)
     raise FencelineError(missing_services_message([file.name for file in config.files]) + _describe_tool_output(config))
+
+
+def _check_cib_complete(config: SourceConfig, cib: Cib) -> None:
+    """Check that the CIB has resources and members. Infer the members if no file names them."""
+    if not cib.primitives:
+        message = f"{cib.source.name} defines no resources. Give {HOW_TO_GET_CIB}"
+        raise FencelineError("\n  - ".join((message, *config.unread)))
+    addresses = _count_unnamed_members(config)
+    if not config.members or addresses:
+        hosts = [host for file in config.drbd for block in file.root.all("resource") for on in block.all("on")
+                 for host in on.words[1:]]
+        config.members_inferred_from, names = infer_members(cib.root, dict.fromkeys(hosts), addresses)
+        if names:
+            cib.set_nodes(names)
+    if not config.members:
+        message = (f"{cib.source.name} names no node, and neither does any other file: add a corosync.conf with a nodelist, or give the CIB of a running cluster")
+        raise FencelineError("\n  - ".join((message, *config.unread)))
 
 
 def _describe_tool_output(config: SourceConfig) -> str:
@@ -404,9 +428,8 @@ def _describe_tool_output(config: SourceConfig) -> str:
                    if (tool := tool_that_printed(file.source.text)))
 
 
-def _describe_corosync_only(config: SourceConfig) -> str:
+def _describe_corosync_only(config: SourceConfig, corosync: BlockFile) -> str:
     """Return the message for a lone corosync.conf: what was understood, and what is missing."""
-    corosync = config.corosync
     nodes = nodes_of(corosync)
     links = {directive.name.rstrip(":") for node in nodes for directive in node.body or ()
              if re.fullmatch(r"ring\d+_addr:?", directive.name)}

@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import BinaryIO
 
+from fenceline.config.source.archives import open_tar_member
 from fenceline.core.errors import FencelineError
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.host.sandbox import GIB, Sandbox, sandbox_problem
@@ -104,7 +105,7 @@ def _read_archive(file: BinaryIO) -> dict[str, str]:
     file.seek(0)
     try:
         with tarfile.open(fileobj=file, mode="r:") as archive:
-            return {member.name.removeprefix("./"): archive.extractfile(member).read().decode(errors="replace")
+            return {member.name.removeprefix("./"): open_tar_member(archive, member).read().decode(errors="replace")
                     for member in archive if member.isfile() and not member.issparse()}
     except tarfile.TarError as error:
         raise ToolsError(f"the tools' output cannot be read: {error}") from error

@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_NOTHING, cib_r
 from fenceline.config.source.fence_devices import typical_fencing_s
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.line_files import LocatedValue
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 _BY_TICKET_MOVE = "the ticket goes to the other site (which is not here)"
 
@@ -45,7 +45,7 @@ def booth_files(config: SourceConfig) -> Iterator[tuple[InputFile, dict[str, lis
 
 
 @cib_rule("ticket-policy", "Pacemaker Explained, rsc_ticket: loss-policy", _BY_TICKET_MOVE)
-def ticket_policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def ticket_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """loss-policy=freeze keeps a service running after its site has lost the ticket."""
     for constraint in config.cib.constraints("rsc_ticket"):
         if constraint.get("loss-policy").lower() == "freeze":
@@ -53,7 +53,7 @@ def ticket_policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("ticket-of-a-part", "Pacemaker Explained, rsc_ticket: rsc; groups", _BY_TICKET_MOVE)
-def ticket_of_a_part(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def ticket_of_a_part(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ticket constraint covers only a later member of a group, so the earlier members run at both sites."""
     cib = config.cib
     ticketed = {name for constraint in cib.constraints("rsc_ticket") for name in cib.location_targets(constraint)}
@@ -66,7 +66,7 @@ def ticket_of_a_part(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule("ticket-unknown", "boothd(8): ticket", _BY_TICKET_MOVE)
-def ticket_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def ticket_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint names a ticket that booth does not define, or a booth handler names an unknown resource."""
     known = {name for _, _, tickets in booth_files(config) for name in tickets}
     for constraint in config.cib.constraints("rsc_ticket"):
@@ -145,7 +145,7 @@ def booth_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("booth-by-its-ticket", "boothd(8): the booth resource needs no ticket and uses the site's address", _BY_TICKET_MOVE)
-def booth_by_its_ticket(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def booth_by_its_ticket(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The booth resource depends on its own ticket, or does not match booth.conf."""
     cib = config.cib
     booths = {resource.top_level_id for resource in cib.resources if resource.type == "booth-site"}
@@ -158,11 +158,11 @@ def booth_by_its_ticket(config: SourceConfig, _budget: float) -> Iterator[Diagno
                 then in booths and first in ticketed for then, first in cib.dependencies(element)):
             yield diagnostic_at(cib.at(element), message=f"{element.get('id')}: booth starts after a resource that needs its ticket: neither starts")
     paths = [file.path_on_node or file.name for file, _, _ in booth_files(config)]
-    for element in cib.resources:
-        config_name = element.value("config").rpartition("/")[2].removesuffix(".conf")
-        if element.type == "booth-site" and config_name and paths and not any(
+    for resource in cib.resources:
+        config_name = resource.value("config").rpartition("/")[2].removesuffix(".conf")
+        if resource.type == "booth-site" and config_name and paths and not any(
                 name.rpartition("/")[2] == f"{config_name}.conf" for name in paths):
-            yield diagnostic_at(element.parameters["config"][1], message=f"{element.id}: config is {element.value('config')}, but the file is {paths[0]}: booth does not start")
+            yield diagnostic_at(resource.parameters["config"][1], message=f"{resource.id}: config is {resource.value('config')}, but the file is {paths[0]}: booth does not start")
     vips = {resource.value("ip").split("/")[0] for resource in cib.resources}
     sites = {site.value for _, site_members, _ in booth_files(config) for site in site_members["site"]}
     for _, site_members, _ in booth_files(config):

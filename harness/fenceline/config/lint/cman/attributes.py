@@ -34,8 +34,10 @@ _ATTRIBUTES_BY_TAG = {name: tokens.split() for name, tokens in {
 @rule("cman-told-less", "cluster.conf(5); the agents' metadata: required parameters", SHOWN_BY_POWER_LOSS)
 def check_required_attributes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource or fence device in cluster.conf lacks a required attribute, or has force_unmount off."""
-    source, root = config.cluster_conf or (None, None)
-    elements = list(root.walk()) if root else []
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    elements = list(root.walk())
     devices = [element for element in elements if element.tag == "fencedevice"]
     for element in elements:
         missing = [attribute for attribute in _REQUIRED_ATTRIBUTES.get(element.tag, ()) if not element.get(attribute)] if not element.get("ref") else []
@@ -55,8 +57,10 @@ def check_required_attributes(config: SourceConfig, _budget: float) -> Iterator[
 @rule("cman-word-unknown", "cluster.conf(5); ccs_config_validate(8)", SHOWN_BY_POWER_LOSS)
 def check_cman_attributes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An attribute in cluster.conf is misspelt."""
-    source, root = config.cluster_conf or (None, None)
-    for element in root.walk() if root is not None else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for element in root.walk():
         for attribute in element.attributes if element.tag in _ATTRIBUTES_BY_TAG else ():
             if (intended := intended_name(attribute, _ATTRIBUTES_BY_TAG[element.tag])) and intended not in element.attributes:
                 yield diagnostic_at(source.at(element.line), message=f"<{element.tag}> has no attribute {attribute} (did you mean {intended}?): cman does not start, or ignores it")

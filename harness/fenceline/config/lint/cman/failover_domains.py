@@ -32,9 +32,9 @@ def cman_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
     The rule accepts a layout in which each node has its own service of the same kind.
     """
-    source, root = config.cluster_conf or (None, None)
-    if root is None or len(config.members) < 2:
+    if config.cluster_conf is None or len(config.members) < 2:
         return
+    source, root = config.cluster_conf
     eligible_nodes = {element.get("name"): {node.get("name") for node in element.all("failoverdomainnode")} & set(config.members)
            for element in root.walk() if element.tag == "failoverdomain" and element.get("restricted") == "1"}
     pinned = [service for service in root.walk() if service.tag in ("service", "vm") and len(eligible_nodes.get(service.get("domain"), "??")) < 2]

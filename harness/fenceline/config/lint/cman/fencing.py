@@ -58,9 +58,11 @@ def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
       "on", SHOWN_BY_NOTHING)
 def cman_supplies_apart(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The redundant power supplies of a node are switched one after the other, so the node never loses power."""
-    source, root = config.cluster_conf or (None, None)
-    units = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"} if root else {}
-    for method in (element for element in root.walk() if element.tag == "method") if root else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    units = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"}
+    for method in (element for element in root.walk() if element.tag == "method"):
         outlets: dict[tuple[str, str], list[Element]] = {}
         for device in method.all("device"):
             if device.get("name") in units and is_pdu(units[device.get("name")].get("agent")):
@@ -82,8 +84,10 @@ def _fence_action(device: Element, unit: Element) -> str:
 @rule("cman-clean-start", "fenced(8): clean_start is for who is certain that all nodes are down", SHOWN_BY_PARTITION)
 def cman_clean_start(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """clean_start is on, so nodes that were never seen at startup are not fenced."""
-    source, root = config.cluster_conf or (None, None)
-    for element in root.walk() if root else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for element in root.walk():
         if element.tag == "fence_daemon" and element.get("clean_start") == "1":
             yield diagnostic_at(source.at(element.line), message="clean_start is on: a node that is not seen at startup is not fenced, and its services are started although they may still run there")
 
@@ -91,11 +95,13 @@ def cman_clean_start(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 @rule("cman-wrong-bmc", "fence_ipmilan(8), fence_ilo(8): a BMC controls the power of its own machine", SHOWN_BY_POWER_LOSS)
 def cman_wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two cman nodes are fenced through the same BMC or the same outlet."""
-    source, root = config.cluster_conf or (None, None)
-    devices = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"} if root else {}
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    devices = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"}
     seen: dict[tuple[str, str], tuple[str, Element, Element]] = {}
     reported: set[tuple[str, str, str]] = set()
-    for node in (element for element in root.walk() if element.tag == "clusternode") if root else ():
+    for node in (element for element in root.walk() if element.tag == "clusternode"):
         for device in (device for device in node.walk() if device.tag == "device" and device.get("name") in devices):
             unit = devices[device.get("name")]
             address = next((value for attribute in ("ipaddr", "ip", "hostname") for element in (device, unit)
@@ -116,9 +122,11 @@ def cman_wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
 @rule("cman-incomplete", "cluster.conf(5): fencedevice, altname", SHOWN_BY_POWER_LOSS)
 def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device is undefined or lacks its agent or outlet, or a node lacks the second link."""
-    source, root = config.cluster_conf or (None, None)
-    nodes = [element for element in root.walk() if element.tag == "clusternode"] if root else []
-    known = {element.get("name") for element in root.walk() if element.tag == "fencedevice"} if root else set()
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    nodes = [element for element in root.walk() if element.tag == "clusternode"]
+    known = {element.get("name") for element in root.walk() if element.tag == "fencedevice"}
     for node in nodes:
         for device in (device for device in node.walk() if device.tag == "device"):
             if device.get("name") not in known:
@@ -127,7 +135,7 @@ def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
                           and unit.get("name") == device.get("name")), "")
             if is_pdu(agent) and not any(device.get(attribute) for attribute in ("port", "plug", "nodename", "outlet")):
                 yield diagnostic_at(source.at(device.line), message=f"{node.get('name')}: {device.get('name')} ({agent}) has no outlet (port): this method always fails")
-    for unit in (element for element in root.walk() if element.tag == "fencedevice") if root else ():
+    for unit in (element for element in root.walk() if element.tag == "fencedevice"):
         if not unit.get("agent"):
             yield diagnostic_at(source.at(unit.line), message=f"{unit.get('name')} has no agent: it cannot fence any node")
     linked = [element for element in nodes if any(True for _ in element.all("altname"))]
@@ -139,8 +147,10 @@ def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 @rule("cman-fences-at-boot", "fenced(8): post_join_delay", SHOWN_BY_COLD_START)
 def cman_fences_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """post_join_delay is so short that the first node to boot fences the slower ones."""
-    source, root = config.cluster_conf or (None, None)
-    for element in root.walk() if root else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for element in root.walk():
         delay = element.get("post_join_delay")
         if element.tag == "fence_daemon" and delay.isdigit() and int(delay) < 3:
             yield diagnostic_at(source.at(element.line), message=f"post_join_delay is {delay} s: when the whole cluster starts, a node that boots slightly later is fenced. 20 s or more is usual")

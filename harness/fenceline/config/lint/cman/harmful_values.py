@@ -21,8 +21,10 @@ _CMAN_ATTRIBUTES = {
 @rule("cman-value-voids", "the fencing agent's manual: action; cluster.conf(5): totem; ip.sh: monitor_link", SHOWN_BY_POWER_LOSS)
 def cman_value_voids(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An attribute in cluster.conf has a value that defeats fencing or failure detection."""
-    source, root = config.cluster_conf or (None, None)
-    for element in root.walk() if root is not None else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for element in root.walk():
         for (tag, attribute), (harmful, consequence) in _CMAN_ATTRIBUTES.items():
             if element.tag == tag and re.fullmatch(harmful, element.get(attribute).lower()):
                 yield diagnostic_at(source.at(element.line), message=f"{element.get('name') or element.get('address') or tag}: {attribute} is "

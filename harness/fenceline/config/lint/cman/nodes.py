@@ -14,21 +14,23 @@ _MAX_NAME_LENGTH = 15  # of a cluster name
 @rule("cman-refuses", "cluster.conf(5): name, nodeid", SHOWN_BY_NOTHING)
 def cman_refuses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """cman rejects cluster.conf: a node name or nodeid is duplicated or missing, or the cluster name is too long."""
-    source, root = config.cluster_conf or (None, None)
-    if root and len(root.get("name")) > _MAX_NAME_LENGTH:
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    if len(root.get("name")) > _MAX_NAME_LENGTH:
         yield diagnostic_at(source.at(root.line), message=f"the name {root.get('name')} is longer than {_MAX_NAME_LENGTH} characters: "
                                             "cman does not start")
-    nodes = [element for element in root.walk() if element.tag == "clusternode"] if root else []
+    nodes = [element for element in root.walk() if element.tag == "clusternode"]
     for element in nodes:
         if not element.get("nodeid") and any(other.get("nodeid") for other in nodes):
             yield diagnostic_at(source.at(element.line), message=f"{element.get('name')} has no nodeid: cman does not start on that node")
     names: dict[str, Element] = {}
-    for element in root.walk() if root else ():
+    for element in root.walk():
         if element.tag == "clusternode" and names.setdefault(element.get("name"), element) is not element:
             yield diagnostic_at(source.at(element.line), source.at(names[element.get("name")].line),
                      message=f"two nodes are named {element.get('name')}: cman does not start")
     seen: dict[str, Element] = {}
-    for element in root.walk() if root else ():
+    for element in root.walk():
         if element.tag == "clusternode" and element.get("nodeid"):
             first = seen.setdefault(element.get("nodeid"), element)
             if first is not element:
@@ -40,8 +42,10 @@ def cman_refuses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("cman-no-multicast", "cluster.conf(5), multicast: addr", SHOWN_BY_PARTITION)
 def cman_no_multicast(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """cman's multicast address is not a multicast group."""
-    source, root = config.cluster_conf or (None, None)
-    for element in root.walk() if root else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for element in root.walk():
         address = element.get("addr") if element.tag == "multicast" else element.get("mcast") if element.tag == "altname" else ""
         first_octet = address.partition(".")[0]
         if first_octet.isdigit() and not 224 <= int(first_octet) <= 239:

@@ -19,18 +19,20 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     is_two_node = cman is not None and cman.get("two_node") == "1"
     if len(members) == 2 and not is_two_node and not any(element.tag == "quorumd" for element in root.walk()):
         yield diagnostic_at(source.at((cman or root).line), message='the cluster has two nodes, but neither two_node="1" nor a quorum disk: when one node is lost, the other has no quorum')
-    elif is_two_node and (len(members) > 2 or any(element.tag == "quorumd" for element in root.walk())):
+    elif cman and is_two_node and (len(members) > 2 or any(element.tag == "quorumd" for element in root.walk())):
         conflict = f"{len(members)} nodes" if len(members) > 2 else "a quorum disk"
         yield diagnostic_at(source.at(cman.line), message=f"two_node is set with {conflict}: any single node has quorum")
-    elif is_two_node and cman.get("expected_votes", "1") != "1":
+    elif cman and is_two_node and cman.get("expected_votes", "1") != "1":
         yield diagnostic_at(source.at(cman.line), message=f"two_node is set with expected_votes={cman.get('expected_votes')}: cman requires 1 and does not start")
 
 
 @rule("quorum-disk-never-votes", "qdisk(5): min_score, heuristic", SHOWN_BY_PARTITION)
 def quorum_disk_never_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The heuristics of a quorum disk cannot reach min_score."""
-    source, root = config.cluster_conf or (None, None)
-    for quorumd in root.all("quorumd") if root else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for quorumd in root.all("quorumd"):
         scores = [heuristic.get("score", "1") for heuristic in quorumd.all("heuristic")]
         min_score = quorumd.get("min_score")
         if min_score.isdigit() and all(map(str.isdigit, scores)) and scores and int(min_score) > sum(map(int, scores)):

@@ -33,8 +33,10 @@ def cman_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
 @rule("cman-unknown-resource", "Red Hat, Cluster Administration (RHEL 6), HA services: ref", SHOWN_BY_POWER_LOSS)
 def cman_unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An rgmanager service refers to a resource that is not defined."""
-    source, root = config.cluster_conf or (None, None)
-    for rm in root.all("rm") if root else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for rm in root.all("rm"):
         known = shared_resources(rm)
         for service in rm.all("service", "vm"):
             for element in service.walk():
@@ -46,8 +48,10 @@ def cman_unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diag
 @rule("cman-left-down", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, autostart", SHOWN_BY_KILL)
 def cman_left_down(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An rgmanager service is not recovered after a failure, or is not started with the cluster."""
-    source, root = config.cluster_conf or (None, None)
-    for service in (service for rm in root.all("rm") for service in rm.all("service", "vm")) if root else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for service in (service for rm in root.all("rm") for service in rm.all("service", "vm")):
         if service.get("recovery") == "disable":
             yield diagnostic_at(source.at(service.line), message=f"{service.get('name')}: recovery=disable: after a failure the service is stopped and stays down on all nodes")
         if booleans.RGMANAGER.is_false(service.get("autostart")):
@@ -59,8 +63,10 @@ def cman_left_down(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
       SHOWN_BY_POWER_LOSS)
 def cman_listens_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An rgmanager resource listens on an address that does not belong to its service."""
-    source, root = config.cluster_conf or (None, None)
-    for block, service in ((rm, element) for rm in root.all("rm") for element in rm.all("service")) if root else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for block, service in ((rm, element) for rm in root.all("rm") for element in rm.all("service")):
         known = shared_resources(block)
         ip_resources = [resource for resource in service.walk() if resource.tag == "ip"]
         service_addresses = {(resource.get("ref") or resource.get("address")).partition("/")[0] for resource in ip_resources}

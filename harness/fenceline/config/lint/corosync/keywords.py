@@ -59,9 +59,11 @@ def check_keys_and_values(config: SourceConfig, _budget: float) -> Iterator[Diag
 def check_link_numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An interface section repeats a link number, or names a link that the nodes do not have."""
     corosync = config.corosync
-    links = interfaces_of(corosync) if corosync else []
+    if corosync is None:
+        return
+    links = interfaces_of(corosync)
     seen: dict[str, str] = {}
-    address_keys = {name for node in (nodes_of(corosync) if corosync else ()) for name in ring_addresses(node)}
+    address_keys = {name for node in nodes_of(corosync) for name in ring_addresses(node)}
     for interface in links:
         link_number = interface.last("linknumber", "linknumber:", "ringnumber", "ringnumber:")
         # A surplus section is harmless.

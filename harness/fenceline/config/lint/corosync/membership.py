@@ -31,11 +31,14 @@ def check_required_settings(config: SourceConfig, _budget: float) -> Iterator[Di
         if block.body and "quorum {" in corosync.source.text and not any(
                 directive.name.rstrip(":") == "provider" for directive in block.body):
             yield diagnostic_at(corosync.at(block), message="the quorum section has no provider (corosync_votequorum): votes are not counted, and Pacemaker never has quorum")
-        for device in (inner for inner in block.all("device") if inner.last("model", "model:")):
+        for device in block.all("device"):
+            model = device.last("model", "model:")
+            if model is None:
+                continue
             algorithm = next((directive for net in device.all("net") for directive in net.all("algorithm", "algorithm:")), None)
             if algorithm is not None and algorithm.value not in ("test", "ffsplit", "2nodelms", "lms"):
                 yield diagnostic_at(corosync.at(algorithm), message=f"{algorithm.value} is not a valid algorithm (use ffsplit or lms): corosync-qdevice does not start")
-            if not corosync.last("totem", "cluster_name") and device.last("model", "model:").value == "net":
+            if not corosync.last("totem", "cluster_name") and model.value == "net":
                 yield diagnostic_at(corosync.at(device), message="there is a quorum device, but the cluster has no cluster_name: corosync-qdevice does not start")
 
 
@@ -43,7 +46,9 @@ def check_required_settings(config: SourceConfig, _budget: float) -> Iterator[Di
 def check_knet_ping_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """knet_ping_timeout is not below the token timeout, so the token is lost before knet switches links."""
     corosync = config.corosync
-    nodes = nodes_of(corosync) if corosync else []
+    if corosync is None:
+        return
+    nodes = nodes_of(corosync)
     if not nodes or not all(node.last("ring1_addr", "ring1_addr:") for node in nodes):
         return
     token_setting = corosync.last("totem", "token")
@@ -59,8 +64,10 @@ def check_knet_ping_timeout(config: SourceConfig, _budget: float) -> Iterator[Di
 def check_quorum_device_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The quorum device has the wrong number of votes: ffsplit needs 1, and lms one fewer than the nodes have."""
     corosync = config.corosync
-    setting = corosync.last("quorum", "device", "votes") if corosync else None
-    algorithm = corosync.last("quorum", "device", "net", "algorithm") if corosync else None
+    if corosync is None:
+        return
+    setting = corosync.last("quorum", "device", "votes")
+    algorithm = corosync.last("quorum", "device", "net", "algorithm")
     if setting is None and algorithm is not None and algorithm.value == "ffsplit" and len(nodes_of(corosync)) > 2:
         yield diagnostic_at(algorithm.location, message=f"the quorum device does not set votes: the default is {total_votes(corosync) - 1}, but ffsplit requires 1: corosync-qdevice does not start")
     if setting is None or not setting.value.isdigit() or not nodes_of(corosync):
@@ -74,16 +81,19 @@ def check_quorum_device_votes(config: SourceConfig, _budget: float) -> Iterator[
 @rule("votes-of-one", "corosync.conf(5), nodelist: quorum_votes", SHOWN_BY_POWER_LOSS)
 def check_vote_distribution(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node has at least half of all votes."""
-    source, root = config.cluster_conf or (None, None)
-    elements = list(root.walk()) if root else []
-    node_votes = [(natural_number(element.get("votes", "1")), element) for element in elements if element.tag == "clusternode"]
-    total = sum(count for count, _ in node_votes)
-    for count, element in node_votes if len(node_votes) > 2 and not any(element.tag == "quorumd" for element in elements) else ():
-        if 2 * count >= total:
-            yield diagnostic_at(source.at(element.line), message=f"{element.get('name')} has {count} of {total} votes: when it is lost, all "
-                                               "others together have no quorum")
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
+        elements = list(root.walk())
+        cman_votes = [(natural_number(element.get("votes", "1")), element) for element in elements if element.tag == "clusternode"]
+        total = sum(count for count, _ in cman_votes)
+        for count, element in cman_votes if len(cman_votes) > 2 and not any(element.tag == "quorumd" for element in elements) else ():
+            if 2 * count >= total:
+                yield diagnostic_at(source.at(element.line), message=f"{element.get('name')} has {count} of {total} votes: when it is lost, all "
+                                                   "others together have no quorum")
     corosync = config.corosync
-    nodes = nodes_of(corosync) if corosync else []
+    if corosync is None:
+        return
+    nodes = nodes_of(corosync)
     for node in nodes if len(nodes) > 2 and not config.has_quorum_device else ():
         node_votes = node.last("quorum_votes", "quorum_votes:")
         if node_votes is not None and node_votes.value.isdigit() and 2 * int(node_votes.value) >= total_votes(corosync):
@@ -99,18 +109,18 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
     if config.misspelled_node:
         old, new, location = config.misspelled_node
         yield diagnostic_at(location, message=f"this node is named {old} here, but all other files call it {new}: their settings for it apply to no node")
-    if cib is None or not cib.nodes or not nodes or not corosync.root.body:
+    if cib is None or corosync is None or not cib.nodes or not nodes or not corosync.root.body:
         return
-    by_name = {entry.last("name", "name:").value: entry for entry in nodes if entry.last("name", "name:")}
+    by_name = {directive.value: entry for entry in nodes if (directive := entry.last("name", "name:"))}
     short_names = {short_name(name) for name in cib.nodes}
     unknown = [name for name in by_name if short_name(name) not in short_names]
     missing = [name for name in cib.nodes if short_name(name) not in {short_name(listed) for listed in by_name}]
     if unknown and missing and len(by_name) == len(nodes) and len(unknown) < len(by_name):
-        yield diagnostic_at(corosync.at(by_name[unknown[0]].last("name", "name:")), cib.at(cib.nodes[missing[0]]),
+        yield diagnostic_at(corosync.at_key(by_name[unknown[0]], "name"), cib.at(cib.nodes[missing[0]]),
                  message=f"Pacemaker has no node {unknown[0]}, but has {missing[0]}: the node joins as a new one, and the settings for {missing[0]} apply to no node")
     names_by_id = {node.get("id"): name for name, node in cib.nodes.items() if node.get("id").isdigit()}
     swapped = [entry for name, entry in by_name.items() if (node_id := entry.last("nodeid", "nodeid:")) and name in cib.nodes
                and names_by_id.get(node_id.value, name) != name]
     if len(swapped) > 1:
-        yield diagnostic_at(*(corosync.at(entry.last("nodeid", "nodeid:")) for entry in swapped),
+        yield diagnostic_at(*(corosync.at_key(entry, "nodeid") for entry in swapped),
                  message="the node ids are swapped in Pacemaker's configuration: the settings for one node apply to the other")

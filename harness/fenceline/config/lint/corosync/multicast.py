@@ -10,7 +10,7 @@ from itertools import combinations
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_LINK_LOSS, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at, rule
 from fenceline.config.source.cib_view import natural_number
-from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
+from fenceline.config.source.source_config import CibConfig, SourceConfig, interfaces_of, nodes_of
 
 #: Name prefixes of cloud agents, such as awsvip and fence_gce.
 _CLOUD_AGENT = re.compile(r"(fence_)?(aws|azure|gce|gcp|aliyun|ec2)")
@@ -28,6 +28,8 @@ def _value(link: Directive, name: str) -> str:
 @rule("multicast-heard-by-none", "corosync.conf(5), interface: mcastaddr, ttl", SHOWN_BY_PARTITION)
 def multicast_heard_by_none(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The multicast address is not a multicast group, or the TTL keeps messages on the node."""
+    if config.corosync is None:
+        return
     for link in _links(config):
         group = _value(link, "mcastaddr")
         try:
@@ -35,16 +37,16 @@ def multicast_heard_by_none(config: SourceConfig, _budget: float) -> Iterator[Di
         except ValueError:
             continue  # another rule reports invalid addresses
         if not is_group:
-            yield diagnostic_at(config.corosync.at(link.last("mcastaddr", "mcastaddr:")),
+            yield diagnostic_at(config.corosync.at_key(link, "mcastaddr"),
                      message=f"{group} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear each other")
         if _value(link, "ttl") == "0":
-            yield diagnostic_at(config.corosync.at(link.last("ttl", "ttl:")),
+            yield diagnostic_at(config.corosync.at_key(link, "ttl"),
                      message="ttl is 0: messages never leave the node, so the nodes cannot hear each other")
 
 
 @cib_rule("multicast-in-a-cloud", "Azure, AWS, Google Cloud: virtual networks carry no multicast; corosync.conf(5), "
           "transport", SHOWN_BY_PARTITION)
-def multicast_in_a_cloud(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def multicast_in_a_cloud(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Corosync uses multicast in a cloud, whose networks carry only unicast."""
     transport = config.corosync.last("totem", "transport") if config.corosync else None
     if transport is not None and transport.value.lower() == "udp" and any(

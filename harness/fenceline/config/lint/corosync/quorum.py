@@ -29,7 +29,9 @@ def total_votes(corosync: BlockFile) -> int:
 def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """wait_for_all is off in a two-node cluster, so a node that boots alone has quorum and fences its peer."""
     corosync = config.corosync
-    setting = corosync.last("quorum", "wait_for_all") if corosync else None
+    if corosync is None:
+        return
+    setting = corosync.last("quorum", "wait_for_all")
     # cman has no such option, so require it in the text.
     if setting is not None and "wait_for_all" in corosync.source.text and setting.value == "0" and _integer(
             corosync.last("quorum", "two_node")) == 1:
@@ -40,19 +42,21 @@ def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """two_node is missing from a two-node cluster, or is set where it does not belong."""
     corosync = config.corosync
-    nodes = nodes_of(corosync) if corosync else []
+    if corosync is None:
+        return
+    nodes = nodes_of(corosync)
     quorum_policy = config.option("no-quorum-policy")
-    if corosync and not nodes and config.cib and len(config.members) == 2 and not any(corosync.root.all("quorum")) \
+    if not nodes and config.cib and len(config.members) == 2 and not any(corosync.root.all("quorum")) \
             and any(corosync.root.all("service")) and (quorum_policy is None or quorum_policy.value == "stop"):
         yield diagnostic_at(quorum_policy.location if quorum_policy else config.cib.source.at(1),
                  message="no-quorum-policy is stop in a two-node cluster on Corosync 1, where Pacemaker counts the votes: when one node is lost, the other has no quorum and stops its services")
     if not nodes:
         return
     setting = corosync.last("quorum", "two_node")
-    if _integer(setting) == 1 and (len(nodes) != 2 or config.has_quorum_device):
+    if setting and _integer(setting) == 1 and (len(nodes) != 2 or config.has_quorum_device):
         conflict = "a quorum device" if config.has_quorum_device else f"{len(nodes)} nodes"
         yield diagnostic_at(setting.location, message=f"two_node is set with {conflict}: it is only for two nodes without a tie-breaker")
-    elif _integer(setting) == 1 and quorum_policy is not None and quorum_policy.value.lower() == "ignore":
+    elif setting and _integer(setting) == 1 and quorum_policy is not None and quorum_policy.value.lower() == "ignore":
         yield diagnostic_at(quorum_policy.location, setting.location, is_note=True,
                  message="no-quorum-policy=ignore with two_node: a single node already has quorum, except at boot before it has seen its peer. With ignore, that node fences the peer and starts the services")
     elif _integer(setting) != 1 and len(nodes) == 2 and not config.has_quorum_device and total_votes(
@@ -60,7 +64,7 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         block = next(corosync.root.all("quorum"))
         ignore_policy = quorum_policy if quorum_policy is not None and quorum_policy.value.lower() == "ignore" else None
         tie_breaker, tie_breaker_node = (corosync.last("quorum", key) for key in ("auto_tie_breaker", "auto_tie_breaker_node"))
-        if _integer(tie_breaker) == 1:
+        if tie_breaker and _integer(tie_breaker) == 1:
             node_id = tie_breaker_node.value.split()[0] if tie_breaker_node is not None and tie_breaker_node.value else "lowest"
             if not ignore_policy:
                 yield diagnostic_at(tie_breaker.location, message=f"auto_tie_breaker with two nodes: the node with the nodeid {node_id} always has quorum, and the other never has it alone. When the first node is lost, there is no failover")
@@ -76,11 +80,12 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 def last_man_standing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """last_man_standing is on without wait_for_all, so two partitions can both have quorum."""
     corosync = config.corosync
-    settings = {key: corosync.last("quorum", key) if corosync else None
-            for key in ("last_man_standing", "wait_for_all", "auto_tie_breaker", "two_node")}
-    if _integer(settings["last_man_standing"]) == 1 and not config.has_quorum_device and not any(
-            _integer(settings[key]) == 1 for key in ("wait_for_all", "auto_tie_breaker", "two_node")):
-        yield diagnostic_at(settings["last_man_standing"].location,
+    if corosync is None:
+        return
+    setting = corosync.last("quorum", "last_man_standing")
+    if setting and _integer(setting) == 1 and not config.has_quorum_device and not any(
+            _integer(corosync.last("quorum", key)) == 1 for key in ("wait_for_all", "auto_tie_breaker", "two_node")):
+        yield diagnostic_at(setting.location,
                  message="last_man_standing is on without wait_for_all: nodes that left the cluster and restart on their own may gain quorum while the remaining nodes also have it")
 
 
@@ -92,20 +97,21 @@ def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     setting = corosync.last("quorum", "expected_votes") if corosync else None
     expected = _integer(setting)
     device = corosync.last("quorum", "device", "votes") if corosync else None
-    actual = total_votes(corosync) + (_integer(device) or 0) if nodes else 0
-    if device is not None and expected is not None and expected - (_integer(device) or 0) < 2:
-        yield diagnostic_at(setting.location, device.location,
-                 message=f"expected_votes is {expected}, including {device.value} for the quorum device: fewer than two votes are left for the nodes, so Corosync does not start")
-    elif expected is not None and nodes and (device or not config.has_quorum_device) and expected != actual:
-        yield diagnostic_at(setting.location, message=_expected_votes_message(expected, actual))
+    actual = total_votes(corosync) + (_integer(device) or 0) if corosync and nodes else 0
+    if setting is not None and expected is not None:
+        if device is not None and expected - (_integer(device) or 0) < 2:
+            yield diagnostic_at(setting.location, device.location,
+                     message=f"expected_votes is {expected}, including {device.value} for the quorum device: fewer than two votes are left for the nodes, so Corosync does not start")
+        elif nodes and (device or not config.has_quorum_device) and expected != actual:
+            yield diagnostic_at(setting.location, message=_expected_votes_message(expected, actual))
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
         members = [element for element in root.walk() if element.tag == "clusternode"]
         actual = sum(int(member.get("votes", "1")) if member.get("votes", "1").isdigit() else 1 for member in members)
         disk = next((element for element in root.walk() if element.tag == "quorumd"), None)
         if disk is not None:  # by default the disk has one vote less than there are nodes
-            setting = disk.get("votes")
-            actual += int(setting) if setting.isdigit() else max(1, len(members) - 1)
+            disk_votes = disk.get("votes")
+            actual += int(disk_votes) if disk_votes.isdigit() else max(1, len(members) - 1)
         for cman in root.all("cman"):
             text = cman.get("expected_votes")
             if text.isdigit() and int(text) != actual and cman.get("two_node") != "1":
@@ -127,7 +133,9 @@ def _expected_votes_message(expected: int, votes: int) -> str:
 def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Corosync has only one link, so a single cable or switch failure partitions the cluster."""
     corosync = config.corosync
-    nodes = nodes_of(corosync) if corosync else []
+    if corosync is None:
+        return
+    nodes = nodes_of(corosync)
     if len(nodes) > 1 and not any(directive.name.startswith("ring1_addr") for node in nodes for directive in node.body or ()):
         yield diagnostic_at(*(corosync.at(node) for node in nodes),
                  message="Corosync has only one link: unless it is a bond, the failure of one cable or switch partitions the cluster")
@@ -136,6 +144,8 @@ def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 @rule("corosync-differs", "corosync.conf(5): the same on all nodes", SHOWN_BY_NOTHING)
 def corosync_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The nodes have different copies of corosync.conf."""
+    if config.corosync is None:
+        return
     for other in config.other_corosync:
         if _shared_settings(other) == _shared_settings(config.corosync):
             continue
@@ -150,15 +160,16 @@ def corosync_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 @rule("setup-differs", "pcs(8), cluster setup: it writes corosync.conf", SHOWN_BY_NOTHING)
 def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A pcs setup script and corosync.conf give a node different addresses."""
-    scripts = [file for file in config.files if file.kind == "pcs" and config.corosync is not None
-               and file.source is not config.corosync.source]
+    if config.corosync is None:
+        return
+    scripts = [file for file in config.files if file.kind == "pcs" and file.source is not config.corosync.source]
     for script in scripts:
         _, setup = parse_pcs(NoteCollector(), script.source)
         configured, scripted = (_nodes_by_name(root) for root in (config.corosync.root, setup)) if setup else ({}, {})
         for name in configured.keys() & scripted.keys():
             configured_addresses, scripted_addresses = (_ring_addresses(nodes[name]) for nodes in (configured, scripted))
             if configured_addresses and scripted_addresses and configured_addresses != scripted_addresses:
-                culprit = next((directive for directive in configured[name].body if directive.value in configured_addresses - scripted_addresses), configured[name])
+                culprit = next((directive for directive in configured[name].body or () if directive.value in configured_addresses - scripted_addresses), configured[name])
                 yield diagnostic_at(config.corosync.at(culprit), script.source.at(scripted[name].line),
                          message=f"{name} has {', '.join(sorted(configured_addresses - scripted_addresses)) or 'fewer addresses'} here, but {', '.join(sorted(scripted_addresses - configured_addresses)) or 'fewer addresses'} in the setup script")
 
@@ -195,5 +206,5 @@ def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if consensus_ms.isdigit() and token_ms.isdigit() and int(consensus_ms) < 1.2 * int(token_ms):
                 yield diagnostic_at(source.at(totem.line), message=f"consensus {consensus_ms} ms is less than 1.2 x token ({token_ms} ms): the membership may never settle")
         return
-    if value is not None and value < 1.2 * (token or 3000):
+    if setting and value is not None and value < 1.2 * (token or 3000):
         yield diagnostic_at(setting.location, message=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): the membership may never settle")

@@ -32,9 +32,12 @@ def _devices(config: SourceConfig) -> Iterator[Directive]:
 @rule("quorum-device-refuses", f"{_MANUAL}: model, host, tls", SHOWN_BY_PARTITION)
 def quorum_device_refuses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """corosync-qdevice rejects its configuration, so its vote is missing."""
+    corosync = config.corosync
+    if corosync is None:
+        return
     for device in _devices(config):
-        corosync, model = config.corosync, _setting(device, "model")
-        if model.value != "net":
+        model = _setting(device, "model")
+        if model and model.value != "net":
             yield diagnostic_at(corosync.at(model), message=f"there is no model {model.value} (the only one is net): corosync-qdevice does not start")
             continue
         nets = list(device.all("net"))
@@ -48,7 +51,9 @@ def quorum_device_refuses(config: SourceConfig, _budget: float) -> Iterator[Diag
 @rule("quorum-device-uneven", f"{_MANUAL}, model net algorithms: ffsplit is for an even number of nodes", SHOWN_BY_POWER_LOSS)
 def quorum_device_uneven(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The quorum device uses ffsplit with an odd number of nodes, which makes quorum harder to reach."""
-    nodes = nodes_of(config.corosync) if config.corosync else []
+    if config.corosync is None:
+        return
+    nodes = nodes_of(config.corosync)
     for device in _devices(config):
         algorithm = next((setting for net in device.all("net") if (setting := _setting(net, "algorithm"))), None)
         if len(nodes) % 2 and len(nodes) > 1 and (algorithm is None or algorithm.value == "ffsplit"):
@@ -61,6 +66,8 @@ def quorum_device_uneven(config: SourceConfig, _budget: float) -> Iterator[Diagn
 def heuristics_say_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The heuristics of the quorum device never run, always give the same result, or have an invalid timeout."""
     corosync = config.corosync
+    if corosync is None:
+        return
     vips, fixed_addresses = floating_addresses(config), node_addresses(config)
     for device, block in ((section, inner) for section in _devices(config) for inner in section.all("heuristics")):
         mode = _setting(block, "mode")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 from fenceline.config.formats.blocks import Directive
@@ -25,9 +26,10 @@ def _node_settings(node: Directive) -> dict[str, str]:
     return {directive.name.rstrip(":"): directive.value for directive in node.body or () if directive.body is None}
 
 
-def _is_on(corosync: BlockFile, key: str) -> bool:
+def _enabled_option(corosync: BlockFile, key: str) -> LocatedValue | None:
+    """Return the quorum option ``key`` if it is set to 1."""
     setting = corosync.last("quorum", key)
-    return setting is not None and setting.value == "1"
+    return setting if setting is not None and setting.value == "1" else None
 
 
 #: The limit of the knet transport.
@@ -44,26 +46,36 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
     for directive in (directive for block in (*corosync.root.all("totem", "quorum"), *nodes) for directive in block.body or ()):
         if directive.name.rstrip(":") in _INTEGER_KEYS and not re.fullmatch(r"\d{1,10}", directive.value):
             yield diagnostic_at(corosync.at(directive), message=f"{directive.name.rstrip(':')} {directive.value or 'without a value'}: the value must be an integer: Corosync does not start")
+    yield from _node_id_problems(corosync, nodes)
+    yield from _link_problems(corosync, nodes)
+    yield from _quorum_option_conflicts(corosync, nodes, config.has_quorum_device)
+
+
+def _node_id_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diagnostic]:
+    """Yield a diagnostic for each node id that is duplicate, out of range or missing, and for an unknown tie breaker."""
     seen: dict[str, Directive] = {}
-    is_knet = (transport_setting := corosync.last("totem", "transport")) is not None and transport_setting.value == "knet"
+    is_knet = (transport := corosync.last("totem", "transport")) is not None and transport.value == "knet"
     for node in nodes:
         node_id = _node_settings(node).get("nodeid", "")
         if node_id and node_id in seen:
-            yield diagnostic_at(corosync.at(node.last("nodeid", "nodeid:")), corosync.at(seen[node_id]),
+            yield diagnostic_at(corosync.at_key(node, "nodeid"), corosync.at(seen[node_id]),
                      message=f"two nodes have the nodeid {node_id}: Corosync does not start")
         if node_id == "0" or (is_knet and node_id.isdigit() and int(node_id) >= _KNET_MAX_HOSTS):
-            yield diagnostic_at(corosync.at(node.last("nodeid", "nodeid:")),
+            yield diagnostic_at(corosync.at_key(node, "nodeid"),
                      message=f"nodeid {node_id}: knet accepts 1 to {_KNET_MAX_HOSTS - 1}: Corosync does not start")
         seen.setdefault(node_id, node)
-    transport = corosync.last("totem", "transport")
     unnumbered = [node for node in nodes if not _node_settings(node).get("nodeid")]
-    if unnumbered and transport and transport.value == "knet":
+    if unnumbered and is_knet:
         yield diagnostic_at(*(corosync.at(node) for node in unnumbered), message="a node has no nodeid, which knet requires: Corosync does not start")
-    known = {node_id for node in nodes if (node_id := _node_settings(node).get("nodeid"))}
+    known = {node_id for node_id in seen if node_id}
     for tie_breaker in (corosync.last("quorum", "device", "net", "tie_breaker"),
                  corosync.last("quorum", "auto_tie_breaker_node")):
         if tie_breaker and known and not {"lowest", "highest"} & {tie_breaker.value} and not set(tie_breaker.value.split()) <= known:
             yield diagnostic_at(tie_breaker.location, message=f"the tie breaker is node {tie_breaker.value}, which does not exist (node ids: {', '.join(sorted(known))}): half of the cluster never has quorum")
+
+
+def _link_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diagnostic]:
+    """Yield a diagnostic for each problem with the number of links or with their addresses."""
     counts = {len(ring_addresses(node)) for node in nodes} - {0}
     if len(counts) > 1:
         short = [node for node in nodes if len(ring_addresses(node)) < max(counts)]
@@ -75,7 +87,7 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
             # ha.cf names a node once for all links.
             is_node_name = address == _node_settings(node).get("name") and "nodelist" not in corosync.source.text
             if address in owners and not (is_node_name and owners[address] is node):
-                yield diagnostic_at(corosync.at(node.last(name, f"{name}:")), corosync.at(owners[address]),
+                yield diagnostic_at(corosync.at_key(node, name), corosync.at(owners[address]),
                          message=f"{address} is listed twice: one node finds no address of its own, and Corosync does not start on it")
             owners.setdefault(address, node)
     family = corosync.last("totem", "ip_version")
@@ -86,22 +98,27 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
             rrp_mode is None or rrp_mode.value not in ("active", "passive")):
         yield diagnostic_at(*([rrp_mode.location] if rrp_mode else []), transport_setting.location,
                  message=f"transport {transport_setting.value} supports one link, but the nodes have {max(counts)}: Corosync does not start (Corosync 2 supports two with rrp_mode)")
-    auto_tie_breaker = corosync.last("quorum", "auto_tie_breaker") if _is_on(corosync, "auto_tie_breaker") else None
-    if auto_tie_breaker and len(nodes) == 2 and _is_on(corosync, "two_node"):
-        yield diagnostic_at(auto_tie_breaker.location, corosync.last("quorum", "two_node").location,
+
+
+def _quorum_option_conflicts(corosync: BlockFile, nodes: list[Directive], has_quorum_device: bool) -> Iterator[Diagnostic]:
+    """Yield a diagnostic for each combination of quorum options that Corosync rejects."""
+    auto_tie_breaker = _enabled_option(corosync, "auto_tie_breaker")
+    if auto_tie_breaker and len(nodes) == 2 and (two_node := _enabled_option(corosync, "two_node")):
+        yield diagnostic_at(auto_tie_breaker.location, two_node.location,
                  message="auto_tie_breaker and two_node are both set: Corosync accepts only one of them, and switches two_node off")
     for key in ("auto_tie_breaker", "last_man_standing", "allow_downscale"):
-        if config.has_quorum_device and _is_on(corosync, key):
-            yield diagnostic_at(corosync.last("quorum", key).location, message=f"{key} with a quorum device: Corosync does not start")
-    if auto_tie_breaker and not config.has_quorum_device and total_votes(corosync) % 2 and not _is_on(corosync, "wait_for_all"):
-        outcome = "does not start" if _is_on(corosync, "last_man_standing") else "switches it off"
+        if has_quorum_device and (option := _enabled_option(corosync, key)):
+            yield diagnostic_at(option.location, message=f"{key} with a quorum device: Corosync does not start")
+    if auto_tie_breaker and not has_quorum_device and total_votes(corosync) % 2 and not _enabled_option(corosync, "wait_for_all"):
+        outcome = "does not start" if _enabled_option(corosync, "last_man_standing") else "switches it off"
         yield diagnostic_at(auto_tie_breaker.location, message=f"auto_tie_breaker with {total_votes(corosync)} votes and without wait_for_all: Corosync "
                                   f"{outcome}")
     expected = corosync.last("quorum", "expected_votes")
-    if config.has_quorum_device and corosync.last("quorum", "device", "votes") is None:
+    if has_quorum_device and corosync.last("quorum", "device", "votes") is None:
         uneven = next((node for node in nodes if _node_settings(node).get("quorum_votes", "1") != "1"), None)
-        if expected is not None or uneven is not None:
-            yield diagnostic_at(expected.location if expected else corosync.at(uneven),
+        location = expected.location if expected else corosync.at(uneven) if uneven else None
+        if location is not None:
+            yield diagnostic_at(location,
                      message=f"{'expected_votes' if expected else 'a node with more or fewer votes than one'} with a "
                           "quorum device that has no votes: Corosync does not start")
 
@@ -110,7 +127,9 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
 def check_links_independent(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two Corosync links share a network, or one node has its links swapped."""
     corosync = config.corosync
-    nodes = [node for node in (nodes_of(corosync) if corosync else []) if len(ring_addresses(node)) > 1]
+    if corosync is None:
+        return
+    nodes = [node for node in nodes_of(corosync) if len(ring_addresses(node)) > 1]
     one_network, is_sure = shared_link_network(nodes)
     if one_network:
         yield diagnostic_at(*(corosync.at(node) for node in nodes), is_note=not is_sure,
@@ -131,7 +150,9 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     The rule applies only if another link has all nodes in one network, which shows that the node is not at a separate
     site.
     """
-    nodes = nodes_of(config.corosync) if config.corosync else []
+    if config.corosync is None:
+        return
+    nodes = nodes_of(config.corosync)
     links = {name: [network_of(ring_addresses(node).get(name, "")) for node in nodes]
              for name in (ring_addresses(nodes[0]) if len(nodes) > 1 else ())}
     uniform_links = {name for name, networks in links.items() if None not in networks and len(set(networks)) == 1}
@@ -139,7 +160,7 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         outliers = [index for index, subnet in enumerate(networks) if networks.count(subnet) == 1]
         if None not in networks and len(set(networks)) == 2 and outliers and not set(networks) & {links[link][0] for link in uniform_links}:
             node = nodes[outliers[-1]]
-            yield diagnostic_at(config.corosync.at(node.last(name, f"{name}:")),
+            yield diagnostic_at(config.corosync.at_key(node, name),
                      message=f"{ring_addresses(node)[name]} is in another network than {name} of the other nodes: the link "
                           "is dead, unless it is routed")
 
@@ -148,10 +169,14 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 def check_quorum_device_host(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The quorum device runs on a cluster node or at a floating address."""
     corosync = config.corosync
-    host = corosync.last("quorum", "device", "net", "host") if corosync else None
-    if host and host.value in floating_addresses(config):
+    if corosync is None:
+        return
+    host = corosync.last("quorum", "device", "net", "host")
+    if host is None:
+        return
+    if host.value in floating_addresses(config):
         yield diagnostic_at(host.location, message=f"the quorum device {host.value} is at a floating address: the active node decides the vote, and there is no vote during a failover")
-    for node in nodes_of(corosync) if host else ():
+    for node in nodes_of(corosync):
         if host.value in (*ring_addresses(node).values(), _node_settings(node).get("name")):
             yield diagnostic_at(host.location, corosync.at(node), message=f"the quorum device {host.value} is on a cluster node: its vote is lost with that node, and the survivor has no quorum")
 
@@ -167,8 +192,10 @@ def check_token_too_long(config: SourceConfig, budget: float) -> Iterator[Diagno
 @rule("token-short", "corosync.conf(5), token", "the active node stands still for a moment, or is overloaded")
 def check_token_too_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The token timeout is so short that a briefly busy node is fenced."""
-    source, root = config.cluster_conf or (None, None)
-    timeouts = [(totem.get("token"), source.at(totem.line)) for totem in (root.all("totem") if root else ())]
+    timeouts: list[tuple[str, str]] = []
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
+        timeouts += [(totem.get("token"), source.at(totem.line)) for totem in root.all("totem")]
     if config.corosync and (setting := config.corosync.last("totem", "token")):
         timeouts.append((setting.value, setting.location))
     for value, location in timeouts:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_REPLICATION_LOSS, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.formats.cib.values import is_true
 
@@ -17,7 +17,7 @@ _HOOK = re.compile(r"(sap|sus)hanasr|srmultitarget", re.IGNORECASE)
 
 
 @cib_rule("hana-without-hook", _HOOK_REFERENCE, SHOWN_BY_REPLICATION_LOSS)
-def check_replication_hook(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_replication_hook(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """global.ini has no hook that reports broken replication to the cluster."""
     if not any(resource.type in ("SAPHana", "SAPHanaController") for resource in config.cib.resources):
         return
@@ -33,7 +33,7 @@ def check_replication_hook(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @cib_rule("hana-hook-not-allowed", _HOOK_REFERENCE, SHOWN_BY_REPLICATION_LOSS)
-def check_hook_sudoers(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_hook_sudoers(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The sudoers entry for the replication hook names a different SAP system."""
     systems = {resource.value("SID").lower() for resource in config.cib.resources if resource.type.startswith("SAPHana")} - {""}
     for source, number, line in numbered_lines(config.service_files if systems else ()):
@@ -45,7 +45,7 @@ def check_hook_sudoers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 @cib_rule("hana-stops-with-topology", "SAPHanaSR(7), SAPHanaTopology: the order is Optional, or symmetrical=false",
           "no scenario: SAP's agents are not available")
-def check_topology_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_topology_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A symmetrical mandatory order stops the database when the read-only SAPHanaTopology agent fails."""
     cib = config.cib
 

@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.addresses import colocated_units
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("listener-of-another", "ocf_heartbeat_oralsnr(7): sid, home, listener; Oracle Net: listener.ora", SHOWN_BY_POWER_LOSS)
-def listener_of_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def listener_of_another(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The Oracle listener's SID, home or name does not match the database or listener.ora."""
     cib = config.cib
     databases = [resource for resource in cib.resources if resource.type == "oracle"]

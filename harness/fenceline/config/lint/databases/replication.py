@@ -13,7 +13,7 @@ from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.mounts import mount_points
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 #: Agents that need clone notifications to learn which instance is promoted.
 _NEEDS_NOTIFY = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "rabbitmq-cluster", "rabbitmq-server-ha", "db2")
@@ -22,7 +22,7 @@ _SINGLE_PRIMARY = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "db2", "SAPH
 
 
 @cib_rule("replicas-not-told", "the agent's metadata: notify=true, node_list", SHOWN_BY_POWER_LOSS)
-def replicas_not_told(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def replicas_not_told(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A promotable database lacks notify=true, a replication mode, or a correct node_list."""
     cib = config.cib
     for resource in cib.resources:
@@ -42,21 +42,25 @@ def replicas_not_told(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("promoted-twice", "the agent's metadata: one instance is promoted, the others follow it", SHOWN_BY_POWER_LOSS)
-def promoted_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def promoted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A database that supports only one primary is promoted on several nodes."""
     cib = config.cib
     for resource in cib.resources:
-        meta = cib.meta_of(resource.clone) if resource.clone is not None and resource.type in _SINGLE_PRIMARY else {}
+        if resource.clone is None or resource.type not in _SINGLE_PRIMARY:
+            continue
+        meta = cib.meta_of(resource.clone)
         promoted_max, location = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
         if promoted_max.isdigit() and int(promoted_max) > 1:
             yield diagnostic_at(location, message=f"{resource.clone.get('id')} is promoted on {promoted_max} nodes, but {resource.id} supports only one primary: the second primary diverges from the first")
 
 
 @cib_rule("galera-not-whole", "ocf_heartbeat_galera(7): wsrep_cluster_address; all instances are promoted", SHOWN_BY_POWER_LOSS)
-def galera_not_whole(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def galera_not_whole(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Galera is not promoted on enough nodes, or wsrep_cluster_address does not list the cluster's nodes."""
     cib = config.cib
-    for resource in (resource for resource in cib.resources if resource.type == "galera" and resource.clone is not None):
+    for resource in cib.resources:
+        if resource.type != "galera" or resource.clone is None:
+            continue
         meta = cib.meta_of(resource.clone)
         promoted_max, location = meta.get("promoted-max") or meta.get("master-max") or ("1", cib.at(resource.clone))
         if promoted_max.isdigit() and int(promoted_max) < min(3, len(config.members)):
@@ -75,7 +79,7 @@ def galera_not_whole(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule("galera-of-two", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", SHOWN_BY_POWER_LOSS)
-def galera_of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def galera_of_two(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A two-node Galera cluster has no arbitrator, so the surviving node has no majority."""
     has_tie_breaker = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", file.source.text) for file in config.files)
     for resource in config.cib.resources if len(config.members) == 2 and not has_tie_breaker else ():
@@ -83,7 +87,7 @@ def galera_of_two(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(resource.location, message=f"{resource.id}: the survivor of two nodes has no majority, so Galera refuses writes. Set two_node_mode or add an arbitrator (garbd)")
 
 
-def promotable_postgresql(config: SourceConfig) -> list[Primitive]:
+def promotable_postgresql(config: CibConfig) -> list[Primitive]:
     """Return the PostgreSQL resources that are in promotable clones."""
     return [resource for resource in config.cib.resources if resource.type in ("pgsql", "pgsqlms") and resource.clone is not None
             and config.cib.is_promotable(resource.clone.get("id"))]
@@ -96,7 +100,7 @@ def _primary_conninfo(line: str) -> dict[str, str]:
 
 
 @cib_rule("replica-follows-nobody", "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF", SHOWN_BY_POWER_LOSS)
-def replica_follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def replica_follows_nobody(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A PostgreSQL replica follows a fixed address or the wrong port, or replication is disabled."""
     databases, vips = promotable_postgresql(config), address_resources(config.cib)
     fixed_addresses = node_addresses(config)
@@ -118,7 +122,7 @@ def replica_follows_nobody(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @cib_rule("replica-called-otherwise", "PAF, Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
-def replica_called_otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def replica_called_otherwise(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica's application_name is not its node name, so PAF cannot give it a promotion score."""
     if not any(resource.type == "pgsqlms" for resource in promotable_postgresql(config)):
         return
@@ -138,7 +142,7 @@ def replica_called_otherwise(config: SourceConfig, _budget: float) -> Iterator[D
 
 
 @cib_rule("replica-allows-less", "PostgreSQL, Hot Standby, Administrator's Overview", SHOWN_BY_POWER_LOSS)
-def replica_allows_less(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def replica_allows_less(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A PostgreSQL limit such as max_connections differs between nodes, so one node cannot start as a replica."""
     seen: dict[str, dict[int, str]] = {}
     for source, number, line in numbered_lines(file for file in config.service_files if file.node and promotable_postgresql(config)):
@@ -192,17 +196,17 @@ def replicas_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     seen: dict[tuple[str, str], tuple[str, str]] = {}
     if _has_shared_datadir(config):
         return
-    for file in (file for file in config.service_files if file.node):
+    for node, file in config.node_files:
         for number, line in enumerate(file.source.text.splitlines(), 1):
             match = re.match(r"\s*(server[-_]id|auto[-_]increment[-_]offset)\s*=\s*(\d+)", line)
             if match is None:
                 continue
             key, value = match[1].replace("-", "_"), match[2]
-            name, first_location = seen.setdefault((key, value), (file.node, file.source.at(number)))
-            if name != file.node:
+            name, first_location = seen.setdefault((key, value), (node, file.source.at(number)))
+            if name != node:
                 consequence = "neither applies the other's changes" if key == "server_id" else \
                     "both generate the same auto-increment values"
-                yield diagnostic_at(file.source.at(number), first_location, message=f"{key} is {value} on {file.node} and on {name}: {consequence}")
+                yield diagnostic_at(file.source.at(number), first_location, message=f"{key} is {value} on {node} and on {name}: {consequence}")
     server_files = {file.node: file for file in config.service_files if file.node and re.search(r"^\s*server[-_]id\s*=", file.source.text,
                                                                              re.MULTILINE)}
     has_log_by_node = {name: re.search(r"^\s*log[-_]bin\b", file.source.text, re.MULTILINE) is not None
@@ -220,10 +224,10 @@ def replicas_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
 def _mysql_settings(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]]]:
     """Return {node: {my.cnf option: (value, location)}} for the nodes that set server_id."""
     settings_by_node: dict[str, dict[str, tuple[str, str]]] = {}
-    for file in (file for file in config.service_files if file.node):
+    for node, file in config.node_files:
         for source, number, line in numbered_lines([file]):
             if match := re.match(r"""\s*([a-z][\w-]*)\s*(?:=\s*["']?([^\s"'#]*).*)?$""", line, re.IGNORECASE):
-                settings_by_node.setdefault(file.node, {})[match[1].lower().replace("-", "_")] = match[2] or "", source.at(number)
+                settings_by_node.setdefault(node, {})[match[1].lower().replace("-", "_")] = match[2] or "", source.at(number)
     return {node: settings for node, settings in settings_by_node.items() if "server_id" in settings}
 
 

@@ -32,10 +32,10 @@ def replica_follows_itself(config: SourceConfig, _budget: float) -> Iterator[Dia
     has_promotion = any(_PROMOTE_COMMAND.search(file.source.text) for file in config.service_files)
     vips, fixed_addresses = floating_addresses(config), node_addresses(config)
     followers: dict[str, dict[str, str]] = {}
-    for file in (file for file in config.service_files if file.node):
+    for node, file in config.node_files:
         for source, number, line in numbered_lines([file]):
             if match := _PRIMARY_ADDRESS.search(line):
-                followers.setdefault(match[1], {})[file.node] = source.at(number)
+                followers.setdefault(match[1], {})[node] = source.at(number)
     for address, locations in followers.items():
         if len(locations) == len(config.members) > 1 and address not in vips and (has_promotion or address in fixed_addresses):
             yield diagnostic_at(*locations.values(), message=f"{' and '.join(locations)} replicate from {address}, which is one of them: that node follows itself and receives nothing from the other")

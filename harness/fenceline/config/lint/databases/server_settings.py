@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network, node_addresses
@@ -52,7 +52,7 @@ def check_galera_bind_address(config: SourceConfig, _budget: float) -> Iterator[
 
 @cib_rule("replica-not-let-in", "PostgreSQL: pg_hba.conf, replication; max_wal_senders, synchronous_standby_names",
           SHOWN_BY_POWER_LOSS)
-def check_postgresql_replication(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """PostgreSQL refuses its replicas, or waits for a synchronous standby that never connects."""
     databases = promotable_postgresql(config)
     addresses = {address for address in node_addresses(config) | floating_addresses(config) if is_address(address) and ":" not in address}
@@ -82,10 +82,12 @@ def check_postgresql_replication(config: SourceConfig, _budget: float) -> Iterat
 
 
 @cib_rule("redis-for-itself", "redis.conf: bind, port; ocf_heartbeat_redis(7): port", SHOWN_BY_POWER_LOSS)
-def check_redis_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_redis_settings(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """redis.conf breaks replication, persistence, client access or the agent's monitor."""
     resource = next((candidate for candidate in config.cib.resources if candidate.type == "redis"), None)
-    files = [file for file in config.service_files if resource is not None and "redis" in (file.path_on_node or file.name)]
+    if resource is None:
+        return
+    files = [file for file in config.service_files if "redis" in (file.path_on_node or file.name)]
     for source, number, line in numbered_lines(files):
         match = re.match(r"\s*(bind|port|requirepass|replicaof|slaveof|min-(?:replicas|slaves)-to-write|save)\s+"
                          r"(.+?)\s*$", line)

@@ -11,11 +11,11 @@ from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_REJOIN, cib_ru
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.source.cib_view import Cib, Primitive, short_name
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("drbd-clone", "ocf_linbit_drbd(7): notify, master-max and allow-two-primaries", SHOWN_BY_REJOIN)
-def drbd_clone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The clone of a DRBD resource has settings that the agent rejects or that do not match the DRBD configuration."""
     cib = config.cib
     for resource in cib.resources:

@@ -190,7 +190,7 @@ def check_stacked_resource(config: SourceConfig, _budget: float) -> Iterator[Dia
             ip = re.sub(r":\d+$", "", address.words[-1]) if address else ""
             if block.value not in known:
                 yield diagnostic_at(resource.file.at(block), message=f"{resource.block.value}: the resource {block.value} is not defined (defined: {', '.join(name for name in known if name != resource.block.value)})")
-            elif floating and ip and ip not in floating:
+            elif address and floating and ip and ip not in floating:
                 yield diagnostic_at(resource.file.at(address), message=f"{resource.block.value}: {ip} is not a floating address ({', '.join(sorted(floating))}): the third site is disconnected after a failover")
 
 
@@ -222,8 +222,7 @@ def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         seen: dict[str, Directive] = {}
         for on in hosts.values():
             directive = on.last("node-id")
-            first = seen.setdefault(directive.value, directive) if directive is not None else None
-            if first is not directive:
+            if directive is not None and (first := seen.setdefault(directive.value, directive)) is not directive:
                 yield diagnostic_at(resource.file.at(directive), resource.file.at(first),
                          message=f"{resource.block.value}: two nodes have the node-id {directive.value}: drbdadm rejects the resource")
         meshes = [directive for mesh in resource.block.all("connection-mesh") for directive in mesh.all("hosts")]

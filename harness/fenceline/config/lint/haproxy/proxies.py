@@ -44,7 +44,7 @@ def check_nonlocal_bind(config: SourceConfig, _budget: float) -> Iterator[Diagno
             and not fails_over("haproxy" if match[1] == "bind" else "nginx|httpd|apache")]
         if binds:
             yield diagnostic_at(*(location for location, _ in sysctl_values), *(location for location, _ in binds), is_note=not sysctl_values,
-                     message=f"the proxy also binds to {' and '.join(dict(map(reversed, binds)))} on the node that does not hold it: it does not start there unless net.ipv4.ip_nonlocal_bind is 1")
+                     message=f"the proxy also binds to {' and '.join(dict.fromkeys(address for _, address in binds))} on the node that does not hold it: it does not start there unless net.ipv4.ip_nonlocal_bind is 1")
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,7 +32,7 @@ def connections_not_copied(config: SourceConfig, _budget: float) -> Iterator[Dia
     """conntrackd sends its connection table to its own address, or to an address that is not the peer's."""
     all_settings: list[dict[str, tuple[str, str]]] = []
     for file in config.service_files:
-        file_settings = {}
+        file_settings: dict[str, tuple[str, str]] = {}
         for source, number, line in numbered_lines([file]):
             if match := re.match(r"\s*(IPv[46]_(?:Destination_)?Address|Port|Group)\s+(\S+)", line, re.IGNORECASE):
                 file_settings.setdefault(match[1].lower(), (match[2], source.at(number)))

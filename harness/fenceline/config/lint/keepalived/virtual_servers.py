@@ -59,7 +59,7 @@ def server_left_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         reals = list(server.all("real_server"))
         for real in reals:
             if _weight(real) == 0 and any(map(_weight, reals)):
-                yield diagnostic_at(file.at(real.last("weight")), message=f"{' '.join(real.words)} has weight 0 and gets no clients: the pool has one server fewer than it seems")
+                yield diagnostic_at(file.at(real.last("weight") or real), message=f"{' '.join(real.words)} has weight 0 and gets no clients: the pool has one server fewer than it seems")
 
 
 @rule("checked-elsewhere", "keepalived.conf(5), real_server: connect_port", SHOWN_BY_REAL_SERVER_LOSS)
@@ -113,9 +113,9 @@ def _pools(file: BlockFile) -> dict[tuple[tuple[str, ...], str], tuple[str, froz
 @rule("virtual-servers-differ", "keepalived.conf(5): the same virtual_server on all directors", SHOWN_BY_NOTHING)
 def virtual_servers_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The directors define a virtual server differently."""
-    first, *others = [file for file in config.keepalived if any(True for _ in file.root.all("vrrp_instance"))] or (None,)
-    for other in others:
-        first_pools, other_pools = _pools(first), _pools(other)
+    directors = [file for file in config.keepalived if any(True for _ in file.root.all("vrrp_instance"))]
+    for other in directors[1:]:
+        first_pools, other_pools = _pools(directors[0]), _pools(other)
         changed = [key for key in dict.fromkeys((*first_pools, *other_pools))
                    if first_pools.get(key, ("", None))[1] != other_pools.get(key, ("", None))[1]]
         if changed:
@@ -124,8 +124,8 @@ def virtual_servers_differ(config: SourceConfig, _budget: float) -> Iterator[Dia
     seen: dict[tuple[tuple[str, ...], str], tuple[BlockFile, Directive]] = {}
     for file, server in _virtual_servers(config):
         first, first_server = seen.setdefault(_identity(server), (file, server))
-        for keyword, others in _SHARED_KEYWORDS.items() if first is not file else ():
-            setting, first_setting = server.last(keyword, *others), first_server.last(keyword, *others)
+        for keyword, aliases in _SHARED_KEYWORDS.items() if first is not file else ():
+            setting, first_setting = server.last(keyword, *aliases), first_server.last(keyword, *aliases)
             if (setting.words[1:] if setting else ()) != (first_setting.words[1:] if first_setting else ()):
                 yield diagnostic_at(file.at(setting or server), first.at(first_setting or first_server),
                          message=f"{' '.join(server.words)}: {keyword} is {setting.value if setting else 'missing'} here, but {first_setting.value if first_setting else 'missing'} on the other director: the service behaves differently after a failover")

@@ -186,10 +186,10 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
                      if names not in right]
             yield diagnostic_at(*unmatched, message="the directors do not have the same sync groups: instances that move together on one director move separately on the other")
     for names, (_, members) in first.items():
-        grouped = [candidates for name, candidates in instances(config).items() if name in names]
-        best = {id(max(candidates, key=lambda instance: instance.priority).file) for candidates in grouped
+        synced = [candidates for name, candidates in instances(config).items() if name in names]
+        best = {id(max(candidates, key=lambda instance: instance.priority).file) for candidates in synced
                 if len({instance.priority for instance in candidates}) > 1}
-        if len(best) > 1 and not any(map(_outranked_master, grouped)):
+        if len(best) > 1 and not any(map(_outranked_master, synced)):
             yield diagnostic_at(*(instance.at("priority") for instance in members),
                      message=f"{' and '.join(sorted(names))} must move together, but prefer different directors: it is unpredictable which one holds them")
 
@@ -324,7 +324,8 @@ def check_duplicate_router_id(config: SourceConfig, _budget: float) -> Iterator[
 @rule("strict", "keepalived.conf(5), vrrp_strict, accept", SHOWN_BY_POWER_LOSS)
 def check_vrrp_strict(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Strict VRRP mode rejects unicast peers, or drops client traffic to the virtual addresses."""
-    locations, reason = [], ""
+    locations: list[str] = []
+    reason = ""
     for instance in (instance for peers in instances(config).values() for instance in peers):
         if not instance.is_strict:
             continue

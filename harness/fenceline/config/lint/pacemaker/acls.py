@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.builder import logical_lines
 
 _NO_SCENARIO = "no scenario: all scenarios manage the cluster as root"
@@ -30,7 +30,7 @@ def _roles_and_assignments(cib: Cib) -> tuple[dict[str, str], list[tuple[str, st
 
 
 @cib_rule("role-unknown", "Pacemaker Explained, Access Control Lists: acl_role, acl_target, enable-acl", _NO_SCENARIO)
-def check_acl_roles(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_acl_roles(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A user has an undefined ACL role, or roles are defined while enable-acl is off."""
     defined, assignments = _roles_and_assignments(config.cib)
     for name, role, location in assignments:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.addresses import IPV4_ADDRESS, address_resources, colocated_units, MAX_LABEL_LENGTH
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 #: For each agent, the parameter that must name a floating address which moves with it.
 _ADDRESS_PARAMETERS = {"nfsnotify": "source_host", "nfsserver": "nfs_ip", "portblock": "ip", "IPsrcaddr": "ipaddress",
@@ -18,7 +18,7 @@ _LOOPBACK_ALLOWED = ("named",)
 
 @cib_rule("address-of-another", "ocf_heartbeat_nfsserver(7), nfsnotify, portblock, iSCSITarget: the floating address",
           SHOWN_BY_POWER_LOSS)
-def check_agent_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_agent_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent is configured with an address that does not move with it."""
     cib = config.cib
     by_address = address_resources(cib)
@@ -32,7 +32,7 @@ def check_agent_address(config: SourceConfig, _budget: float) -> Iterator[Diagno
 
 
 @cib_rule("label-too-long", "ocf_heartbeat_IPaddr2(7): iflabel", SHOWN_BY_POWER_LOSS)
-def check_label_length(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_label_length(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The label of an IPaddr2 resource, including the interface name, exceeds the kernel's limit."""
     for resource in config.cib.resources:
         label = f"{resource.value('nic')}:{resource.value('iflabel')}"

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("alert-not-there", "Pacemaker Explained, Alerts: path, the same file on every node", SHOWN_BY_POWER_LOSS)
-def check_alert_path(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_alert_path(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An alert's path does not exist, but an input script has a similar path."""
     scripts = {file.path_on_node: file.name for file in config.service_files if file.path_on_node and file.source.text.startswith("#!")}
     alerts = [alert for block in config.cib.as_written.all("alerts") for alert in block.all("alert")]

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.limits import InputLimitError
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.addresses import address_resources, node_addresses
@@ -15,7 +15,7 @@ from fenceline.config.lint.addresses import address_resources, node_addresses
 _MAX_REPLICAS = 4096
 
 
-def _bundles(config: SourceConfig) -> Iterator[tuple[Element, Element | None, int]]:
+def _bundles(config: CibConfig) -> Iterator[tuple[Element, Element | None, int]]:
     """Yield each bundle, its ``check_bundle_network`` element and its number of containers."""
     for bundle in (bundle for block in config.cib.as_written.all("resources") for bundle in block.walk() if bundle.tag == "bundle"):
         engine = next(bundle.all("docker", "podman", "rkt"), None)
@@ -25,7 +25,7 @@ def _bundles(config: SourceConfig) -> Iterator[tuple[Element, Element | None, in
 
 
 @cib_rule("bundle-network", "Pacemaker Explained, Bundles: ip-range-start, control-port", SHOWN_BY_POWER_LOSS)
-def check_bundle_network(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_bundle_network(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Pacemaker cannot reach a bundle, or the bundle's addresses are invalid or already in use."""
     cib = config.cib
     owners = {**dict.fromkeys(node_addresses(config), "a node"),
@@ -49,7 +49,7 @@ def check_bundle_network(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @cib_rule("remote-is-a-member", "Pacemaker Remote: server; a node runs either the full cluster stack or pacemaker_remote", SHOWN_BY_POWER_LOSS)
-def check_remote_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_remote_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A remote node has the address of a full cluster node or of another remote node."""
     member_addresses = node_addresses(config) | set(config.members)
     seen: dict[str, Primitive] = {}

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.placement import colocated_services
 from fenceline.config.convert.pacemaker.cib import transient_node_states
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
@@ -22,10 +22,10 @@ def _has_expired(constraint: Element) -> bool:
     return bool(ends) and all(datetime.fromisoformat(end) < datetime.now() for end in ends)  # Ignores time zones.
 
 
-@rule("left-ban", "crm_resource(8): --ban and --move make a constraint, --clear removes it", SHOWN_BY_POWER_LOSS)
-def check_leftover_constraints(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("left-ban", "crm_resource(8): --ban and --move make a constraint, --clear removes it", SHOWN_BY_POWER_LOSS)
+def check_leftover_constraints(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint from a manual move, a ban or DRBD's fence-peer handler was never cleared."""
-    for constraint in config.cib.constraints("rsc_location") if config.cib else ():
+    for constraint in config.cib.constraints("rsc_location"):
         name = constraint.get("id")
         if name.startswith("drbd-fence-by-handler-"):
             yield diagnostic_at(config.cib.at(constraint), message=f"{name} was left by DRBD's fence-peer handler: the other replica was outdated, and cannot be promoted until it is up to date again")
@@ -42,16 +42,16 @@ def check_leftover_constraints(config: SourceConfig, _budget: float) -> Iterator
             yield diagnostic_at(config.cib.at(constraint), message=f"{name} was left by a move or a ban that was never cleared: {effect}")
 
 
-@rule("left-standby", "Pacemaker Explained, node attributes: standby, maintenance", SHOWN_BY_POWER_LOSS)
-def check_standby_nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("left-standby", "Pacemaker Explained, node attributes: standby, maintenance", SHOWN_BY_POWER_LOSS)
+def check_standby_nodes(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node is in standby or in maintenance."""
-    for name, node in config.cib.nodes.items() if config.cib else ():
+    for name, node in config.cib.nodes.items():
         attributes = config.cib.settings(node, "instance_attributes")
         for mode, effect in (("standby", "runs nothing"), ("maintenance", "is not managed")):
             if is_true(attributes, mode, False):
                 yield diagnostic_at(attributes[mode][1], message=f"{name} is in {mode}: it {effect}")
-    source = config.cib.source if config.cib else None
-    for name, mode, _, line in transient_node_states(parse_xml(source)) if source and source.text.lstrip()[:1] == "<" else ():
+    source = config.cib.source
+    for name, mode, _, line in transient_node_states(parse_xml(source)) if source.text.lstrip()[:1] == "<" else ():
         yield diagnostic_at(source.at(line), message=f"{name} is in {mode} until it restarts: it takes over nothing")
 
 
@@ -68,7 +68,7 @@ def check_negative_stickiness(config: SourceConfig, _budget: float) -> Iterator[
 
 
 @cib_rule("goes-home-at-once", "Pacemaker Explained, location: the highest sum of scores wins", SHOWN_BY_REJOIN, severity="note")
-def check_automatic_failback(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_automatic_failback(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A location preference outweighs a resource's stickiness, which causes an automatic failback."""
     cib = config.cib
     for constraint in cib.constraints("rsc_location"):
@@ -85,7 +85,7 @@ def check_automatic_failback(config: SourceConfig, _budget: float) -> Iterator[D
 
 
 @cib_rule("moves-to-balance", "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default", SHOWN_BY_REJOIN, severity="note")
-def check_missing_stickiness(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_missing_stickiness(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several services have no stickiness, so Pacemaker rebalances them when a node returns."""
     cib = config.cib
     placed = {name for constraint in cib.constraints("rsc_location") for name in cib.location_targets(constraint)}
@@ -102,7 +102,7 @@ def check_maintenance_mode(config: SourceConfig, _budget: float) -> Iterator[Dia
     """maintenance-mode or stop-all-resources is on."""
     for option, effect in (("maintenance-mode", "does nothing"), ("stop-all-resources", "runs nothing")):
         if config.cib is not None and config.cib.is_on(option, False):
-            yield diagnostic_at(config.option(option).location, message=f"{option} is on: the cluster {effect}")
+            yield diagnostic_at(config.option_location(option), message=f"{option} is on: the cluster {effect}")
 
 
 @rule("left-stopped", "Pacemaker Explained, meta attributes: target-role, is-managed", SHOWN_BY_POWER_LOSS)

@@ -11,7 +11,7 @@ from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.lint.keepalived.health_checks import DAEMONS
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 
 _UNITS = {*DAEMONS, *KNOWN_PORTS, "libvirtd", "smbd", "nmbd", "ctdb", "rpcbind", "chronyd", "iscsid", "multipathd",
@@ -46,7 +46,7 @@ def check_agent_names(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("no-number", "Pacemaker Explained: scores, times", SHOWN_BY_POWER_LOSS)
-def check_numeric_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_numeric_values(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A score or duration is not a number, so Pacemaker uses 0 or the default."""
     cib = config.cib
     options = {location: (option, value) for settings in (cib.defaults, cib.properties, *(resource.meta for resource in cib.primitives))

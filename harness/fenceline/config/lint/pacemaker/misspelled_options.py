@@ -14,7 +14,7 @@ from fenceline.config.formats.cib.values import Settings
 from fenceline.config.lint.diagnostic import Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.agent_parameters import PARAMETERS
 from fenceline.config.source.cib_view import Cib
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.model.pacemaker_options import FIELD_BY_PROPERTY, META_ATTRIBUTES, PROPERTIES
 
 #: {kind of option, or agent: the names that it accepts}
@@ -103,13 +103,13 @@ def _option_sets(cib: Cib) -> Iterator[tuple[str, Settings, list[str]]]:
     for element in (*(element for block in cib.root.all("resources") for element in block.walk()), *cib.root.all("rsc_defaults")):
         if element.tag in ("primitive", "group", "clone", "master", "rsc_defaults"):
             yield element.get("id"), cib.meta_of(element), _KNOWN_NAMES["meta"]
-    for element in cib.primitives:
-        known = (PARAMETERS | _KNOWN_NAMES).get(element.type if element.provider in ("heartbeat", "linbit", "suse") else element.kind)
+    for primitive in cib.primitives:
+        known = (PARAMETERS | _KNOWN_NAMES).get(primitive.type if primitive.provider in ("heartbeat", "linbit", "suse") else primitive.kind)
         if known:
-            yield element.id, element.parameters, known
+            yield primitive.id, primitive.parameters, known
 
 
-def misspelled_options(config: SourceConfig) -> dict[str, str]:
+def misspelled_options(config: CibConfig) -> dict[str, str]:
     """Return {intended name: location of its misspelling}."""
     return {intended: location for _, settings, known in _option_sets(config.cib) for name, (_, location) in settings.items()
             if (intended := intended_option(name, known)) and intended not in settings}
@@ -117,7 +117,7 @@ def misspelled_options(config: SourceConfig) -> dict[str, str]:
 
 @cib_rule("word-unknown", "Pacemaker Explained: cluster options, meta attributes; the agent's metadata",
           "no scenario: what is misspelt is ignored")
-def word_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def word_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An option or its value is misspelled, or the option is in the wrong section, so the default applies."""
     for owner, settings, known in _option_sets(config.cib):
         prefix = f"{owner}: " if owner else ""

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 #: The valid values for each (agent, parameter).
 _PARAMETER_VALUES = {**{(agent, parameter): booleans.PACEMAKER.spellings for agent in ("SAPHana", "SAPHanaController")
@@ -21,7 +21,7 @@ _PARAMETER_VALUES = {**{(agent, parameter): booleans.PACEMAKER.spellings for age
 
 
 @cib_rule("agent-refuses", "the agent's metadata", SHOWN_BY_POWER_LOSS)
-def check_parameter_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource parameter has a value that its agent rejects."""
     for resource in config.cib.resources:
         for (agent, parameter), allowed in _PARAMETER_VALUES.items():

@@ -6,16 +6,16 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_PARTITION, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.misspelled_options import VALID_VALUES, misspelled_options
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("no-quorum-policy", "Pacemaker Explained, cluster options: no-quorum-policy",
           f"{SHOWN_BY_PARTITION}, or most nodes lose their power")
-def no_quorum_policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """no-quorum-policy is ignore although a majority exists, or is not freeze although the cluster uses DLM."""
     setting = config.option("no-quorum-policy")
     value = setting.value.lower() if setting else "stop"
-    if value == "ignore" and (len(config.members) > 2 or config.has_quorum_device):
+    if setting and value == "ignore" and (len(config.members) > 2 or config.has_quorum_device):
         yield diagnostic_at(setting.location, message=f"no-quorum-policy=ignore with {len(config.members)} nodes: an isolated node acts as if it had quorum, fences the others and starts their services")
     lock_managers = [resource for resource in config.cib.resources if resource.type in ("controld", "o2cb")]
     if setting is None and "no-quorum-policy" in misspelled_options(config) or setting and value not in VALID_VALUES["no-quorum-policy"]:

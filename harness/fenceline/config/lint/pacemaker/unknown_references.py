@@ -9,7 +9,7 @@ from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, SHOWN_BY_STANDBY, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
 from fenceline.config.source.cib_view import Primitive
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 
 
@@ -22,7 +22,7 @@ def unknown_nodes(config: SourceConfig, constraint: Element) -> list[str]:
 
 
 @cib_rule("constraint-unknown", "Pacemaker Explained, constraints: a constraint on an unknown resource has no effect", SHOWN_BY_STANDBY)
-def constraint_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def constraint_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint names a resource or node that does not exist."""
     cib = config.cib
     known = {element.get("id"): element for block in cib.root.all("resources", "tags") for element in block.walk() if element.get("id")}
@@ -65,7 +65,7 @@ _REQUIRED_PARAMETERS = {"IPaddr2": ("ip",), "Filesystem": ("device", "directory"
 
 
 @cib_rule("parameter-missing", "the agent's metadata: required parameters; resource templates", SHOWN_BY_POWER_LOSS)
-def parameter_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def parameter_missing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource lacks a required parameter, or names a template that does not exist."""
     cib = config.cib
     templates = [primitive.get("id") for primitive in cib.as_written.walk() if primitive.tag == "template"]
@@ -73,14 +73,14 @@ def parameter_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnost
     for primitive in cib.as_written.walk():
         if primitive.tag == "primitive" and primitive.get("template") and primitive.get("template") not in templates:
             yield diagnostic_at(cib.at(primitive), message=f"{primitive.get('id')}: there is no template {primitive.get('template')}{defined}: the resource has no agent")
-    for primitive in cib.resources:
-        names = [name for name in _REQUIRED_PARAMETERS.get(primitive.type, ()) if name not in primitive.parameters
-                 and primitive.provider in ("heartbeat", "linbit", "pacemaker", "suse")
-                 and not _is_set_by_variable(config, primitive, name)]
+    for resource in cib.resources:
+        names = [name for name in _REQUIRED_PARAMETERS.get(resource.type, ()) if name not in resource.parameters
+                 and resource.provider in ("heartbeat", "linbit", "pacemaker", "suse")
+                 and not _is_set_by_variable(config, resource, name)]
         # word-unknown reports a misspelled parameter.
         if names and not set(names) & misspelled_options(config).keys():
-            yield diagnostic_at(primitive.location, *(location for _, location in list(primitive.parameters.values())[:1]),
-                     message=f"{primitive.id} ({primitive.agent}) lacks the required parameter {', '.join(names)}: it never starts")
+            yield diagnostic_at(resource.location, *(location for _, location in list(resource.parameters.values())[:1]),
+                     message=f"{resource.id} ({resource.agent}) lacks the required parameter {', '.join(names)}: it never starts")
 
 
 def _is_set_by_variable(config: SourceConfig, resource: Primitive, name: str) -> bool:

@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 from fenceline.config.source.cib_view import natural_number
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.values import Settings
 
 
 @cib_rule("no-room", "Pacemaker Explained, Utilization and Placement Strategy", SHOWN_BY_POWER_LOSS)
-def check_utilization(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_utilization(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource needs more capacity than the nodes offer, or utilization is ignored."""
     cib = config.cib
     strategy = config.option("placement-strategy")

@@ -75,8 +75,10 @@ def check_duplicate_guest(config: SourceConfig, _budget: float) -> Iterator[Diag
 @rule("guest-called-otherwise", "cluster.conf(5), vm: name, path; libvirt, Domain XML format: name", SHOWN_BY_POWER_LOSS)
 def check_guest_definition(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual machine's name differs from its name in rgmanager, or its disk cache prevents live migration."""
-    source, root = config.cluster_conf or (None, None)
-    for element in (element for element in root.walk() if element.tag == "vm") if root is not None else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for element in (element for element in root.walk() if element.tag == "vm"):
         name = element.get("name")
         for file in (file for file in config.service_files if file.basename in (f"{name}.xml", name)):
             text, definition = file.source.text, file.source

@@ -14,7 +14,7 @@ from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY
 from fenceline.config.lint.paths import is_under
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.line_files import IniFile, read_ini
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 _MANUAL = "ctdb(7), ctdb.conf(5)"
 #: Paths that hold no shared data: system directories, and paths with Samba variables.
@@ -91,7 +91,7 @@ def samba_shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("samba-started-twice", "ocf_heartbeat_CTDB(7): ctdb_manages_samba", SHOWN_BY_MOVE)
-def samba_started_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def samba_started_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Both CTDB and a cluster resource start Samba."""
     units = [resource for resource in config.cib.resources if re.fullmatch(r"smbd?|samba|nmbd?", resource.type.removesuffix(
         ".service")) and resource.kind != "ocf"]
@@ -144,7 +144,7 @@ def ctdb_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     """A CTDB public address is repeated, is already in use, or is in the wrong network."""
     fixed_addresses, vips = node_addresses(config), floating_addresses(config)
     for lines in _list_files(config, _PUBLIC_ADDRESS):
-        entries = [(*_PUBLIC_ADDRESS.fullmatch(text).groups(), location) for text, location in lines]
+        entries = [(*match.groups(), location) for text, location in lines if (match := _PUBLIC_ADDRESS.fullmatch(text))]
         entries = [entry for entry in entries if is_address(entry[0]) and int(entry[1]) <= 32]
         seen: dict[str, str] = {}
         by_interface: dict[str, list[tuple[str, str, str]]] = {}

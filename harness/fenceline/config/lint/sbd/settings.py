@@ -9,7 +9,7 @@ from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_HANG, cib_rule, diagnostic_at, rule
 from fenceline.config.source.fence_devices import is_sbd
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 _BY_ISOLATION = "all networks of the active node are cut, those to its disks too"
 _MIN_WATCHDOG_S = 3.0  # the default is 5 s
@@ -45,7 +45,9 @@ def sbd_watchdog_short(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """SBD has two devices, a repeated or malformed device, a device that holds data, or no device on two nodes."""
     sysconfig = config.sbd_settings
-    lines = sysconfig.all("sbd_device") if sysconfig else []
+    if sysconfig is None:
+        return
+    lines = sysconfig.all("sbd_device")
     sbd_devices = [disk for _, values in lines for disk in re.split(_DEVICE_SEPARATORS, " ".join(values)) if disk]
     uses_sbd = config.cib is not None and (any(is_sbd(fence_device) for fence_device in config.cib.devices)
                                          or config.cib.has_watchdog)
@@ -57,7 +59,7 @@ def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         yield diagnostic_at(sysconfig.at(lines[0][0]), message=f"{', '.join(repeated)} is listed twice: one disk counts as two, so its loss leaves no majority")
     elif len(sbd_devices) == 2:
         yield diagnostic_at(sysconfig.at(lines[0][0]), message="SBD has two disks: the loss of one leaves no majority. Use one or three")
-    elif sysconfig is not None and not sbd_devices and uses_sbd and config.is_two_node:
+    elif not sbd_devices and uses_sbd and config.is_two_node:
         yield diagnostic_at(sysconfig.at(sysconfig.lines[0][0] if sysconfig.lines else 1),
                  message="SBD has no disk, and the cluster has two nodes without a quorum device: neither node can know that it must reset")
     for resource in config.cib.resources if config.cib is not None else ():
@@ -67,7 +69,7 @@ def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("sbd-watchdog-timeout", "Pacemaker Explained, cluster options: stonith-watchdog-timeout; sbd(8)", SHOWN_BY_HANG)
-def sbd_watchdog_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def sbd_watchdog_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The timeouts of diskless SBD are missing or too short for the watchdog or the quorum device."""
     option, sysconfig = config.option("stonith-watchdog-timeout"), config.sbd_settings
     wait_s = (parse_seconds(option.value) if option else None) or 0.0
@@ -89,7 +91,7 @@ def sbd_watchdog_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @cib_rule("sbd-not-running", "Pacemaker Explained, cluster options: have-watchdog is set by SBD when it runs", SHOWN_BY_HANG)
-def sbd_not_running(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def sbd_not_running(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster relies on SBD, but have-watchdog shows that sbd does not run."""
     have_watchdog = config.option("have-watchdog")
     if have_watchdog is not None and not config.cib.is_on("have-watchdog", True):
@@ -105,8 +107,10 @@ def sbd_not_running(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An SBD device is uninitialized, unstably named or not the fence device's, or SBD_PACEMAKER is off."""
     sysconfig = config.sbd_settings
+    if sysconfig is None:
+        return
     initialized = {disk for disk, _ in config.sbd_dump}
-    for line, values in sysconfig.all("sbd_device") if sysconfig else ():
+    for line, values in sysconfig.all("sbd_device"):
         uninitialized = [path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path and path not in initialized]
         # A disk may have several names, so report a name only if others match the dump.
         if uninitialized and len(uninitialized) < len(initialized):
@@ -122,6 +126,6 @@ def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(next(device.parameters[parameter][1] for parameter in ("sbd_device", "devices") if parameter in
                               device.parameters), sysconfig.at(line),
                          message=f"{device.id} writes to {' '.join(sorted(written))}, but the nodes read {' '.join(sorted(watched))}: no node sees the poison pill")
-    for line, values in sysconfig.all("sbd_pacemaker") if sysconfig else ():
+    for line, values in sysconfig.all("sbd_pacemaker"):
         if values and booleans.SBD.is_false(values[0]):
             yield diagnostic_at(sysconfig.at(line), message="SBD_PACEMAKER is off, so sbd ignores the cluster's state: a healthy node that loses its disk resets itself, and a node that loses quorum keeps running")

@@ -21,9 +21,10 @@ _DISK_FILESYSTEMS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "gfs2", "ocfs2", "r
 @rule("disk-misspelt", "ocf_heartbeat_Filesystem(7): fstype; ocf_heartbeat_iscsi(7): target, portal", SHOWN_BY_POWER_LOSS)
 def disk_misspelt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system type, iSCSI name or iSCSI port is misspelled, or the type does not fit the device."""
-    source, root = config.cluster_conf or (None, None)
     mounted = list(mounted_devices(config))
-    mounted += [(element.get("name"), element.get("fstype"), source.at(element.line)) for element in (root.walk() if root else ())
+    if config.cluster_conf is not None:
+        source, root = config.cluster_conf
+        mounted += [(element.get("name"), element.get("fstype"), source.at(element.line)) for element in root.walk()
              if element.tag in ("fs", "clusterfs", "netfs")]
     for device, fstype, location in mounted:
         intended = intended_name(fstype, _FILESYSTEM_TYPES) if fstype and fstype not in _FILESYSTEM_TYPES else ""

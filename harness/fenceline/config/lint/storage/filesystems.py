@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import SourceConfig, has_cib
 from fenceline.config.formats.cluster_conf import service_resources, shared_resources
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.pacemaker.resources.data_directories import data_directories
@@ -44,12 +44,14 @@ def _legacy_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str
             parts = [token.split("::") for token in tokens[1:]]
             yield [(fields[4], file.at_word(line, "::".join(fields))) for fields in parts
                    if fields[0] == "Filesystem" and len(fields) > 4], [fields[0] for fields in parts]
-    source, root = config.cluster_conf or (None, None)
-    for rm in root.all("rm") if root is not None else ():
+    if config.cluster_conf is None:
+        return
+    source, root = config.cluster_conf
+    for rm in root.all("rm"):
         for service in rm.all("service"):
-            parts = service_resources(service, shared_resources(rm))
-            yield [(resource.get("options"), source.at(resource.line)) for _, resource in parts if resource.tag == "fs"], [
-                resource.tag for _, resource in parts]
+            resources = service_resources(service, shared_resources(rm))
+            yield [(resource.get("options"), source.at(resource.line)) for _, resource in resources if resource.tag == "fs"], [
+                resource.tag for _, resource in resources]
 
 
 @rule("mounted-read-only", "mount(8): ro", SHOWN_BY_POWER_LOSS)
@@ -59,7 +61,9 @@ def check_read_only_mount(config: SourceConfig, _budget: float) -> Iterator[Diag
         writers = [name for name in names if _WRITING_APPLICATION.fullmatch(name)]
         if len(disks) == 1 and writers and "ro" in disks[0][0].split(","):
             yield diagnostic_at(disks[0][1], message=f"the disk is mounted read-only, but {writers[0]} writes to it: the application does not start")
-    for resource in config.cib.resources if config.cib else ():
+    if not has_cib(config):
+        return
+    for resource in config.cib.resources:
         if resource.type != "Filesystem" or "ro" not in re.split(r"[\s,]+", resource.value("options")):
             continue
         writers = [other.id for other, _, folder, _ in data_directories(config) if is_under(folder, resource.value("directory"))

@@ -11,7 +11,7 @@ from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.mounts import mounted_devices
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import BlockFile, SourceConfig
+from fenceline.config.source.source_config import BlockFile, CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 from fenceline.core.errors import FencelineError
 
@@ -72,7 +72,7 @@ def disk_left_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("alias-unknown", "multipath.conf(5): alias, user_friendly_names", SHOWN_BY_POWER_LOSS)
-def alias_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def alias_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource uses a /dev/mapper name that multipath.conf does not define."""
     files = list(_multipath_files(config))
     aliases = {directive.value: file.at(directive) for file in files for disk in _disk_sections(file) for directive in disk.all("alias")}
@@ -104,4 +104,4 @@ def alias_on_some_only(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         if name != device and any(is_defined) and not all(is_defined):
             missing = [(file, aliases) for file, aliases in zip(files, aliases_by_file, strict=True) if name not in aliases]
             yield diagnostic_at(*(file.at(next(iter(aliases.values()), None) or file.root) for file, aliases in missing), location,
-                     message=f"{' and '.join(file.node for file, _ in missing)}: no disk has the alias {name} there, but the disk is mounted by that name")
+                     message=f"{' and '.join(str(file.node) for file, _ in missing)}: no disk has the alias {name} there, but the disk is mounted by that name")

@@ -8,9 +8,9 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.source.typos import intended_name
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import cib_rule, SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.lint.addresses import floating_addresses, network_24
 from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.mounts import mounted_devices
@@ -98,8 +98,8 @@ def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagn
             yield diagnostic_at(location, message=f"{name} is exported to {spec}, but the floating address is in {intended}: clients in that network are refused")
 
 
-@rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, needs_cib=True, severity="note")
-def check_nfs_state_directory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, severity="note")
+def check_nfs_state_directory(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An NFS server fails over with its disk, but keeps its client state on the local node."""
     for resource in config.cib.resources:
         if resource.type == "nfsserver" and resource.clone is None and not resource.value("nfs_shared_infodir") and any(

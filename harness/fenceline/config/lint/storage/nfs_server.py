@@ -30,7 +30,9 @@ def nfs_waits(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                and booleans.NFS.is_false(value)}
         for source, number, line in numbered_lines(config.files if disabled_versions else ()):
             match = re.search(r"(?:^[^#]*\snfs4?\s.*|type=[\"']?nfs4?\b.*|-t nfs4?\b.*)\b(?:nfs)?vers=([\d.]+)", line)
-            mounts_vip = match and any(re.search(rf"(?<![\d.]){re.escape(address)}:", line) for address in vips)
+            if match is None:
+                continue
+            mounts_vip = any(re.search(rf"(?<![\d.]){re.escape(address)}:", line) for address in vips)
             version = next((candidate for candidate in (match[1], match[1].partition(".")[0]) if candidate in disabled_versions), "") if mounts_vip else ""
             if version:
                 yield diagnostic_at(disabled_versions[version], source.at(number), message=f"vers{version} is off, but clients mount with version {match[1]}: the server refuses them")

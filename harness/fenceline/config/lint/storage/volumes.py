@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, cib_rule, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig, nodes_of
+from fenceline.config.source.source_config import CibConfig, SourceConfig, nodes_of
 
 
 @rule("lvm-settings", "lvm.conf(5): system_id_source, use_lvmlockd; ocf_heartbeat_LVM-activate(7)", SHOWN_BY_POWER_LOSS)
@@ -29,7 +29,7 @@ def lvm_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 @cib_rule("volume-group-at-boot", "lvm.conf(5): auto_activation_volume_list, volume_list; Red Hat, Configuring HA LVM",
           SHOWN_BY_REJOIN)
-def volume_group_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def volume_group_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Every node activates a clustered volume group at boot, or no node may activate it."""
     managed = [resource for resource in config.cib.resources if resource.type in ("LVM", "LVM-activate")]
     groups = {resource.value("vgname") or resource.value("volgrpname") for resource in managed} - {""}
@@ -61,10 +61,14 @@ def volume_group_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagn
 @rule("clvmd-locks-alone", "Red Hat, LVM Administration (RHEL 6), clvmd: locking_type", SHOWN_BY_POWER_LOSS)
 def clvmd_locks_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """All nodes use a shared volume group, but LVM uses local locking instead of clvmd."""
-    source, root = config.cluster_conf or (None, None)
+    if config.cluster_conf is None:
+        return
+    _, root = config.cluster_conf
     shared = next((element for element in root.walk() if element.tag == "clusterfs" and re.match(
-        r"/dev/(?!mapper/mpath|sd|disk|emcpower)[\w-]+/", element.get("device"))), None) if root else None
-    for lvm_conf, number, line in numbered_lines(config.service_files if shared is not None else ()):
+        r"/dev/(?!mapper/mpath|sd|disk|emcpower)[\w-]+/", element.get("device"))), None)
+    if shared is None:
+        return
+    for lvm_conf, number, line in numbered_lines(config.service_files):
         if re.match(r"\s*(?:global/)?locking_type\s*=\s*1\b", line):
             yield diagnostic_at(lvm_conf.at(number), message=f"locking_type is 1, but all nodes use {shared.get('device')}: LVM does not lock through clvmd (locking_type 3), so two nodes can change the volume group at once")
 

@@ -67,9 +67,9 @@ def _vips_with_masks(config: SourceConfig) -> Iterator[tuple[str, str]]:
     for file in config.keepalived:
         yield from ((address.name, file.at(address)) for block in file.root.all("vrrp_instance")
                     for address in block.inside(*ADDRESS_BLOCKS))
-    for file in config.haresources:  # IPaddr::ADDRESS/MASK/INTERFACE, where IPaddr:: is optional
-        yield from (("/".join(token.rpartition("::")[2].split("/")[:2]), file.at_word(line, token))
-                    for line, tokens in file.lines for token in tokens[1:])
+    for haresources in config.haresources:  # IPaddr::ADDRESS/MASK/INTERFACE, where IPaddr:: is optional
+        yield from (("/".join(token.rpartition("::")[2].split("/")[:2]), haresources.at_word(line, token))
+                    for line, tokens in haresources.lines for token in tokens[1:])
 
 
 def _reserved_address(text: str) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.lint.addresses import floating_addresses
 
 #: The systemd units that start the same application as each agent.
@@ -32,7 +32,7 @@ def _resources_by_unit(resources: Iterable[Primitive]) -> dict[str, str]:
 
 @cib_rule("enabled-at-boot", "Pacemaker Explained: what the cluster manages must not be started by the system",
           SHOWN_BY_REJOIN)
-def check_enabled_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_enabled_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A script enables a unit at boot that the cluster manages as a resource."""
     units = _resources_by_unit(config.cib.resources)
     enabled_at: dict[str, str] = {}
@@ -49,7 +49,7 @@ def check_enabled_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule("started-beside", "logrotate(8), cron(8), monit(1): restart starts what was stopped", SHOWN_BY_MOVE)
-def check_started_outside_cluster(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_started_outside_cluster(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """cron, logrotate, monit or rc.local starts a cluster service on a node that must not run it."""
     units = _resources_by_unit(resource for resource in config.cib.resources if resource.clone is None)
     for source, number, line in numbered_lines(file for file in config.service_files if _AUTOMATION_FILE.search(file.path_on_node or file.name)):
@@ -73,7 +73,7 @@ def check_address_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule("container-at-boot", "docker run, podman run: --restart; ocf_heartbeat_docker(7): run_opts", SHOWN_BY_REJOIN)
-def check_container_restart_policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_container_restart_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A container that the cluster manages has a restart policy, so its engine also starts it."""
     for resource in config.cib.resources:
         match = re.search(r"--restart[= ](always|unless-stopped)", resource.value("run_opts"))
@@ -82,14 +82,14 @@ def check_container_restart_policy(config: SourceConfig, _budget: float) -> Iter
 
 
 @cib_rule("mounted-at-boot", "fstab(5): noauto; Pacemaker Explained", SHOWN_BY_REJOIN)
-def check_mounted_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_mounted_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """fstab mounts a file system at boot that the cluster mounts on only one node."""
     mounts = {candidate.value("directory").rstrip("/"): candidate for candidate in config.cib.resources if candidate.type == "Filesystem"
               and candidate.clone is None and len(candidate.value("directory")) > 1}
     for source, number, line in numbered_lines(config.files):
         match = re.search(r"(?:^|[\"'\s])[\w=/.:-]+\s+(/\S+)\s+[a-z]\w+\s+([\w=,.-]+)(?:\s+\d)?", line)
         resource = match and mounts.get(match[1].rstrip("/"))
-        if resource and ("fstab" in line or "fstab" in source.name) and not line.lstrip().startswith("#") \
+        if match and resource and ("fstab" in line or "fstab" in source.name) and not line.lstrip().startswith("#") \
                 and "noauto" not in match[2].split(","):
             yield diagnostic_at(source.at(number),
                      message=f"{match[1]} is mounted at boot on every node (fstab without noauto), but the cluster manages it ({resource.id}): two nodes mount it at once")

@@ -10,7 +10,7 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE,
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 #: Directives that set an application's source address or advertised address.
 _ADVERTISE_DIRECTIVE = re.compile(r"^\s*(?:pasv_address|MasqueradeAddress|smtp_bind_address|tcp_outgoing_address|extern(?:ip|addr)|"
@@ -58,7 +58,7 @@ def check_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @cib_rule("listens-too-early", "Pacemaker Explained, groups: members start in the listed order; ip(7): ip_nonlocal_bind", SHOWN_BY_POWER_LOSS)
-def check_listener_start_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_listener_start_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An application listens on an address that starts later in its group."""
     cib = config.cib
     by_address = address_resources(cib)
@@ -87,8 +87,10 @@ def check_database_loopback_only(config: SourceConfig, _budget: float) -> Iterat
         match, directive = _DATABASE_LOOPBACK_ONLY.match(line), " ".join(line.partition("#")[0].split())
         if match and has_remote_clients:
             yield diagnostic_at(source.at(number), message=f"{directive}: the database is unreachable at the floating address")
+        if match is None or cib is None:
+            continue
         agent_pattern = DATABASES["pgsql" if "listen_addresses" in line else "postfix" if "inet_" in line else "mysql"]
-        for resource in cib.resources if match and cib else ():
+        for resource in cib.resources:
             colocated = colocated_units(cib, resource)
             others = [other for other in cib.resources if other.top_level_id in colocated and other is not resource]
             if agent_pattern.fullmatch(resource.type.removesuffix(".service")) and any(
@@ -109,7 +111,9 @@ def check_application_loopback_only(config: SourceConfig, _budget: float) -> Ite
         directives = [(source.at(number), line) for source, number, line in numbered_lines(config.service_files) if _BIND_DIRECTIVE.match(line)]
         if directives and all(_BIND_LOOPBACK_ONLY.match(line) for _, line in directives):
             yield diagnostic_at(*(location for location, _ in directives), message=f"the application listens only on loopback: it is unreachable at {', '.join(floating)}")
-    for resource in config.cib.resources if config.cib else ():
+    if config.cib is None:
+        return
+    for resource in config.cib.resources:
         colocated = [other for other in config.cib.resources if other is not resource and other.top_level_id in colocated_units(
             config.cib, resource)] if WEB_SERVER.match(resource.type) and resource.type != "haproxy" else []
         directives = [(source.at(number), line) for source, number, line in numbered_lines(config.service_files) if _WEB_LISTEN_DIRECTIVE.match(line)]

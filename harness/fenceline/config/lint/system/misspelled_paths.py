@@ -10,12 +10,12 @@ from fenceline.config.lint.pacemaker.constraints.prerequisites import mount_poin
 from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.mounts import mount_points
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 
 
 @cib_rule("agents-folder-misspelt", "the agent's metadata; data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
-def check_parameter_paths(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
+def check_parameter_paths(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """A path in a resource parameter looks like a typo for a mount point in the same group."""
     cib = config.cib
     reported = {location for diagnostic in RULES["not-on-its-disk"](config, budget) for location in diagnostic.locations}

@@ -10,7 +10,7 @@ from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.pacemaker.resources.data_directories import may_share_node
 from fenceline.config.source.line_files import read_ini
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 _ADDRESS = r"(?:([\w.*-]*|\[\S*\]):)?"
 #: Patterns for (agent, file name, required content of the file, line that gives the address and the port).
@@ -29,7 +29,7 @@ _WILDCARD_ADDRESSES = ("", "*", "0.0.0.0", None)
 
 
 @cib_rule("port-twice", "bind(2): EADDRINUSE", SHOWN_BY_POWER_LOSS)
-def port_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def port_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two services that can share a node listen on the same port, or one service uses a port twice."""
     sockets = []
     for agent, file_name, required_content, listen_line in _LISTENERS:

@@ -11,7 +11,7 @@ from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGE
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 
 #: A proxy directive that points to a port on the local node.
@@ -29,14 +29,14 @@ _DEFAULT_PORTS = {"gitea": 3000, "forgejo": 3000, "grafana-server": 3000, "jenki
           "mattermost": 8065, "tomcat": 8080, "tomcat8": 8080, "tomcat9": 8080, "tomcat10": 8080, "kibana": 5601}
 
 
-def _backends(config: SourceConfig) -> list[Primitive]:
+def _backends(config: CibConfig) -> list[Primitive]:
     """Return the resources that may be backends of a proxy."""
     return [resource for resource in config.cib.resources if resource.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)
             and not _PROXY_AGENT.fullmatch(resource.type.removesuffix(".service"))]
 
 
 @cib_rule("proxied-to-one-node", "nginx: proxy_pass, upstream; Apache HTTP Server: ProxyPass", SHOWN_BY_POWER_LOSS)
-def proxied_to_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def proxied_to_one_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy points to one node's fixed address, although its backend moves with the proxy."""
     fixed_addresses, backends = node_addresses(config), _backends(config)
     proxies = [resource for resource in config.cib.resources if _PROXY_AGENT.fullmatch(resource.type.removesuffix(".service"))]
@@ -49,7 +49,7 @@ def proxied_to_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagno
 
 
 @cib_rule("proxied-to-nobody", "nginx: proxy_pass; Apache HTTP Server: ProxyPass", SHOWN_BY_KILL)
-def proxied_to_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def proxied_to_nobody(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy points to a local port on which its backend does not listen."""
     proxied_ports: dict[int, str] = {}
     listening: dict[int, tuple[str, str]] = {}
@@ -83,6 +83,5 @@ def proxied_to_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     upstreams = {match[1] for _, _, line in numbered_lines(config.service_files) if (match := re.match(r"\s*upstream\s+([\w.-]+)", line))}
     for source, number, line in numbered_lines(config.service_files if upstreams else ()):
         match = re.search(r"\b(?:proxy|fastcgi|uwsgi|grpc)_pass\s+(?:\w+://)?([\w.-]+)", line.partition("#")[0])
-        intended = intended_name(match[1], upstreams) if match else ""
-        if intended:
+        if match and (intended := intended_name(match[1], upstreams)):
             yield diagnostic_at(source.at(number), message=f"there is no upstream {match[1]} (did you mean {intended}?): nginx does not start")

@@ -33,14 +33,14 @@ def check_settings_match(config: SourceConfig, _budget: float) -> Iterator[Diagn
     # {(file, option): {node: [(value, location)]}}
     settings: dict[tuple[str, str], dict[str, list[tuple[str, str]]]] = {}
     first_lines: dict[tuple[str, str], str] = {}
-    for input_file in (input_file for input_file in config.service_files if input_file.node):
-        first_lines[input_file.basename, input_file.node] = input_file.source.at(1)
+    for node, input_file in config.node_files:
+        first_lines[input_file.basename, node] = input_file.source.at(1)
         for source, number, line in numbered_lines([input_file]):
             match = re.match(r"\s*([a-z][\w -]*?)\s*=\s*(.*?)\s*(?:[#;].*)?$", line, re.IGNORECASE)
             if match:
                 value = match[2].strip("'\"").lower()
                 settings.setdefault((input_file.basename, re.sub("[ -]", "_", match[1].lower())), {}).setdefault(
-                    input_file.node, []).append((booleans.MYSQL.normalize(value), source.at(number)))
+                    node, []).append((booleans.MYSQL.normalize(value), source.at(number)))
     for file_pattern, option, default, consequence in _SHARED_SETTINGS:
         for (base, name), nodes in settings.items():
             if name != option or not re.fullmatch(file_pattern, base):

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS
@@ -56,7 +56,7 @@ def _uses_address_of(cib: Cib, web: str, other: str, together: dict[str, set[str
 
 
 @cib_rule("order-without-colocation", "Pacemaker Explained, constraints: an order does not affect placement", SHOWN_BY_TAKEOVER)
-def check_order_without_colocation(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_order_without_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource is ordered after one that it needs locally, but is not colocated with it."""
     cib = config.cib
     together = _connected_components(pair for constraint in cib.constraints("rsc_colocation") if score_or_zero(constraint.get("score", "INFINITY")) > 0
@@ -78,7 +78,7 @@ def check_order_without_colocation(config: SourceConfig, _budget: float) -> Iter
 
 
 @cib_rule("address-beside-nothing", "Pacemaker Explained, constraints: an order does not affect placement", SHOWN_BY_KILL)
-def check_address_without_colocation(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_address_without_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address is ordered after a service, but is not colocated with it."""
     cib = config.cib
     together = _connected_components(pair for constraint in cib.constraints("rsc_colocation") if score_or_zero(constraint.get("score", "INFINITY")) >= 0
@@ -103,7 +103,7 @@ def check_address_without_colocation(config: SourceConfig, _budget: float) -> It
 
 
 @cib_rule("address-anywhere", "Pacemaker Explained, colocation: with-rsc-role", SHOWN_BY_KILL)
-def check_unconstrained_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_unconstrained_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """No constraint binds the address of a replicated database to the promoted instance."""
     cib = config.cib
     databases = [name for name in cib.clones if cib.is_promotable(name) and not is_node_local(cib, name)]
@@ -118,7 +118,7 @@ def check_unconstrained_address(config: SourceConfig, _budget: float) -> Iterato
 
 
 @cib_rule("colocation-without-score", "Pacemaker Explained, colocation: score, 0 by default", SHOWN_BY_TAKEOVER)
-def check_colocation_score(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_colocation_score(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A colocation has no score, or a score of 0, so Pacemaker ignores it.
 
     The other rules treat such a colocation as if it had the intended score.
@@ -134,7 +134,7 @@ def check_colocation_score(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 @cib_rule("colocation-without-order", "Pacemaker Explained, constraints: a colocation does not affect the start order",
           SHOWN_BY_TAKEOVER)
-def check_colocation_without_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_colocation_without_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource is colocated with storage that it needs, but may start before it."""
     cib = config.cib
     serial = {frozenset(pair): cib.at(constraint) for constraint in cib.constraints("rsc_order") for pair in cib.dependencies(constraint)
@@ -160,7 +160,7 @@ def check_colocation_without_order(config: SourceConfig, _budget: float) -> Iter
 
 @cib_rule("colocation-without-role", "Pacemaker Explained, colocation: with-rsc-role",
           "the service can't start any more where it is")
-def check_colocation_role(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_colocation_role(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource needs the promoted instance of a clone, but is colocated with any instance."""
     cib = config.cib
     ordered_after_promotion = {(cib.top_level_id_of(constraint.get("first")), cib.top_level_id_of(constraint.get("then"))) for constraint in cib.constraints("rsc_order")
@@ -177,7 +177,7 @@ def check_colocation_role(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule("address-of-a-replica", "Pacemaker Explained, colocation: with-rsc-role", SHOWN_BY_KILL)
-def check_address_on_replica(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_address_on_replica(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The only address of a database is colocated with a read-only replica."""
     cib = config.cib
     colocations_by_clone: dict[str, list[tuple[str, Element]]] = {}
@@ -205,7 +205,9 @@ def check_address_on_replica(config: SourceConfig, _budget: float) -> Iterator[D
 def check_order_after_promotion(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource is ordered after the start of a clone, but needs its promotion."""
     cib = config.cib
-    for constraint in cib.constraints("rsc_order") if cib else ():
+    if cib is None:
+        return
+    for constraint in cib.constraints("rsc_order"):
         actions = _constraint_values(cib, constraint, "first", "action")
         for unit, clone in cib.dependencies(constraint):
             consequence = next((effect for agent, type_, effect in _PROMOTED_FIRST if agent in (
@@ -219,7 +221,7 @@ def check_order_after_promotion(config: SourceConfig, _budget: float) -> Iterato
 
 
 @cib_rule("order-in-a-circle", "Pacemaker Explained, constraints: order", SHOWN_BY_TAKEOVER)
-def check_order_cycle(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_order_cycle(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Mandatory order constraints form a cycle."""
     cib = config.cib
     orders = [(then, first, constraint) for constraint in cib.constraints("rsc_order")

@@ -9,10 +9,10 @@ from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.prerequisites import dependencies
 from fenceline.config.lint.pacemaker.constraints.dependencies import ANY_ROLE, is_node_local, is_storage
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 
-def _unit_dependencies(config: SourceConfig) -> set[tuple[str, str]]:
+def _unit_dependencies(config: CibConfig) -> set[tuple[str, str]]:
     """Return (unit, unit that it needs on the same node) pairs, from paths, devices and orders after local resources.
     """
     cib = config.cib
@@ -24,7 +24,7 @@ def _unit_dependencies(config: SourceConfig) -> set[tuple[str, str]]:
 
 
 @cib_rule("apart-from-its-disk", "Pacemaker Explained, colocation: a negative score keeps apart", SHOWN_BY_TAKEOVER)
-def apart_from_its_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def apart_from_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A negative colocation keeps a resource away from the storage that it needs."""
     cib = config.cib
     needed = _unit_dependencies(config)
@@ -37,7 +37,7 @@ def apart_from_its_disk(config: SourceConfig, _budget: float) -> Iterator[Diagno
 
 
 @cib_rule("colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
-def colocation_other_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def colocation_other_way(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The promoted role is colocated with its service instead of the reverse, so stale data may be promoted."""
     cib = config.cib
     pairs = {pair for colocation in cib.constraints("rsc_colocation") for pair in cib.dependencies(colocation)}
@@ -51,7 +51,7 @@ def colocation_other_way(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @cib_rule("clone-follows-one", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
-def clone_follows_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def clone_follows_one(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone is colocated with a single resource, so only one instance of the clone runs."""
     cib = config.cib
     for colocation in cib.constraints("rsc_colocation"):
@@ -63,7 +63,7 @@ def clone_follows_one(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("order-one-way", "Pacemaker Explained, order: symmetrical", SHOWN_BY_MOVE)
-def order_one_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def order_one_way(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An order after storage is not symmetrical, so the storage may stop before the resources that use it."""
     cib = config.cib
     orders = cib.constraints("rsc_order")
@@ -80,7 +80,7 @@ def order_one_way(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("order-of-no-action", "Pacemaker Explained, order: then-action is first-action by default", SHOWN_BY_TAKEOVER)
-def order_of_no_action(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def order_of_no_action(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An order after a promotion has no then-action, so it does not delay the start of the dependent resource.
 
     In ``order o ms:promote fs`` the then-action defaults to promote, and ``fs`` is never promoted.
@@ -95,7 +95,7 @@ def order_of_no_action(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 @cib_rule("order-against-colocation", "Pacemaker Explained, constraints: a dependent resource starts later",
           SHOWN_BY_TAKEOVER)
-def order_against_colocation(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def order_against_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system or other local resource starts after a resource that is colocated with it."""
     cib = config.cib
     colocated = {pair for colocation in cib.constraints("rsc_colocation") if score_or_zero(colocation.get("score", "INFINITY")) > 0

@@ -10,11 +10,11 @@ from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, ci
 from fenceline.config.lint.pacemaker.constraints.dependencies import is_storage
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.placement import allowed_nodes, is_leftover, nothing_may_run
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("no-other-node", "Pacemaker Explained, location constraints", SHOWN_BY_POWER_LOSS)
-def no_other_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A service can run, or be promoted, on at most one node, so it cannot fail over.
 
     The rule accepts a layout in which each node has its own service of the same kind. Another rule reports bans left by
@@ -22,7 +22,7 @@ def no_other_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """
     cib = config.cib
     if nothing_may_run(config):
-        yield diagnostic_at(config.option("symmetric-cluster").location, message="symmetric-cluster is off, and no location constraint allows any resource on any node: nothing starts")
+        yield diagnostic_at(config.option_location("symmetric-cluster"), message="symmetric-cluster is off, and no location constraint allows any resource on any node: nothing starts")
         return
     for name, clone in cib.clones.items():
         clone_max = cib.meta_of(clone).get("clone-max", ("", ""))

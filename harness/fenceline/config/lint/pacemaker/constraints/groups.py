@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 
 _CONSEQUENCES = {"ordered": "its members start at the same time, so one that needs a disk may start before it is mounted",
@@ -14,7 +14,7 @@ _CONSEQUENCES = {"ordered": "its members start at the same time, so one that nee
 
 
 @cib_rule("group-loose", "Pacemaker Explained, groups: ordered, collocated", SHOWN_BY_TAKEOVER)
-def check_group_options(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_group_options(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group has ordered or collocated switched off."""
     cib = config.cib
     for group in cib.root.walk():
@@ -28,7 +28,7 @@ def check_group_options(config: SourceConfig, _budget: float) -> Iterator[Diagno
 
 
 @cib_rule("against-its-group", "Pacemaker Explained, groups: members run together and start in order", SHOWN_BY_TAKEOVER)
-def check_constraints_within_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint contradicts the order or the colocation that a group implies."""
     cib = config.cib
     for constraint in cib.constraints("rsc_colocation", "rsc_order"):

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.source.cib_view import Cib, Primitive, natural_number
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.source.placement import allowed_nodes
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
@@ -27,7 +27,7 @@ def _attribute_set_by(resource: Primitive) -> str:
 _AGENTS_WITH_UNKNOWN_ATTRIBUTES = re.compile(r"SAP|Health|SysInfo|sysinfo|pgsql|mysql|mariadb|galera|redis|rabbit|azure|drbd|storage-mon|booth")
 
 
-def _is_set_elsewhere(config: SourceConfig, name: str) -> bool:
+def _is_set_elsewhere(config: CibConfig, name: str) -> bool:
     """Return whether an agent or an input script may set the attribute ``name`` at run time."""
     if name.startswith("runs_ers_"):  # SAP enqueue replication; the suffix is the system id.
         return any(resource.value("InstanceName").startswith(f"{name[9:]}_") for resource in config.cib.resources)
@@ -55,7 +55,7 @@ def _attribute_values(cib: Cib) -> dict[str, set[str]]:
 
 
 @cib_rule("attribute-nowhere", "Pacemaker Explained, rules: node attributes", SHOWN_BY_POWER_LOSS)
-def check_undefined_attribute(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_undefined_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A location rule tests a node attribute, or a value of it, that no node has."""
     cib = config.cib
     values = _attribute_values(cib)
@@ -90,7 +90,7 @@ def check_undefined_attribute(config: SourceConfig, _budget: float) -> Iterator[
 
 
 @cib_rule("ping-says-nothing", "ocf_pacemaker_ping(7): host_list, multiplier; it is a clone", SHOWN_BY_POWER_LOSS)
-def check_ping_attribute(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A connectivity attribute is missing on some nodes, measures nothing useful, or is tested wrongly."""
     cib = config.cib
     conditions = [(constraint, element) for constraint in cib.constraints("rsc_location") for element in constraint.walk()
@@ -132,7 +132,7 @@ def check_ping_attribute(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 @cib_rule("ping-unused", "ocf_pacemaker_ping(7); Pacemaker Explained, rules: moving resources due to connectivity",
           "the network of clients is cut off from the active node")
-def check_unused_ping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_unused_ping(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ping resource measures connectivity, but no constraint uses the result."""
     cib = config.cib
     keys = "attribute", "value", "score-attribute", "score-attribute-mangle"
@@ -151,7 +151,7 @@ _DATE_SPEC_RANGES = {"seconds": (0, 59), "minutes": (0, 59), "hours": (0, 23), "
 
 
 @cib_rule("time-never", "Pacemaker Explained, rules: date_spec", "no scenario: all machines run with the current date")
-def check_date_range(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_date_range(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A date_spec range is reversed (such as 22-5) or out of bounds, so it never matches."""
     for element in config.cib.root.walk():
         if element.tag not in ("date_spec", "duration"):

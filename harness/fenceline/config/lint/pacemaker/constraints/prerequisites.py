@@ -13,7 +13,7 @@ from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_TAKEOVER, cib_rule, diagnostic_at
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLUSTER_FILESYSTEMS, STORAGE_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.source.typos import intended_name
 
 #: Agents that need no file system, or that only help to provide one.
@@ -116,7 +116,7 @@ def is_constrained_to(cib: Cib, tag: str, start: str, target: str) -> bool:
 
 
 @cib_rule("group-out-of-order", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_TAKEOVER)
-def group_out_of_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def group_out_of_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group starts a resource before the storage or other resource that it needs."""
     cib = config.cib
     pairs = list(dependencies(cib)) + [(resource, prerequisite) for resource in cib.resources for prerequisite in cib.primitives_in.get(resource.top_level_id, ())
@@ -155,7 +155,7 @@ def group_out_of_order(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 @cib_rule("address-before-exports", "Red Hat, Configuring an active/passive NFS server: the address starts after the "
           "exports", SHOWN_BY_TAKEOVER)
-def address_before_exports(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def address_before_exports(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The address of an NFS server starts before its exports, so clients get stale file handles."""
     for name, members in config.cib.primitives_in.items():
         exports = [index for index, member in enumerate(members) if member.type == "exportfs"]
@@ -184,7 +184,7 @@ def misspelled_groups(cib: Cib) -> dict[str, str]:
 
 
 @cib_rule("group-torn", "Pacemaker Explained, groups; pcs(8), resource create --group", SHOWN_BY_TAKEOVER)
-def group_torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def group_torn(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A typo in a group name separates a resource from the rest of its group."""
     cib = config.cib
     for name, intended in misspelled_groups(cib).items():
@@ -193,7 +193,7 @@ def group_torn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("disk-not-bound", _CONSTRAINTS_REFERENCE, SHOWN_BY_TAKEOVER)
-def disk_not_bound(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def disk_not_bound(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has no constraint on the storage that it needs, or the order is reversed.
 
     Other rules report an order without a colocation, and a colocation without an order.
@@ -218,7 +218,7 @@ def disk_not_bound(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @cib_rule("colocation-not-mandatory", "Pacemaker Explained, colocation: only INFINITY is mandatory", SHOWN_BY_TAKEOVER)
-def colocation_not_mandatory(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def colocation_not_mandatory(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A colocation with required storage or with a promoted instance has a finite score, so it is only advisory."""
     cib = config.cib
     required = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}

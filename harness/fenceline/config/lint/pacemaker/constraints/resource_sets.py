@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import is_true, score_or_zero
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, cib_rule, diagnostic_at
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("set-binds-nobody", "Pacemaker Explained, resource sets: sequential", SHOWN_BY_MOVE)
-def set_binds_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def set_binds_nobody(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint has a single non-sequential resource set, so it constrains nothing.
 
     Such a set only relates to other sets of the same constraint. Example: ``colocation c inf: ( a b )``.

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, misspelled_groups
 
 #: ``crm cluster init`` creates an admin-ip, which depends on nothing.
@@ -43,7 +43,7 @@ def _missing_role(cib: Cib, resource: Primitive, group: list[Primitive], proxied
 
 @cib_rule("left-alone", "Pacemaker Explained, groups and colocation: an unconstrained resource is placed independently",
           SHOWN_BY_TAKEOVER)
-def check_ungrouped_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_ungrouped_resource(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An unconstrained resource seems to belong to the only group, which lacks a resource of that kind."""
     cib = config.cib
     groups = [members for name, members in cib.primitives_in.items() if name == members[0].top_level_id and len(members) > 1
@@ -55,7 +55,7 @@ def check_ungrouped_resource(config: SourceConfig, _budget: float) -> Iterator[D
 
 
 @cib_rule("locks-missing", "Red Hat, Configuring GFS2; SUSE, OCFS2: DLM runs on every node", SHOWN_BY_TAKEOVER)
-def check_lock_manager(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_lock_manager(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A cluster file system or shared volume group has no DLM or lvmlockd resource."""
     resources = config.cib.resources
     shared = [resource for resource in resources if resource.value("vg_access_mode") == "lvmlockd"]

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.fence_devices import fence_targets, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
@@ -28,7 +28,7 @@ def _has(device: Primitive, setting: str) -> bool:
 
 
 @cib_rule("device-told-less", "the fencing agent's metadata: ip, username, password, lanplus", SHOWN_BY_HANG)
-def check_missing_parameters(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_missing_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device lacks an address or credentials that its agent needs or that similar devices have."""
     devices = [other for other in config.cib.devices if other.kind == "stonith"] if has_fencing(config.cib) else []
     for device in devices:
@@ -46,7 +46,7 @@ def check_missing_parameters(config: SourceConfig, _budget: float) -> Iterator[D
 
 
 @cib_rule("device-may-not", "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check", SHOWN_BY_HANG)
-def check_parameter_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device has too few privileges, a floating address, conflicting delays or no host check."""
     cib = config.cib
     floating = floating_addresses(config)

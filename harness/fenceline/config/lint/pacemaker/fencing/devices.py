@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.fence_devices import RESERVATION_AGENTS, fence_targets, is_sbd, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_REJOIN, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig, nodes_of
+from fenceline.config.source.source_config import CibConfig, nodes_of
 from fenceline.config.source.fence_devices import PDU_AGENTS
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.cib.fencing import IPMI_AGENTS
@@ -42,7 +42,7 @@ def _endpoint(device: Primitive) -> tuple[str, str, str]:
 
 
 @cib_rule("one-bmc-for-all", "fence_ipmilan(8): ip; a BMC controls only its own machine", SHOWN_BY_HANG)
-def check_bmc_targets(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A BMC is used for several nodes, names no target, or has a node's own address."""
     cib = config.cib
     members = {name.split(".")[0] for name in config.members}
@@ -70,7 +70,7 @@ def check_bmc_targets(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("power-supplies-apart", "Pacemaker Explained, Fencing topology: all devices of a level must succeed", SHOWN_BY_HANG)
-def check_redundant_power(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_redundant_power(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node has redundant power supplies, but no fencing level switches all of them off."""
     cib = config.cib
     if not has_fencing(cib):
@@ -94,19 +94,19 @@ def check_redundant_power(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule("startup-fencing", "Pacemaker Explained, cluster options: startup-fencing", SHOWN_BY_PARTITION)
-def check_startup_options(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_startup_options(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """startup-fencing or enable-startup-probes is off."""
     option = config.option("startup-fencing")
     if option is not None and not config.cib.is_on("startup-fencing", True) and config.cib.is_on(
             "stonith-enabled", True):
         yield diagnostic_at(option.location, message="startup-fencing is off: at startup an unseen node is assumed to be down, and its services are started although they may still run there")
     if config.cib.is_on("enable-startup-probes", True) is False:
-        yield diagnostic_at(config.option("enable-startup-probes").location,
+        yield diagnostic_at(config.option_location("enable-startup-probes"),
                  message="enable-startup-probes is off: resources that already run on a joining node are not detected, and are started a second time elsewhere")
 
 
 @cib_rule("off-is-not-sure", "fence_ipmilan(8): method", SHOWN_BY_HANG)
-def check_power_cycle(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_power_cycle(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A device uses method=cycle, which reports success without confirming that the node is off."""
     for device in config.cib.devices if has_fencing(config.cib) else ():
         if device.value("method").lower() == "cycle":
@@ -114,7 +114,7 @@ def check_power_cycle(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("not-unfenced", "fence_scsi(8), fence_mpath(8): provides=unfencing", SHOWN_BY_REJOIN)
-def check_unfencing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_unfencing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A SCSI reservation device lacks provides=unfencing, so a fenced node never regains the disk.
 
     The rule skips pcs scripts, because pcs sets the attribute when it creates the device.
@@ -133,7 +133,7 @@ def _naming_scheme(disk: str) -> tuple[str, str]:
 
 
 @cib_rule("disk-not-fenced", "fence_scsi(8), fence_mpath(8): devices", SHOWN_BY_HANG)
-def check_fenced_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_fenced_disks(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system is on a disk that the SCSI reservation devices do not cover."""
     cib = config.cib
     reservation_devices = [candidate for candidate in cib.devices if candidate.type in RESERVATION_AGENTS and candidate.value("devices")]
@@ -148,7 +148,7 @@ def check_fenced_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 
 @cib_rule("addresses-stay", "fence_scsi(8): it fences I/O; its watchdog script reboots a node without its key", SHOWN_BY_HANG, severity="note")
-def check_storage_only_fencing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_storage_only_fencing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Only storage is fenced, so a hung or isolated node keeps its floating addresses."""
     cib = config.cib
     by_address = address_resources(cib)
@@ -158,7 +158,7 @@ def check_storage_only_fencing(config: SourceConfig, _budget: float) -> Iterator
 
 
 @cib_rule("device-stopped", "Pacemaker Explained, Fencing: a device that is disabled is not used", SHOWN_BY_HANG)
-def check_device_stopped(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_device_stopped(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device is disabled by its target-role."""
     for device in config.cib.devices if has_fencing(config.cib) else ():
         value, location = device.meta.get("target-role", ("", ""))
@@ -168,7 +168,7 @@ def check_device_stopped(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @cib_rule("device-not-monitored", "Pacemaker Explained, Fencing: monitor of a device", SHOWN_BY_HANG, severity="note")
-def check_device_monitored(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_device_monitored(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device has no recurring monitor."""
     missing = [device for device in (config.cib.devices if has_fencing(config.cib) else ())
                if not any(op.interval > 0 for op in device.ops("monitor")) and not is_sbd(device)]

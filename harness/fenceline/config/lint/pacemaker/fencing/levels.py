@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import Cib, natural_number, short_name
 from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, fence_targets, single_member
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.fencing import level_devices
 from fenceline.config.formats.xml_tree import Element
 
@@ -35,7 +35,7 @@ def level_targets(cib: Cib, members: list[str], level: Element) -> tuple[str, li
 
 
 @cib_rule("only-asked", "fence_kdump(8), fence_heuristics_ping(8): use with, or before, a device that cuts power", SHOWN_BY_HANG)
-def check_isolating_device(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_isolating_device(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node has only devices that do not isolate it, such as fence_kdump."""
     cib = config.cib
     all_levels = [level for block in cib.root.all("fencing-topology") for level in block.all("fencing-level")]
@@ -50,7 +50,7 @@ def check_isolating_device(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @cib_rule("asked-too-late", "fence_kdump(8): use it in a level before the power devices", SHOWN_BY_HANG)
-def check_kdump_level(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_kdump_level(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """fence_kdump is in a later level than a power device, which interrupts the crash dump."""
     cib = config.cib
     kdump_ids = {device.id for device in cib.devices if device.type == "fence_kdump"}
@@ -68,7 +68,7 @@ def check_kdump_level(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("level-unknown", "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute", SHOWN_BY_HANG)
-def check_level_references(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_level_references(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fencing level matches no node, names an undefined device, or uses a device that fences other nodes."""
     cib = config.cib
     targets_by_device = {device.id: {short_name(host) for host in fence_targets(device)} for device in cib.devices}

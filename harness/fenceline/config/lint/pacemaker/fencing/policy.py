@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, RESERVATION_AGENTS, fencing_delays_s, minimum_fencing_s, fence_targets, is_sbd, single_member, power_timeout_s
 from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, SHOWN_BY_PARTITION, RULES, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.placement import allowed_nodes, nothing_may_run, location_scores
 from fenceline.config.formats.cib.values import score_or_zero, parse_seconds
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
@@ -22,10 +22,10 @@ _NON_POWER_AGENTS = (*RESERVATION_AGENTS, "fence_sbd", "fence_kdump", "fence_wat
 
 
 @cib_rule("fencing-off", "Pacemaker Explained, Fencing: a cluster without fencing is not supported", SHOWN_BY_PARTITION)
-def check_fencing_enabled(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_fencing_enabled(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Fencing is disabled, or is enabled without any device."""
     if not config.cib.is_on("stonith-enabled", True):
-        location = config.option("stonith-enabled").location
+        location = config.option_location("stonith-enabled")
         yield diagnostic_at(location, message="stonith-enabled is false: a lost node is assumed to be down without being fenced, so both sides of a partition run the services")
     elif not config.cib.devices and not config.cib.has_watchdog and not any(
             " stonith create " in note for note in config.unread):
@@ -33,9 +33,10 @@ def check_fencing_enabled(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule("not-after-fencing", "Pacemaker Explained, resource meta-attributes: requires", SHOWN_BY_HANG)
-def check_requires_fencing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_requires_fencing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource may start before the lost node has been fenced."""
-    cib, locations = config.cib, {}
+    cib = config.cib
+    locations: dict[tuple[str, str], list[str]] = {}
     for resource in cib.resources if has_fencing(cib) else ():
         value, location = resource.meta.get("requires", ("", ""))
         if value.lower() in ("nothing", "quorum") and resource.clone is None and not resource.is_remote:
@@ -53,14 +54,14 @@ def check_test_agent(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule("no-fencing-delay", "Pacemaker Explained, Fencing: pcmk_delay_base, priority-fencing-delay", SHOWN_BY_PARTITION)
-def check_fence_race(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_fence_race(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A two-node cluster has no effective fencing delay, so both nodes fence each other in a partition."""
     cib = config.cib
     if not config.is_two_node or not has_fencing(cib) or all(device.type in RESERVATION_AGENTS for device in cib.devices):
         return
     if score_or_zero(_property(config, "priority-fencing-delay")) or parse_seconds(_property(config, "priority-fencing-delay")):
         if not any(score_or_zero(resource.meta.get("priority", ("0", ""))[0]) for resource in cib.resources):
-            yield diagnostic_at(config.option("priority-fencing-delay").location,
+            yield diagnostic_at(config.option_location("priority-fencing-delay"),
                      message="priority-fencing-delay is set, but no resource has a priority: it delays nothing")
         return
     delay_by_node = fencing_delays_s(config)
@@ -85,7 +86,7 @@ def _swapped_device_locations(config: SourceConfig, budget: float) -> set[str]:
 
 @cib_rule("delay-wrong-way",
           "Pacemaker Explained, Fencing: pcmk_delay_base delays the fencing of the device's own node", SHOWN_BY_PARTITION)
-def check_delay_direction(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
+def check_delay_direction(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """The fencing delay protects the standby instead of the node that the services prefer."""
     cib = config.cib
     if not config.is_two_node or not has_fencing(cib):
@@ -112,7 +113,7 @@ def check_delay_direction(config: SourceConfig, budget: float) -> Iterator[Diagn
 @cib_rule("device-on-its-own-node",
           "Red Hat, Configuring and managing high availability clusters: a device that fences one node is kept off it",
           SHOWN_BY_HANG)
-def check_device_on_target(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_device_on_target(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fence device may run on the only node that it fences."""
     cib = config.cib
     if not has_fencing(cib):
@@ -143,7 +144,7 @@ def check_device_on_target(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 @cib_rule("device-nowhere", "Pacemaker Explained, Fencing: a device is used by a node on which it is not banned",
           SHOWN_BY_HANG)
-def check_device_usable(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
+def check_device_usable(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """Location constraints leave no node that can use a fence device against its target."""
     cib = config.cib
     if not has_fencing(cib) or nothing_may_run(config):
@@ -171,10 +172,10 @@ def check_device_usable(config: SourceConfig, budget: float) -> Iterator[Diagnos
 
 @cib_rule("fencing-late", "Pacemaker Explained, Fencing: pcmk_delay_base, pcmk_delay_max, priority-fencing-delay",
           SHOWN_BY_HANG)
-def check_excessive_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_excessive_delay(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fencing delay is a minute or more, where a few seconds are enough."""
     cib = config.cib
-    settings = [(option, *device.parameters[option]) for device in cib.devices
+    settings: list[tuple[str, str, str]] = [(option, *device.parameters[option]) for device in cib.devices
             for option in ("pcmk_delay_base", "pcmk_delay_max", "delay") if option in device.parameters]
     if (priority_delay := config.option("priority-fencing-delay")) is not None:
         settings.append(("priority-fencing-delay", priority_delay.value, priority_delay.location))
@@ -185,7 +186,7 @@ def check_excessive_delay(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule("nobody-fences", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", SHOWN_BY_HANG)
-def check_all_nodes_covered(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_all_nodes_covered(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """No fence device covers a node, or a device's host list names no cluster node."""
     cib = config.cib
     if not has_fencing(cib) or not cib.devices:
@@ -218,7 +219,7 @@ def check_all_nodes_covered(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @cib_rule("stonith-timeout", "Pacemaker Explained, Fencing: stonith-timeout; the agent's power_wait", SHOWN_BY_HANG)
-def check_fencing_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_fencing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The fencing timeout expires before the agent can finish."""
     cib = config.cib
     if not has_fencing(cib):

@@ -10,7 +10,7 @@ from fenceline.config.lint.bmc_numbering import SWAPPED_BMCS_MESSAGE, swapped_no
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing, is_pdu
 from fenceline.config.source.cib_view import Primitive, short_name
 from fenceline.config.source.fence_devices import fence_targets, is_sbd
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 
 
@@ -30,7 +30,7 @@ def device_plugs(device: Primitive) -> list[tuple[str, str]]:
 
 
 @cib_rule("fences-another", "Pacemaker Explained, Fencing: pcmk_host_list, pcmk_host_map", SHOWN_BY_HANG)
-def check_swapped_targets(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_swapped_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The fence devices of two nodes are swapped, so each powers off the other node."""
     cib = config.cib
     members = [short_name(name) for name in config.members]
@@ -58,7 +58,7 @@ def check_swapped_targets(config: SourceConfig, _budget: float) -> Iterator[Diag
         yield from _swapped_bmc_addresses(config)
 
 
-def _swapped_bmc_addresses(config: SourceConfig) -> Iterator[Diagnostic]:
+def _swapped_bmc_addresses(config: CibConfig) -> Iterator[Diagnostic]:
     """Report two BMCs that break the pattern by which BMC addresses follow node addresses."""
     devices = {short_name(fence_targets(device)[0]): device for device in config.cib.devices
              if device.type in BMC_AGENTS and len(fence_targets(device)) == 1}
@@ -72,7 +72,7 @@ def _device_address(device: Primitive) -> str:
 
 
 @cib_rule("outlet-of-two", "Pacemaker Explained, Fencing: pcmk_host_map", SHOWN_BY_HANG)
-def check_shared_outlet(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_shared_outlet(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """One outlet or virtual machine is mapped to two nodes."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
     for device in config.cib.devices if has_fencing(config.cib) else ():

@@ -16,7 +16,7 @@ from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_KILL, SHOWN_BY
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.line_files import read_ini
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 
 _MYSQL_SECTION = re.compile(r"mysqld?|mariadbd?|server|(mysqld|mariadb)-[\d.]+")
@@ -49,7 +49,7 @@ def _normalized_path(value: str) -> str:
 
 
 @cib_rule("agent-and-file-differ", "the agent's metadata; the daemon's own file", SHOWN_BY_KILL)
-def agent_and_file_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def agent_and_file_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent's socket, port, PID file or data directory differs from the application's own configuration."""
     files = [read_ini(file) for file in config.service_files if not _UNRELATED_FILES.search(file.basename)]
     for agents, parameter, default, sections, key, consequence in _MATCHING_SETTINGS:
@@ -63,12 +63,12 @@ def agent_and_file_differ(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule("config-of-another", "the agent's metadata: the daemon's configuration file", SHOWN_BY_POWER_LOSS)
-def config_of_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def config_of_another(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent's configuration file parameter does not name the file that exists on the nodes."""
     references = [(resource, parameter) for resource in config.cib.resources for parameter in _CONFIG_PARAMETERS
             if resource.kind == "ocf" and resource.type != "VirtualDomain" and resource.value(parameter).startswith("/")]
     referenced = {resource.value(parameter) for resource, parameter in references}
-    unreferenced = {path: file for file in config.service_files if (path := file.path_on_node) and path not in referenced}
+    unreferenced = {file.path_on_node: file for file in config.service_files if file.path_on_node and file.path_on_node not in referenced}
     for resource, parameter in references:
         path = PurePosixPath(resource.value(parameter))
         if any(file.path_on_node == str(path) for file in config.service_files):
@@ -192,7 +192,7 @@ def _monitored_urls(resource: Primitive) -> Iterator[tuple[str, str, int, str]]:
 
 
 @cib_rule("page-not-there", "ocf_heartbeat_apache(7), nginx, tomcat: statusurl, port", SHOWN_BY_KILL)
-def page_not_there(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def page_not_there(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The monitor requests a URL that the web server does not serve to it, so a healthy server counts as failed."""
     for resource in config.cib.resources:
         if resource.type not in _WEB_SERVERS or resource.kind != "ocf":

@@ -15,7 +15,7 @@ from fenceline.config.lint.paths import is_under
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 #: {agent: the parameter that names its data directory}
 _DATA_PARAMETERS = {"exportfs": "directory", "nfsserver": "nfs_shared_infodir", "pgsql": "pgdata", "mysql": "datadir",
@@ -48,7 +48,7 @@ def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
     return mount_points if len(set(mount_points)) == len(mount_points) else []  # folder-twice reports duplicates
 
 
-def data_directories(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
+def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, str]]:
     """Yield (resource, key, directory, location) for each data directory that a parameter or file defines."""
     resources = [resource for resource in config.cib.resources if resource.clone is None]
     for resource in resources:
@@ -64,13 +64,13 @@ def data_directories(config: SourceConfig) -> Iterator[tuple[Primitive, str, str
             rf"\s*(?:<Host\b.*\s)?{key.replace('_', '[-_]')}\s*[=:]?\s*['\"]?(?:\w+:)?(/[^'\"\s#:]*)", line, re.I))),
                      None)
         owners = [resource for resource in resources if match and match[2].fullmatch(resource.type.removesuffix(".service"))]
-        if len(owners) == 1:
+        if match and len(owners) == 1:
             yield owners[0], match[0].partition("\\")[0], match[1], source.at(number)
 
 
 @cib_rule("not-on-its-disk", "the agent's metadata; the database's manual: data must be on the disk that moves",
           SHOWN_BY_POWER_LOSS)
-def not_on_its_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def not_on_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A data directory is on the node's local disk, not on the shared file system of its service."""
     for resource, key, directory, location in data_directories(config):
         mounts = _colocated_mount_points(config.cib, resource)
@@ -99,7 +99,7 @@ def _uncolocated_disk(cib: Cib, resource: Primitive, directory: str) -> Primitiv
     return disks[0] if disks and not is_colocated else None
 
 
-def _systemd_unit_paths(config: SourceConfig) -> Iterator[tuple[Primitive, str, str, str]]:
+def _systemd_unit_paths(config: CibConfig) -> Iterator[tuple[Primitive, str, str, str]]:
     """Yield (resource, key, path, location) for each path in the systemd unit file of a resource."""
     for resource in config.cib.resources:
         name = f"{resource.type.removesuffix('.service')}.service"
@@ -110,7 +110,7 @@ def _systemd_unit_paths(config: SourceConfig) -> Iterator[tuple[Primitive, str, 
 
 
 @cib_rule("starts-before-its-disk", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_POWER_LOSS)
-def starts_before_its_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def starts_before_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group starts a service before it mounts the file system that holds the service's files."""
     cib, reported = config.cib, set()
     known = {(resource.id, other.id) for resource, other in dependencies(cib)}  # group-out-of-order reports these
@@ -126,7 +126,7 @@ def starts_before_its_disk(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @cib_rule("pages-elsewhere", "the web server's manual: DocumentRoot, root", SHOWN_BY_POWER_LOSS)
-def pages_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def pages_elsewhere(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A web server has its own shared disk, but serves nothing from it."""
     for resource in config.cib.resources:
         mounts = _colocated_mount_points(config.cib, resource) if _WEB_AGENT.fullmatch(resource.type.removesuffix(".service")) else []
@@ -144,7 +144,7 @@ def pages_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
-def listens_at_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def listens_at_another(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An application keeps its files on the disk of one service, but listens on the VIP of another."""
     cib, vips = config.cib, address_resources(config.cib)
     mounts = [resource for resource in cib.resources if resource.type == "Filesystem" and len(resource.value("directory")) > 1]
@@ -170,7 +170,7 @@ def may_share_node(cib: Cib, first: Primitive, second: Primitive) -> bool:
 
 @cib_rule("lock-not-shared", "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
           SHOWN_BY_POWER_LOSS)
-def lock_not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def lock_not_shared(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """CTDB's recovery lock is not on a file system that all nodes share."""
     shared = [resource.value("directory") for resource in config.cib.resources
               if resource.type == "Filesystem" and resource.clone is not None and resource.value("directory")]
@@ -182,7 +182,7 @@ def lock_not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @cib_rule("folder-twice", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", SHOWN_BY_POWER_LOSS)
-def folder_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def folder_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two file systems have the same mount point, or two exports have the same fsid."""
     for agent, parameter, problem in (("Filesystem", "directory", "are mounted on"), ("exportfs", "fsid", "have the fsid")):
         seen: dict[str, Primitive] = {}
@@ -208,7 +208,7 @@ def _volume(resource: Primitive) -> tuple[str, str]:
 
 
 @cib_rule("volume-not-active", "ocf_heartbeat_LVM-activate(7): vgname, lvname", SHOWN_BY_POWER_LOSS)
-def volume_not_active(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def volume_not_active(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster does not activate the logical volume or volume group that a resource needs."""
     cib = config.cib
     activators = [resource for resource in cib.resources if resource.type == "LVM-activate"]
@@ -229,7 +229,7 @@ def volume_not_active(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("disk-by-its-turn", "udev(7), persistent names: /dev/disk/by-path, by-id", SHOWN_BY_POWER_LOSS)
-def disk_by_its_turn(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def disk_by_its_turn(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An iSCSI disk is used by its /dev/sdX name, which depends on the order of discovery."""
     for resource in config.cib.resources:
         device, members = resource.value("device"), config.cib.primitives_in[resource.top_level_id]
@@ -239,7 +239,7 @@ def disk_by_its_turn(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule("volume-group-other", "ocf_heartbeat_LVM-activate(7): vgname", SHOWN_BY_POWER_LOSS)
-def volume_group_other(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def volume_group_other(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster activates an unused volume group, while a colocated resource needs one that is never activated."""
     cib = config.cib
     groups = {resource.value("vgname") or resource.value("volgrpname"): resource for resource in cib.resources

@@ -8,7 +8,7 @@ from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, cib_rule, diagnostic_at
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.source.source_config import SourceConfig, nodes_of
+from fenceline.config.source.source_config import CibConfig, nodes_of
 
 #: File systems that only one node may mount at a time.
 _LOCAL_FILESYSTEMS = ("ext2", "ext3", "ext4", "xfs", "btrfs", "reiserfs", "jfs", "f2fs")
@@ -26,7 +26,7 @@ def _may_run_apart(cib: Cib, first: Primitive, second: Primitive) -> bool:
 
 @cib_rule("disk-mounted-twice", "mount(8); Red Hat, Configuring GFS2: a local file system is mounted by one node",
           SHOWN_BY_REJOIN)
-def disk_mounted_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def disk_mounted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that is not cluster-aware can be mounted twice at the same time."""
     cib = config.cib
     mounts = [resource for resource in cib.resources if resource.type == "Filesystem" and resource.value("fstype").lower() in _LOCAL_FILESYSTEMS
@@ -57,13 +57,13 @@ def disk_mounted_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 
 @cib_rule("address-twice", "ocf_heartbeat_IPaddr2(7): ip", SHOWN_BY_POWER_LOSS)
-def address_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def address_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VIP is also a node's fixed address, belongs to two resources, or is cloned to all nodes."""
     seen: dict[str, Primitive] = {}
     nodes_by_address = {address: node for node in (nodes_of(config.corosync) if config.corosync else ())
            for address in (directive.value for directive in node.body or () if directive.name.startswith("ring"))}
     for resource in config.cib.resources:
-        if resource.type in ADDRESS_AGENTS and resource.value("ip") in nodes_by_address:
+        if config.corosync and resource.type in ADDRESS_AGENTS and resource.value("ip") in nodes_by_address:
             yield diagnostic_at(resource.parameters["ip"][1], config.corosync.at(nodes_by_address[resource.value("ip")]),
                      message=f"{resource.id}: {resource.value('ip')} is the fixed address of a node: two nodes have it when the service runs elsewhere")
         if resource.type == "IPaddr2" and resource.clone is not None and resource.value("nic")[:2] != "lo" and not is_true(
@@ -82,7 +82,7 @@ def address_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("unit-twice", "Pacemaker Explained, systemd resources: a unit runs once a node", SHOWN_BY_MOVE)
-def unit_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def unit_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two resources manage the same systemd unit or init script, so stopping one stops the other."""
     seen: dict[str, Primitive] = {}
     for resource in config.cib.resources:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.formats.cib.agent_defaults import advised_monitor_intervals, advised_timeout_s
 from fenceline.config.formats.cib.values import is_true, parse_seconds, score_or_zero
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_KILL, SHOWN_BY_REJOIN, SHOWN_BY_STANDBY, SHOWN_BY_TAKEOVER, cib_rule, diagnostic_at, rule
@@ -11,7 +12,7 @@ from fenceline.config.lint.pacemaker.misspelled_options import misspelled_option
 from fenceline.config.source.agent_catalog import LOCK_MANAGER_AGENTS, LONG_MONITOR_INTERVALS_S
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.custom_agents import minimum_timeout_s
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 
 #: A migration-threshold this large is never reached in practice.
@@ -26,8 +27,8 @@ def _resources(config: SourceConfig) -> list[Primitive]:
     return config.cib.resources if config.cib else []
 
 
-@rule("no-monitor", "Pacemaker Explained, resource operations: monitor", SHOWN_BY_KILL)
-def no_monitor(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("no-monitor", "Pacemaker Explained, resource operations: monitor", SHOWN_BY_KILL)
+def no_monitor(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has no recurring monitor, so its failure goes unnoticed."""
     for resource in _resources(config):
         if resource.type in _AGENTS_WITHOUT_MONITOR:
@@ -45,7 +46,7 @@ def no_monitor(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("promoted-not-monitored", "Pacemaker Explained, Monitoring Resources: each role has its own monitor", SHOWN_BY_KILL)
-def promoted_not_monitored(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def promoted_not_monitored(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The promoted role has no monitor, or its monitor has the same interval as that of the other role."""
     for resource in _resources(config):
         if resource.clone is None or not config.cib.is_promotable(resource.clone.get("id")):
@@ -89,9 +90,9 @@ def ignored_failure(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
                 yield diagnostic_at(op.on_fail_location, message=f"{resource.id}: {op.name} with on-fail={op.on_fail}: {consequence} until an administrator runs a cleanup")
 
 
-@rule("stop-blocks", "Pacemaker Explained, resource operations: on-fail of stop is fence where fencing is on",
+@cib_rule("stop-blocks", "Pacemaker Explained, resource operations: on-fail of stop is fence where fencing is on",
       SHOWN_BY_STANDBY)
-def stop_blocks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def stop_blocks(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A stop operation has on-fail=block, so a failed stop blocks the failover instead of fencing the node."""
     for resource in _resources(config):
         for op in resource.ops("stop"):
@@ -99,8 +100,8 @@ def stop_blocks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(op.on_fail_location, message=f"{resource.id}: stop with on-fail=block: after a failed stop the service stays half stopped, and the node is not fenced")
 
 
-@rule("short-timeout", "the agent's own metadata; systemd's DefaultTimeoutStopSec", SHOWN_BY_STANDBY)
-def short_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("short-timeout", "the agent's own metadata; systemd's DefaultTimeoutStopSec", SHOWN_BY_STANDBY)
+def short_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An operation's timeout is shorter than its agent advises.
 
     Monitors of systemd units are exempt, because systemd answers at once.
@@ -116,10 +117,10 @@ def short_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(*(op.location for op, _ in short), message=f"{resource.id} ({resource.agent}): {', '.join(details)}")
 
 
-@rule("missing-timeout", "Pacemaker Explained, resource operations: timeout is 20 s by default", SHOWN_BY_STANDBY)
-def missing_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("missing-timeout", "Pacemaker Explained, resource operations: timeout is 20 s by default", SHOWN_BY_STANDBY)
+def missing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has no start or stop operation, and the default timeout is shorter than its agent advises."""
-    default_text, default_location = config.cib.op_defaults.get("timeout", ("20", "")) if config.cib else ("20", "")
+    default_text, default_location = config.cib.op_defaults.get("timeout", ("20", ""))
     default_s = parse_seconds(default_text) or 20.0
     problems: list[tuple[str, str]] = []
     for resource in _resources(config):
@@ -138,8 +139,8 @@ def missing_timeout(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         yield from (diagnostic_at(location, message=text) for location, text in problems)
 
 
-@rule("threshold-without-expiry", "Pacemaker Explained, meta attributes: migration-threshold, failure-timeout", SHOWN_BY_KILL)
-def threshold_without_expiry(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+@cib_rule("threshold-without-expiry", "Pacemaker Explained, meta attributes: migration-threshold, failure-timeout", SHOWN_BY_KILL)
+def threshold_without_expiry(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """migration-threshold is set without failure-timeout, so failures add up until no node is left."""
     ids_by_location: dict[str, list[str]] = {}
     for resource in _resources(config):
@@ -165,8 +166,8 @@ def threshold_never_reached(config: SourceConfig, _budget: float) -> Iterator[Di
         yield diagnostic_at(location, message=f"failure-timeout is not longer than the monitor interval of {', '.join(names)}: each failure expires before the next is detected, so migration-threshold is never reached")
 
 
-@rule("first-monitor-late", "Pacemaker Explained, resource operations: start-delay", SHOWN_BY_KILL)
-def first_monitor_late(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
+@cib_rule("first-monitor-late", "Pacemaker Explained, resource operations: start-delay", SHOWN_BY_KILL)
+def first_monitor_late(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """A long start-delay leaves a resource unmonitored after each start."""
     for resource in _resources(config):
         for op in (op for block in resource.element.all("operations") for op in block.all("op")):
@@ -177,7 +178,7 @@ def first_monitor_late(config: SourceConfig, budget: float) -> Iterator[Diagnost
 
 @cib_rule("start-tried-for-ever", "Pacemaker Explained, cluster options: start-failure-is-fatal",
           "the service can't start any more where it is")
-def start_tried_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def start_tried_for_ever(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A failed start is retried on the same node for ever, and never on another node."""
     unlimited: dict[str, list[str]] = {}
     for resource in _resources(config):
@@ -196,7 +197,7 @@ def start_tried_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @cib_rule("clone-not-interleaved", "Pacemaker Explained, clones: interleave", SHOWN_BY_REJOIN)
-def clone_not_interleaved(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def clone_not_interleaved(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone that starts after another clone lacks interleave=true, so a returning node restarts it everywhere."""
     cib = config.cib
     ordered_pairs = dict.fromkeys((first, then) for order in cib.constraints("rsc_order")
@@ -211,7 +212,7 @@ def clone_not_interleaved(config: SourceConfig, _budget: float) -> Iterator[Diag
                     f"the clone of {_cloned_resource_id(cib.clones[then])} starts after {first} and has no interleave=true: each instance waits for {first} on all nodes, so it is restarted on every node when one node returns"))
 
 
-def _cloned_resource_id(clone: object) -> str:
+def _cloned_resource_id(clone: Element) -> str:
     return next((child.get("id") for child in clone.children if child.get("id") and child.tag in ("group", "primitive")),
                 clone.get("id"))
 
@@ -227,7 +228,7 @@ def locks_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule("operation-twice", "Pacemaker Explained, resource operations: one of a name and interval", SHOWN_BY_TAKEOVER)
-def operation_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def operation_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has two operations with the same name, interval and role, and only one of them runs.
 
     promoted-not-monitored reports monitors of different roles that have the same interval.

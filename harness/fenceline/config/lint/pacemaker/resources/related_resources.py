@@ -9,11 +9,11 @@ from fenceline.config.formats.cib.values import is_true, score_or_zero
 from fenceline.config.lint.addresses import colocated_units, network_24, node_addresses
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at
 from fenceline.config.source.cib_view import Primitive
-from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("partners-differ", "the agents' metadata: InstanceNumber, START_PROFILE, target_iqn", SHOWN_BY_POWER_LOSS)
-def partners_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Related SAP or iSCSI resources disagree about the instance, profile, directory or target."""
     hana = [resource for resource in config.cib.resources if re.match("SAPHana", resource.type) and resource.value("SID")]
     for resource in hana:
@@ -59,7 +59,7 @@ def partners_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @cib_rule("port-stays-blocked", "ocf_heartbeat_portblock(7): action, and the order in a group", SHOWN_BY_POWER_LOSS)
-def port_stays_blocked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def port_stays_blocked(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A portblock resource blocks a port that no later resource unblocks."""
     portblocks = [blocker for blocker in config.cib.resources if blocker.type == "portblock"]
     for index, blocker in enumerate(portblocks):
@@ -75,14 +75,14 @@ def port_stays_blocked(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                      message=f"{blocker.id}: {blocker.value('protocol')} {blocker.value('portno')} at {blocker.value('ip')} {problem}: clients stay locked out")
 
 
-def _starts_after(config: SourceConfig, earlier: Primitive, later: Primitive) -> bool:
+def _starts_after(config: CibConfig, earlier: Primitive, later: Primitive) -> bool:
     """Return whether ``later`` comes after ``earlier`` in their group."""
     names = [member.id for member in config.cib.primitives_in[earlier.top_level_id]]
     return names.index(later.id) > names.index(earlier.id)
 
 
 @cib_rule("probe-elsewhere", "ocf_heartbeat_azure-lb(7): it is where the address is", SHOWN_BY_POWER_LOSS)
-def probe_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def probe_elsewhere(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The health probe resource of a cloud load balancer is not colocated with any service."""
     cib = config.cib
     for resource in cib.resources:
@@ -93,7 +93,7 @@ def probe_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @cib_rule("address-not-led-to", "ocf_heartbeat_azure-lb(7); ocf_heartbeat_aws-vpc-move-ip(7): ip", SHOWN_BY_POWER_LOSS)
-def address_not_led_to(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def address_not_led_to(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cloud network cannot route to a VIP: it has no azure-lb probe, or it is inside the VPC's address range."""
     cib = config.cib
     probed = {unit for resource in cib.resources if resource.type == "azure-lb" for unit in colocated_units(cib, resource)}
@@ -108,13 +108,15 @@ def address_not_led_to(config: SourceConfig, _budget: float) -> Iterator[Diagnos
 
 
 @cib_rule("number-twice", "the agents' metadata: lun, port", SHOWN_BY_POWER_LOSS)
-def number_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def number_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two LUNs of one iSCSI target have the same number, or two azure-lb probes have the same port."""
     seen: dict[tuple[str, ...], Primitive] = {}
     for resource in config.cib.resources:
         key = {"iSCSILogicalUnit": (resource.value("target_iqn"), resource.value("lun")),
                "azure-lb": ("", resource.value("port"))}.get(resource.type)
-        first = seen.setdefault((resource.type, *key), resource) if key and key[1] else resource
+        if not key or not key[1]:
+            continue
+        first = seen.setdefault((resource.type, *key), resource)
         if first is not resource:
             parameter = "lun" if resource.type == "iSCSILogicalUnit" else "port"
             yield diagnostic_at(resource.parameters[parameter][1], first.parameters[parameter][1],
@@ -122,7 +124,7 @@ def number_twice(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("ers-beside-ascs", "SAP, enqueue replication: it runs on another node", SHOWN_BY_POWER_LOSS)
-def ers_beside_ascs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def ers_beside_ascs(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """SAP's enqueue replication server is colocated with the central services, or lacks IS_ERS."""
     cib = config.cib
     instances = [resource for resource in cib.resources if resource.type == "SAPInstance"]
