@@ -59,7 +59,7 @@ def measure(cluster: Cluster, percent: float, seconds: float) -> str:
     remaining_s = seconds - (HOST_CLOCK.now_ns() - since) / 1e9
     with contextlib.suppress(Timeout):
         cluster.log.wait_for(lambda event: False, max(0.0, remaining_s), "the time to be over", HOST_CLOCK.now_ns())
-    packets, _ = active.fault._counted(cluster)
+    packets, _ = cluster.fabric.drop_counts(active.fault._table)
     cluster.faults.heal(active)
     members = len(cluster.topology.cluster_nodes)
 
