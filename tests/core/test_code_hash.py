@@ -12,5 +12,6 @@ def test_run_output_does_not_change_the_code_hash(tmp_path, monkeypatch):
     before = code_hash.code_key()
     (tmp_path / "reports/runs/one/topology.yaml").write_text("name: web")
     assert code_hash.code_key() == before
-    (tmp_path / "reports/html.py").write_text("")
+    (tmp_path / "steps").mkdir()
+    (tmp_path / "steps/new.py").write_text("")
     assert code_hash.code_key() != before

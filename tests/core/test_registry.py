@@ -53,7 +53,7 @@ def test_entry_points_are_imported_lazily(plug_in):
 def test_a_duplicate_name_is_refused_with_both_sources(plug_in):
     text = "from coffee_registry import FOUND\nFOUND.register('spilled', 1)"
     found = plug_in(points=("coffee.one", "coffee.two"), one=text, two=text)
-    with pytest.raises(HostError, match=r"'spilled' is there twice: from coffee.one and from coffee.two"):
+    with pytest.raises(HostError, match=r"'spilled' is registered twice: by coffee.one and by coffee.two"):
         list(found)
 
 
@@ -93,7 +93,7 @@ def test_a_module_that_cannot_be_imported_is_named_with_its_error(plug_in):
 def test_a_stale_checkout_is_named_in_every_error(plug_in):
     assert registry.stale_checkout() == ""  # this checkout is up to date
     found = plug_in(one="from coffee_registry import FOUND\nFOUND.register('cold', 2)")
-    root = registry.Path(registry.__file__).parents[2]
+    root = registry.Path(registry.__file__).parents[3]
     stale = rf"the entry points of {root} are not installed .+ \(missing: .*iscsi.*\): pip install -e {root}$"
     with pytest.raises(KeyError, match=rf"no fault 'zzz'; there are cold; {stale[:-1]}"):
         found.find("zzz")

@@ -56,7 +56,7 @@ def test_problems_are_reported_with_their_field(raw, words):
 
 
 @pytest.mark.parametrize(("change", "words"), [
-    ({"dual_primary": False}, "storage.drbd.0.dual_primary: gfs2 is mounted on both nodes at once: say true"),
+    ({"dual_primary": False}, "storage.drbd.0.dual_primary: must be true, because gfs2 is mounted on both nodes at once"),
     ({"size": "32M"}, "storage.drbd.0.size: 32M is too little for 2 journals"),
     ({"filesystem": "ext4"}, "services.farm.group.0: ext4 on all nodes at once would be corrupted")])
 def test_problems_on_drbd(change, words):

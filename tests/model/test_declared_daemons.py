@@ -115,7 +115,7 @@ def test_a_file_system_must_precede_resources_that_use_its_mountpoint():
 
 
 @pytest.mark.parametrize(("name", "words"), [
-    ("haproxy-keepalived", "keepalived moves only addresses, not a resource"),
+    ("haproxy-keepalived", "keepalived only moves addresses and cannot run a resource"),
     ("mysql-drbd-heartbeat", "heartbeat has no class systemd")])
 def test_other_stacks_refuse_unsupported_resources(name, words):
     settings = yaml.safe_load((TOPOLOGY_DIR / f"{name}.yaml").read_text())

@@ -240,7 +240,7 @@ INCONSISTENT = {
         {**KEEPALIVED, "storage__drbd": [{"name": "r0"}]}, "storage.drbd: keepalived promotes nothing"),
     "DRBD without a network": (
         {"networks__storage": GONE, "storage__drbd": [{"name": "r0"}]},
-        "storage.drbd.0.network: no network has the role storage: say which"),
+        "storage.drbd.0.network: no network has the role storage; name the network"),
     "DRBD on no network": (
         {"storage__drbd": [{"name": "r0", "network": "moon"}]}, "storage.drbd.0.network: there is no network 'moon'"),
     "DRBD on a network of others": (
@@ -250,7 +250,7 @@ INCONSISTENT = {
         {"storage__drbd": [{"name": "r0", "ping_int": "2s"}]},
         "storage.drbd.0.ping_int: 2 s is not longer than timeout, 6 s"),
     "a small DRBD resource": (
-        {"storage__drbd": [{"name": "r0", "size": "1M"}]}, "storage.drbd.0.size: 1048576 bytes is too little"),
+        {"storage__drbd": [{"name": "r0", "size": "1M"}]}, "storage.drbd.0.size: 1048576 bytes is too small"),
     "DRBD's fencing under heartbeat": (
         {**HEARTBEAT, "storage__drbd": [{"name": "r0", "fencing": "resource-only"}]},
         "storage.drbd.0.fencing: resource-only needs the stack pacemaker; use dont-care with heartbeat"),
@@ -336,7 +336,7 @@ INCONSISTENT = {
         "stack.sync_groups.g: there is no service 'moon'; there are web"),
     "two sync groups": (
         {"stack": {**KEEPALIVED["stack"], "sync_groups": {"g": ["web", "web"]}}, "fencing": {"method": "none"}},
-        "stack.sync_groups.g: web is in g already"),
+        "stack.sync_groups.g: web is already in g"),
     "a sync group that is torn": (
         {"stack": {**KEEPALIVED["stack"], "sync_groups": {"g": ["web", "other"]}}, "fencing": {"method": "none"},
          "services__other": {"group": [{"kind": "vip", "address": "192.168.98.245"}], "domain": {"failback": True}}},
@@ -368,7 +368,7 @@ INCONSISTENT = {
         {GROUP + "3": {"kind": "export"}}, "services.web.group.3: needs a daemon nfs-server in the group"),
     "an export before its server": (
         {**SERVER, GROUP + "2": {"kind": "export"}, GROUP + "3": {"kind": "daemon", "name": "nfs-server"}},
-        "services.web.group.2: starts after the nfs-server that exports it"),
+        "services.web.group.2: must start after the nfs-server that exports it"),
     "an export of nothing": (
         {**SERVER, GROUP + "0": {"kind": "vip", "address": "192.168.98.245"}},
         "services.web.group.3: there is no file system in the group that could be exported"),
@@ -392,7 +392,7 @@ INCONSISTENT = {
         "services.web.client: is required, because only a machine can be the client of an nfs-server"),
     "a client of nginx": (
         {"nodes__app": {"role": "client"}, "services__web__client": {"node": "app"}},
-        "services.web.client: is for an nfs-server"),
+        "services.web.client: is only for an nfs-server"),
     "a client that is none": (
         {**SERVER, "services__web__client": {"node": "rs-01"}},
         "services.web.client.node: there is no machine 'rs-01' with the role client; there are app"),

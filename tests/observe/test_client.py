@@ -57,9 +57,9 @@ def round_trip(event):
 
 
 def topology(port: int):
-    service = Thing(vip=Thing(address="127.0.0.1"), port=port, protocol="http", question=None,
-                    asked_every=None, active="one",
-                    client=None, asked_at_vip=True)
+    service = Thing(vip=Thing(address="127.0.0.1"), port=port, protocol="http", probe_request=None,
+                    probe_interval_s=None, active="one",
+                    client=None, is_probed_at_vip=True)
     vipless = Thing(vip=None, port=None, active="one", client=None)
     return Thing(services={"web": service, "vipless": vipless}, nodes={"n1": 1, "n2": 2})
 
@@ -79,7 +79,7 @@ def observing(server_or_port, log, loop):
 @pytest.fixture
 def server(monkeypatch):
     """A server whose clients have a long timeout, because the host may be busy."""
-    monkeypatch.setattr(client_module, "PATIENCE", 600.0)
+    monkeypatch.setattr(client_module, "PROBE_TIMEOUT_S", 600.0)
     made = Server()
     yield made
     with contextlib.suppress(OSError):
@@ -112,22 +112,22 @@ class NoSocket:
         pass
 
 
-def silent(world, kind, connected=True, asked_every=None, asked=lambda question: None):
+def silent(world, kind, connected=True, probe_interval_s=None, asked=lambda question: None):
     """Return a client of ``kind`` whose probes are never answered. Each probe is passed to ``asked``."""
     about = topology(80)
-    about.services["web"].probe_interval_s = asked_every
+    about.services["web"].probe_interval_s = probe_interval_s
     observer = kind(Thing(tcp_socket=NoSocket), about, world.log, world.loop)
 
     def ask(target):
         question = client_module._Probe(target, NoSocket(), None, world.clock.now_ns())
         question.connected = connected
-        observer._exclusive_nodes[target].append(question)
+        observer._open_probes[target].append(question)
         asked(question)
     observer._start_probe = ask
     return observer
 
 
-def probes_per_second(world, kind, connected, after, asked_every=None, lasts=2):
+def probes_per_second(world, kind, connected, after, probe_interval_s=None, lasts=2):
     """Return the number of probes that a client of ``kind`` sends in the last second of ``lasts``.
 
     Its connections are accepted or not, and are answered ``after`` this many seconds, if at all.
@@ -138,7 +138,7 @@ def probes_per_second(world, kind, connected, after, asked_every=None, lasts=2):
         times.append(world.clock.now())
         if after is not None:
             world.loop.later(after, lambda: observer._finish(question, Answer(connected)))
-    observer = silent(world, kind, connected, asked_every, asked)
+    observer = silent(world, kind, connected, probe_interval_s, asked)
     observer.start()
 
     world.clock.sleep(lasts)
@@ -217,7 +217,7 @@ def test_no_time_wait_is_left(log, loop, server):
 
 
 def test_a_refused_connection_is_recorded_at_once(log, loop, monkeypatch):
-    monkeypatch.setattr(client_module, "PATIENCE", 600.0)
+    monkeypatch.setattr(client_module, "PROBE_TIMEOUT_S", 600.0)
     with socket.socket() as free:
         free.bind(("127.0.0.1", 0))
         port = free.getsockname()[1]
@@ -245,7 +245,7 @@ def test_an_answer_that_is_cut_short_is_not_ok(log, loop, server):
 
 
 def test_a_silent_server_differs_from_an_absent_one(log, loop, server, monkeypatch):
-    monkeypatch.setattr(client_module, "PATIENCE", 0.2)
+    monkeypatch.setattr(client_module, "PROBE_TIMEOUT_S", 0.2)
     server.answer = None
     with observing(server, log, loop):
         event, _ = log.wait_for(lambda e: e.kind == "reply" and "no connection" not in e.data["error"], WAIT_TIMEOUT_S,
@@ -262,15 +262,15 @@ def test_a_slow_answer_counts(log, loop, server):
 
 
 def test_outstanding_probes_are_bounded(world, monkeypatch):
-    monkeypatch.setattr(client_module, "OUTSTANDING", 5)
-    monkeypatch.setattr(client_module, "PATIENCE", 600.0)
+    monkeypatch.setattr(client_module, "MAX_OUTSTANDING", 5)
+    monkeypatch.setattr(client_module, "PROBE_TIMEOUT_S", 600.0)
     observer = silent(world, ClientObserver)
     target, = observer.targets_of("web")
     observer.start()
     world.clock.sleep(10)
-    assert len(observer._exclusive_nodes[target]) == 5
+    assert len(observer._open_probes[target]) == 5
     observer.stop()
-    assert len(observer._exclusive_nodes[target]) == 0
+    assert len(observer._open_probes[target]) == 0
 
 
 def test_wait_answering_says_what_came_instead(log, loop, server):
@@ -283,7 +283,7 @@ def test_wait_answering_says_what_came_instead(log, loop, server):
 
 def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, server):
     """Nothing listens on the second node's address, and the first node's replies must not count for it."""
-    farm = Thing(vip=None, port=server.port, protocol="http", question=None, asked_every=None, active="all")
+    farm = Thing(vip=None, port=server.port, protocol="http", probe_request=None, probe_interval_s=None, active="all")
     both = Thing(services={"farm": farm}, nodes={"n1": 1, "n2": 2},
                  cluster_nodes=("n1", "n2"), networks_with=lambda role: (role,))
     where = {"n1": "127.0.0.1", "n2": "127.0.0.2"}

@@ -158,10 +158,10 @@ class _Host:
 
 
 def topology(port):
-    daemon = Thing(port=port, is_ledger=True)
-    service = Thing(vip=Thing(address="127.0.0.1"), daemon=daemon, port=port, protocol="mysql", question=None,
-                    asked_every=None,
-                    active="one", client=None, is_ledger=True)
+    daemon = Thing(port=port, supports_appends=True)
+    service = Thing(vip=Thing(address="127.0.0.1"), daemon=daemon, port=port, protocol="mysql", probe_request=None,
+                    probe_interval_s=None,
+                    active="one", client=None, supports_appends=True)
     return Thing(services={"mysql": service}, nodes={"node1": 1, "node2": 2})
 
 
@@ -257,7 +257,7 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
     numbers = iter(range(1, 10_000))
     done = threading.Event()
     writer = SqlWriter(("127.0.0.1", database.port), Thing(
-        next=lambda: next(numbers), ended=lambda *row: (ended.append(row), done.set())), connect, HOST_CLOCK)
+        next_number=lambda: next(numbers), record_result=lambda *row: (ended.append(row), done.set())), connect, HOST_CLOCK)
     writer.start()
     assert trying.wait(WAIT_TIMEOUT_S)
     late = next(thread for thread in threading.enumerate() if thread.name == "fenceline-sql")

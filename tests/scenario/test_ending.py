@@ -22,7 +22,7 @@ from fenceline.observe.log import EventLog
 from fenceline.scenario.ending import heal_and_recover, settle, reason_to_skip_recovery
 from tests.fakes import make_cluster
 from tests.judge.logs import A, B, Log, green, topology
-from tests.judge.test_whole import base
+from tests.judge.test_recovery import base
 
 
 @pytest.fixture
@@ -69,7 +69,7 @@ def power_off(stage, node: str = A) -> None:
 
 def test_a_settled_run_needs_almost_no_wait(stage, kinds):
     with answered_client(stage, A):
-        assert settle(stage.run.log, stage.cluster.topology, stage.say) < 0.3
+        assert settle(stage.run.log, stage.cluster.topology, stage.progress) < 0.3
     assert kinds("settled")[0]["waited_for"] == []
 
 
@@ -79,7 +79,7 @@ def test_an_outage_that_has_not_begun_to_show_is_waited_for(stage, kinds):
         client.node = None
         power_off(stage)
         stage.clock.soon(9.0, setattr, client, "node", B)
-        seconds = settle(stage.run.log, stage.cluster.topology, stage.say)
+        seconds = settle(stage.run.log, stage.cluster.topology, stage.progress)
     assert 9.0 < seconds < 20.0
     assert "an answer of web, which rs-01 had" in kinds("settled")[0]["waited_for"]
     assert any(event.kind == "reply" and event.data["from"] == B for event in stage.run.log.events())
@@ -90,7 +90,7 @@ def test_the_wait_ends_at_the_budget(stage, kinds):
     with answered_client(stage, A) as client:
         client.node = None
         power_off(stage)
-        assert budget < settle(stage.run.log, stage.cluster.topology, stage.say) < 2 * budget
+        assert budget < settle(stage.run.log, stage.cluster.topology, stage.progress) < 2 * budget
 
 
 def test_the_log_continues_past_a_deadline_on_an_exact_clock(monkeypatch):
@@ -142,7 +142,7 @@ def test_an_outage_that_begins_during_a_scan_is_waited_for(stage, kinds, monkeyp
             return history
 
         monkeypatch.setattr("fenceline.scenario.ending.build_history", look)
-        settle(stage.run.log, stage.cluster.topology, stage.say, "healing")
+        settle(stage.run.log, stage.cluster.topology, stage.progress, "healing")
         assert client.node == B
     assert kinds("settled")[-1]["waited_for"] == ["web, which does not answer"]
 
@@ -159,7 +159,7 @@ def test_a_flapping_service_does_not_delay_the_end_forever(stage, monkeypatch):
             return history
 
         monkeypatch.setattr("fenceline.scenario.ending.build_history", look)
-        assert settle(stage.run.log, stage.cluster.topology, stage.say, "healing") < 120
+        assert settle(stage.run.log, stage.cluster.topology, stage.progress, "healing") < 120
 
 
 def test_a_fault_that_ends_by_itself_is_waited_for(stage, kinds):
@@ -168,7 +168,7 @@ def test_a_fault_that_ends_by_itself_is_waited_for(stage, kinds):
                                               "lasts_s": 1.0})
     log.record("fault", None, "fault.injected", {"id": 1})
     with answered_client(stage, A):
-        assert settle(log, stage.cluster.topology, stage.say) == pytest.approx(0.5, abs=0.3)
+        assert settle(log, stage.cluster.topology, stage.progress) == pytest.approx(0.5, abs=0.3)
     assert kinds("settled")[0]["waited_for"] == ["io-load on rs-01, which lasts 1 s"]
 
 
@@ -177,7 +177,7 @@ def test_the_state_is_queried_until_it_has_settled(stage, monkeypatch):
     begun, asked = stage.clock.now(), []
     monkeypatch.setattr("fenceline.scenario.ending.pending_items", lambda history, now_ns: [
         PendingItem("the connection", now_ns + 10 ** 11)] if stage.clock.now() - begun < 5 else [])
-    assert settle(stage.run.log, stage.cluster.topology, stage.say, query_state=lambda: asked.append(1)) < 10
+    assert settle(stage.run.log, stage.cluster.topology, stage.progress, query_state=lambda: asked.append(1)) < 10
     assert len(asked) > 2
 
 
@@ -186,7 +186,7 @@ def test_distant_deadlines_are_skipped_after_a_failed_step(stage):
                                                         "cost": {}, "lasts_s": 600.0})
     stage.run.log.record("fault", None, "fault.injected", {"id": 1})
     with answered_client(stage, A):
-        assert settle(stage.run.log, stage.cluster.topology, stage.say, has_failed=True) < 0.3
+        assert settle(stage.run.log, stage.cluster.topology, stage.progress, has_failed=True) < 0.3
 
 
 def test_a_faults_duration_is_logged(cluster):
@@ -218,7 +218,7 @@ def test_an_expected_violation_after_healing_does_not_skip_the_recovery():
 @pytest.mark.parametrize(("log", "why"), [
     (green().mount(16, A), "the run was FAIL before (single mount)"),
     (green().mount(16, A).expect_break("single mount").expect_break("fence before takeover"),
-     "single mount, fence before takeover was broken, as the scenario expected"),
+     "single mount, fence before takeover was violated, as the scenario expected"),
     (green().expect_break("single mount"), "the run was FAIL before (single mount)"),
     (green().add(24, "scenario", None, "broken", reason="x"), "the run was BROKEN before (evidence)")])
 def test_a_decided_run_skips_the_recovery(log, why):
@@ -429,7 +429,7 @@ def ending(stage, monkeypatch):
 def test_a_completed_scenario(stage, ending):
     stage.finish(None)
     assert ending == ["settled", "look back", "whole", "settled", "read back"]
-    assert stage.pool._is_complete
+    assert stage.pool._is_healthy
 
 
 @pytest.mark.parametrize("error", [AssertionError("too late"), Undecided("put it earlier")])
@@ -437,7 +437,7 @@ def test_a_then_that_failed_does_not_end_the_log_before_all_is_decided(stage, en
     stage.finish(error)
     assert ending == ["settled", "look back"]
     assert kinds("whole") == [{"skipped": "the scenario ended early"}]
-    assert not stage.pool._is_complete
+    assert not stage.pool._is_healthy
 
 
 @pytest.mark.parametrize("error", [FaultError("no effect"), ZeroDivisionError()])
@@ -462,7 +462,7 @@ def test_a_run_that_is_decided_is_not_healed(stage, ending, monkeypatch, kinds):
 def test_records_are_not_read_again_without_recovery(stage, ending, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", lambda cluster: False)
     assert stage.finish(None).verdict is not Verdict.PASS
-    assert ending == ["settled", "look back"] and not stage.pool._is_complete
+    assert ending == ["settled", "look back"] and not stage.pool._is_healthy
 
 
 def test_a_harness_error_at_the_end_gives_the_verdict_broken(stage, ending, monkeypatch, kinds):

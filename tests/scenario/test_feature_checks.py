@@ -56,7 +56,7 @@ def test_an_invalid_repeat_count(check):
             {UP}""" for tag in ("repeat(0)", "repeat", "repeat(many)", "repeat(5)", "slow"))
     assert check(f"""
         Feature: F{scenarios}
-    """) == ["3: no number of times: @repeat(0); say @repeat(5): repeat(0)",
+    """) == ["3: @repeat(0) has no valid count; write @repeat(5): repeat(0)",
              "6: @repeat has no valid count; write @repeat(5): repeat",
              "9: @repeat(many) has no valid count; write @repeat(5): repeat(many)"]
 
@@ -107,7 +107,7 @@ def test_without_a_similar_step_the_reference_is_named(tmp_path):
     path = tmp_path / "x.feature"
     path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When xyzzy\n")
     (problem,) = step_problems(path, get_feature(str(tmp_path), path.name))
-    assert "docs/scenarios.md" in problem
+    assert "docs/reference/steps.md" in problem
 
 
 def test_every_paraphrase_maps_to_a_real_step():
@@ -129,7 +129,7 @@ def test_suggestions_follow_the_problem(tmp_path):
     path.write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When the power of the active node is cutt\n")
     (problem,) = step_problems(path, get_feature(str(tmp_path), path.name))
     first, *proposed = problem.splitlines()
-    assert first.endswith("no step says: When the power of the active node is cutt")
+    assert first.endswith("unknown step: When the power of the active node is cutt")
     assert proposed[0] == "    nearest: When the power of NODE is cut" and len(proposed) <= 3
 
 

@@ -83,7 +83,7 @@ def test_a_broken_foreign_feature_is_not_reported(project):
     assert done.returncode == 0, done.stdout
 
 
-@pytest.mark.parametrize(("text", "said"), [("", "there is no `Feature: NAME` in it"), (THEIRS, "no step says: Given")],
+@pytest.mark.parametrize(("text", "said"), [("", "there is no `Feature: NAME` in it"), (THEIRS, "unknown step: Given")],
                          ids=["empty", "unknown"])
 def test_a_feature_named_on_the_command_line_is_always_reported(project, text, said):
     project.write(own_dot_feature=text)

@@ -28,7 +28,7 @@ from pytest_bdd import given, then, when, parsers
 import fenceline.report.timeline, fenceline.scenario.ending, fenceline.scenario.pool, fenceline.scenario.run
 from fenceline.core.errors import ClusterError, FaultError, HostError
 from fenceline.model.verdict import CheckResult, Judgement, Outage, Verdict
-from tests.clocks import World
+from tests.clocks import SimulatedClock
 from tests.fakes import FakeCluster
 
 from fenceline.judge.verdict import judge as real_judge
@@ -55,7 +55,7 @@ def judge(events, topology):
     return Judgement(verdict, (CheckResult("single mount", verdict, "as the tag says"),), outages, figures)
 
 fenceline.scenario.pool.Cluster = make
-fenceline.scenario.pool.make_clock = lambda *_: World()
+fenceline.scenario.pool.make_clock = lambda *_: SimulatedClock()
 fenceline.scenario.run.judge = fenceline.scenario.ending.judge = judge
 fenceline.scenario.ending.configuration_digests = lambda cluster: {}
 fenceline.report.timeline._can_write_text = lambda: False  # no PNG, which takes longer than all the rest
@@ -505,8 +505,8 @@ def test_a_fault_that_the_host_can_not_inject_is_refused_before_a_cluster_is_bui
             Given the topology "web-iscsi" is up and "web" is answering
     """
     plain = CONFTEST + """
-from fenceline.machines.doctor.host_info import Host
-Host.which = lambda self, program: None
+from fenceline.machines.doctor.host_info import HostInfo
+HostInfo.which = lambda self, program: None
 """
     done = session(tmp_path, feature, conftest=plain)
     refused = done.phase("put_off")

@@ -29,9 +29,9 @@ def test_the_points_lie_between_the_two_events():
 
 
 def test_a_missing_event_is_reported():
-    with pytest.raises(FaultError, match="'fencing starts' did not come"):
+    with pytest.raises(FaultError, match="'fencing starts' did not occur"):
         span(since_ns=2 * S).points(COURSE)
-    with pytest.raises(FaultError, match="'the other boots' did not come"):
+    with pytest.raises(FaultError, match="'the other boots' did not occur"):
         span(last="the other boots").points(COURSE)
     with pytest.raises(FaultError, match="nothing happened between"):
         SweepRange(lambda event: event.kind == "tick", lambda event: event.kind == "tick", ("a", "b"), 0, 0).points(COURSE)
@@ -48,7 +48,7 @@ def test_a_sweep_needs_virtual_time_and_may_occur_once():
 
 STEPS = CONFTEST + """
 from fenceline.machines.drivers import make_clock
-fenceline.scenario.pool.make_clock = make_clock  # the driver's own: only its courses are the same again
+fenceline.scenario.pool.make_clock = make_clock  # the real driver's clock, which is deterministic
 
 @when("the course is taken")
 def course(fenceline_scene):

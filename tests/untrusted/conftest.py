@@ -11,12 +11,12 @@ from tests.untrusted.inputs import SECRET
 
 @pytest.fixture(autouse=True)
 def project(tmp_path, monkeypatch):
-    """The project that the user stands in. No option is given, and what a test grants or declares ends with it."""
+    """The user's current project. No option is given, and what a test grants or declares ends with it."""
     for variable in (*(permission.variable for permission in trust.PERMISSIONS), "FENCELINE_NAMED_TOPOLOGIES"):
         monkeypatch.setenv(variable, "")
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
     DAEMONS.load()
-    monkeypatch.setattr(DAEMONS, "_there", dict(DAEMONS))
+    monkeypatch.setattr(DAEMONS, "_items", dict(DAEMONS))
     root = tmp_path / "project"
     (root / "features").mkdir(parents=True)
     (root / "topologies").mkdir()

@@ -10,7 +10,7 @@ import pytest
 
 from fenceline.core.places import cache_dir
 from fenceline.daemons.virtual_machine.program import program
-from fenceline.machines.image.guest_image import guest_image
+from fenceline.machines.image import guest_image
 from fenceline.machines.image.rootfs import ROOTFS_SIZE
 from fenceline.machines.virtual import kernel_build
 from fenceline.machines.virtual.seeded_random import seeded_library

@@ -31,7 +31,7 @@ class Guest(Strict):
     files: dict[AbsoluteGuestPath, str] = Field(
         default_factory=dict, description="files in the image, by their path")
     run: tuple[str, ...] = Field((), description="shell commands that run last in the image build; no daemon that they start survives the build")
-    image: SingleLine | None = Field(None, description="your own bootable disk image, qcow2 or raw, instead of all the other fields: see docs/how-to/own-image.md")
+    image: SingleLine | None = Field(None, description="your own bootable disk image, qcow2 or raw, instead of all the other fields: see how-to/own-image.md in the documentation")
 
     @model_validator(mode="after")
     def _check_image_stands_alone(self) -> Self:

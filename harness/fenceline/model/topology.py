@@ -17,7 +17,7 @@ class Topology(TopologyFields):
 
     @model_validator(mode="after")
     def _check_consistency(self) -> Topology:
-        found = remaining_problems(topology_problems(self), self.mistakes)
-        if found:
-            raise ValueError("\n".join(found))
+        problems = remaining_problems(topology_problems(self), self.mistakes)
+        if problems:
+            raise ValueError("\n".join(problems))
         return self

@@ -81,21 +81,21 @@ def settle(log: EventLog, topology: Topology, progress: Callable[[str], Any], af
                 query_state()
         history = build_history(log.events(), topology)
         pending = pending_items(history, log.clock.now_ns() - _OVERDUE_NS)
-        for condition in pending:
-            deadlines[condition.description].add(condition.due_ns // SECOND)
-        pending = [condition for condition in pending if len(deadlines[condition.description]) <= _MAX_EXTENSIONS]
+        for item in pending:
+            deadlines[item.description].add(item.due_ns // SECOND)
+        pending = [item for item in pending if len(deadlines[item.description]) <= _MAX_EXTENSIONS]
         if has_failed:
             last_ns = (start_s + _MAX_WAIT_AFTER_FAILURE_S * slowdown(history)) * 1e9
-            pending = [condition for condition in pending if condition.due_ns <= last_ns]
+            pending = [item for item in pending if item.due_ns <= last_ns]
         if not pending:
             if extensions_left == 0 or not _stopped_answering_since(log, history):
                 break
             extensions_left -= 1
             continue
-        for condition in pending:
-            if condition.description not in waited_for:
-                waited_for.append(condition.description)
-                progress(f"waiting for the run to settle: {condition.description}")
+        for item in pending:
+            if item.description not in waited_for:
+                waited_for.append(item.description)
+                progress(f"waiting for the run to settle: {item.description}")
         now = log.clock.now()
         _wait_for_change(log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (now - scan_start_s), _SCAN_BACKOFF * (now - start_s)),
                     math.inf if query_state is None else _STATE_QUERY_INTERVAL_S)
@@ -115,9 +115,9 @@ def wait_for_fault_effects(log: EventLog, topology: Topology, progress: Callable
         pending = pending_effects(build_history(log.events(), topology), log.clock.now_ns())
         if not pending:
             return
-        for what in sorted({condition.description for condition in pending} - waited_for):
+        for what in sorted({item.description for item in pending} - waited_for):
             progress(f"waiting: {what}")
-        waited_for |= {condition.description for condition in pending}
+        waited_for |= {item.description for item in pending}
         _wait_for_change(log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (log.clock.now() - scan_start_s)), math.inf)
 
 
@@ -144,7 +144,7 @@ def _wait_for_change(log: EventLog, pending: list[PendingItem], scan_start_s: fl
         max_wait_s: The longest wait, unless ``pause_s`` is longer.
     """
     start_ns = log.clock.now_ns()
-    remaining_s = max(0.0, (min(condition.due_ns for condition in pending) + _OVERDUE_NS - start_ns) / 1e9)
+    remaining_s = max(0.0, (min(item.due_ns for item in pending) + _OVERDUE_NS - start_ns) / 1e9)
     remaining_s = min(remaining_s, max(pause_s, max_wait_s))
     log.clock.sleep(min(pause_s, remaining_s))
     remaining_s -= (log.clock.now_ns() - start_ns) / 1e9

@@ -169,4 +169,4 @@ def _without_evidence(judgement: Judgement, reason: str) -> Judgement:
     if judgement.verdict is Verdict.BROKEN and reason in judgement.reason:
         return judgement
     return replace(judgement, verdict=Verdict.BROKEN,
-                   findings=(CheckResult("evidence", Verdict.BROKEN, reason), *judgement.results))
+                   results=(CheckResult("evidence", Verdict.BROKEN, reason), *judgement.results))

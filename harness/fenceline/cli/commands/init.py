@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import re
 import tomllib
 from importlib.metadata import version
 from pathlib import Path
@@ -10,6 +11,7 @@ from pathlib import Path
 from fenceline.cli.commands.cluster import log_progress
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FencelineError
+from fenceline.core.places import documentation
 
 _TEMPLATES = Path(__file__).with_name("project")
 #: The template of each file of a project.
@@ -59,6 +61,7 @@ def init(args: argparse.Namespace) -> int:
 def _fill_in(text: str) -> str:
     from fenceline.host.packages import host_packages
 
+    text = re.sub(r"@DOCS@/(\S+)", lambda match: str(documentation(match[1])), text)
     return text.replace("@VERSION@", version(DISTRIBUTION)).replace("@PACKAGES@", " ".join(host_packages()))
 
 

@@ -1,7 +1,7 @@
 Feature: The web site survives the loss of its active node
 
-  # docs/reference/steps.md in Fenceline lists all steps. Every invariant is checked over the whole run,
-  # even those that this scenario does not mention.
+  # All steps are listed in @DOCS@/reference/steps.md
+  # Every invariant is checked over the whole run, even those that this scenario does not mention.
 
   @smoke
   Scenario: Heartbeat cut triggers fence then relocate
