@@ -87,12 +87,14 @@ BmcMode.LEAVES_OFF = BmcMode("leaves-off")
 class _Device:
     """The socket and state of one BMC."""
 
+    #: Set right after construction, because its callbacks refer to this object.
+    endpoint: Endpoint
+
     def __init__(self, node: str, sock: socket.socket) -> None:
         self.node, self.socket = node, sock
         self.mode = BmcMode.NORMAL
         self.claims_on: bool | None = None  # the power state that it reports instead of the real one
         self.deferred_actions = 0  # commands that were acknowledged but not yet executed
-        self.endpoint: Endpoint | None = None
 
 
 def bmc_settings(topology: Topology, password: str) -> dict[str, dict[str, Any]]:

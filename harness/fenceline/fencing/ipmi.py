@@ -79,12 +79,15 @@ class _ServerSession(ServerSession):
     def __new__(cls, *_: Any) -> _ServerSession:
         return object.__new__(cls)  # pyghmi's __new__ takes different arguments
 
+    pending: _RequestHeader | None
+    answered: tuple[_RequestHeader, int, list[int]] | None
+
     def __init__(self, endpoint: Endpoint, client: tuple, request: bytes) -> None:
         self.endpoint = endpoint
         self.last_seen_s = endpoint.clock.now()
         self.handshake: tuple[bytes, bytes] = (b"", b"")  # the latest handshake packet and the reply to it
-        self.pending: _RequestHeader | None = None
-        self.answered: tuple[_RequestHeader, int, list[int]] | None = None
+        self.pending = None
+        self.answered = None
         self.netpacket = b""
         super().__init__(endpoint.passwords, None, client, endpoint.socket, request, endpoint.uuid, endpoint)
         # The base class registered the session in pyghmi's global table, which is not used here.

@@ -69,6 +69,7 @@ class PduRack:
             sock = self._sockets[unit] = fabric.udp_socket(address, PORT)
         except HostError as error:
             raise HostError(f"the PDU {unit}: {error.message}") from error
+        assert self._loop is not None  # it exists if there is any outlet
         self._loop.add(sock, lambda: self._receive(unit, sock))
 
     def has_supply(self, node: str) -> bool:

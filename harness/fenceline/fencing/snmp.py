@@ -33,7 +33,7 @@ def respond(packet: bytes, community: str, table: Mapping[Oid, Value],
     results, error = [], (0, 0)
     for index, (name, value) in enumerate(bindings, 1):
         if kind == _GET_NEXT:
-            name = next((candidate for candidate in names if candidate > name), None) or name
+            name = next((candidate for candidate in names if candidate > name), name)
             is_known = name != bindings[index - 1][0]
         else:
             is_known = name in table
@@ -92,9 +92,17 @@ def _decode_message(packet: bytes) -> tuple[int, bytes, int, int, list[tuple[Oid
         _, pair, offset = _read_tlv(pairs, offset, _SEQUENCE)
         _, name, value_offset = _read_tlv(pair, 0, _OID)
         tag, value, _ = _read_tlv(pair, value_offset)
-        bindings.append((_decode_oid(name), {_INTEGER: lambda raw: int.from_bytes(raw, "big", signed=True), _OCTETS: bytes,
-                                   _OID: _decode_oid}.get(tag, lambda raw: None)(value)))
+        bindings.append((_decode_oid(name), _decode_value(tag, value)))
     return int.from_bytes(version, "big"), community, kind, int.from_bytes(request_id, "big", signed=True), bindings
+
+
+def _decode_value(tag: int, raw: bytes) -> Value | None:
+    """Return the value that ``raw`` encodes, or None if its type is not supported."""
+    if tag == _INTEGER:
+        return int.from_bytes(raw, "big", signed=True)
+    if tag == _OCTETS:
+        return bytes(raw)
+    return _decode_oid(raw) if tag == _OID else None
 
 
 def _read_tlv(data: bytes, offset: int, expected_tag: int | None = None) -> tuple[int, bytes, int]:

@@ -294,16 +294,16 @@ class Agent:
             self._listeners = os.open(LISTENERS_FILE, os.O_RDONLY)
             self._poll.register(self._listeners, select.POLLPRI)
         if config.get("membership"):
-            from membership import watch
+            from membership import watch  # type: ignore[import-not-found]
             watch(config["membership"], self._quorum_from_thread).start()
         self.machines = {name: {**settings, "present": False} for name, settings in (config.get("machines") or {}).items()}
         if self.machines:
-            from machinewatch import MachineWatch
+            from machinewatch import MachineWatch  # type: ignore[import-not-found]
             for name in self.machines:
                 MachineWatch(name, lambda runs, name=name: self._call_from_thread(self._report_machine, name, runs)).start()
         self.drbd = None
         if config.get("drbd"):
-            from drbdwatch import DrbdState, DrbdWatch
+            from drbdwatch import DrbdState, DrbdWatch  # type: ignore[import-not-found]
             self.drbd = DrbdState(config["drbd"])
             DrbdWatch(lambda line: self._call_from_thread(self._report_drbd, line)).start()
 

@@ -13,6 +13,8 @@ from fenceline.guest.ssh import KeyPair
 from fenceline.model.addressing import address, device, mac
 from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Topology
+from fenceline.model.topology_fields import NetworkRole
+from fenceline.model.service import Service
 
 #: The image build keeps packages from starting their services. In a running machine they may do so.
 _ALLOW_SERVICE_STARTS = ("rm -f /usr/sbin/policy-rc.d; [ ! -e /usr/sbin/start-stop-daemon.REAL ] || "
@@ -74,7 +76,7 @@ def _hosts(topology: Topology) -> str:
     # management address.
     lines = ["127.0.0.1 localhost"]
     for name in topology.nodes:
-        role = "heartbeat" if name in topology.service_nodes else "management"
+        role: NetworkRole = "heartbeat" if name in topology.service_nodes else "management"
         networks = [network for network in topology.networks_with(role) if network in topology.networks_of(name)]
         if networks:
             lines.append(f"{address(topology, name, networks[0])} {name}")
@@ -96,6 +98,12 @@ def _address_lines(topology: Topology, node: str) -> list[str]:
     return lines
 
 
+def _machine_settings(service: Service) -> dict[str, Any]:
+    """Return where the agent probes the virtual machine ``service``."""
+    assert service.vip is not None
+    return {"ip": str(service.vip.address), "port": service.port}
+
+
 def _agent_settings(topology: Topology, node: str) -> dict:
     is_member = topology.nodes[node].role == "cluster"
     all_services = topology.services if node in topology.service_nodes else {}
@@ -105,7 +113,7 @@ def _agent_settings(topology: Topology, node: str) -> dict:
         "mountpoints": [resource.mountpoint for service in services for resource in service.filesystems],
         "addresses": [str(resource.address) for service in services for resource in service.vips],
         "ports": [application.port for service in services for application in service.daemons],
-        "machines": {name: {"ip": str(service.vip.address), "port": service.port}
+        "machines": {name: _machine_settings(service)
                      for name, service in all_services.items() if is_virtual_machine(service)},
         "logs": [topology.stack.log_file] if is_member else [],
         "lines": _log_patterns(topology, node),

@@ -53,8 +53,8 @@ def parse_ping(text: str) -> Ping:
     if not totals:
         raise ValueError(f"not an output of ping: {text[-200:]!r}")
     times = _TIMES.search(text)
-    sequences = [int(_SEQUENCE.search(line)[1]) for line in text.splitlines()
-             if "bytes from" in line and "DUP!" not in line and _SEQUENCE.search(line)]
+    sequences = [int(match[1]) for line in text.splitlines()
+             if "bytes from" in line and "DUP!" not in line and (match := _SEQUENCE.search(line))]
     return Ping(int(totals[1]), int(totals[2]), text.count("(DUP!)"),
                 sum(later < earlier for earlier, later in pairwise(sequences)),
                 float(times[1]) if times else None, float(times[2]) if times else None,

@@ -15,6 +15,7 @@ from pathlib import Path
 import paramiko
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from typing import Protocol
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import ClusterError, CommandFailed, MachineError, Timeout
@@ -237,7 +238,15 @@ class Session:
             transport.close()
 
 
-def wait_until_reachable(session: Session, clock: Clock, within: float, expected_action: str) -> float:
+class RunsCommands(Protocol):
+    """The part of a session that ``wait_until_reachable`` uses."""
+
+    node: str
+
+    def run(self, command: str, within: float = ...) -> Result: ...
+
+
+def wait_until_reachable(session: RunsCommands, clock: Clock, within: float, expected_action: str) -> float:
     """Wait until ``session`` runs a command, and return the seconds that this took.
 
     Raises:

@@ -298,6 +298,7 @@ def _user_namespace() -> Iterator[int]:
     """Yield the descriptor of a new user namespace whose ids are mapped to unprivileged ones."""
     with subprocess.Popen(["unshare", "--user", "sh", "-c", "echo; read line"], stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, env={"PATH": search_path()}) as holder:
+        assert holder.stdout is not None
         holder.stdout.readline()
         try:
             for name in ("uid_map", "gid_map"):

@@ -211,6 +211,6 @@ class MachineBase:
         """Return whether the cable in ``network`` is connected."""
         return self.context.fabric.link_is_up(self.name, network)
 
-    def emit(self, kind: str, stamp_ns: int, **data: str) -> None:
+    def emit(self, kind: str, stamp_ns: int, **data: str | int) -> None:
         """Report an event of this machine to the driver's listener."""
         self.context.listener(self.name, kind, stamp_ns, data)

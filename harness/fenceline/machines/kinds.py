@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, runtime_checkable
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, runtime_checkable, cast
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import HostError
@@ -150,6 +150,7 @@ def kernel_compiler() -> CompilesKernel:
     return compiler
 
 
-def kinds_with(capability: type[T]) -> dict[str, T]:
+def kinds_with(capability: Callable[..., T]) -> dict[str, T]:
     """Return the driver kinds that implement ``capability``, one of this module's protocols."""
-    return {name: kind for name, kind in DRIVERS.items() if isinstance(kind, capability)}
+    # ``capability`` is not annotated as type[T], for which mypy rejects protocols.
+    return {name: cast(T, kind) for name, kind in DRIVERS.items() if isinstance(kind, cast(type, capability))}

@@ -15,6 +15,8 @@ from fenceline.machines.image.guest_image import GuestImage
 if TYPE_CHECKING:
     from fenceline.guest.seed import Seed
     from fenceline.guest.ssh import Result
+    from fenceline.journal.journal import Journal
+    from fenceline.machines.network.fabric import Fabric
 
 
 class Power(StrEnum):
@@ -189,8 +191,8 @@ class DriverContext:
     """Everything a driver needs from its cluster. ``listener`` receives power events, timestamped by ``clock``."""
 
     image: GuestImage
-    fabric: "Fabric"  # noqa: F821, UP037 - importing fenceline.machines.network.fabric here would create a cycle
-    journal: "Journal"  # noqa: F821, UP037
+    fabric: Fabric
+    journal: Journal
     listener: PowerListener
     folder: Path
     clock: Clock = HOST_CLOCK

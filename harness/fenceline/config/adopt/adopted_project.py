@@ -73,5 +73,5 @@ def _create(folder: Path, name: str, text: str, mode: int, undo: contextlib.Exit
             parent.mkdir(0o700 if parent.is_relative_to(folder / CONFIG_FOLDER) else 0o777)
             undo.callback(parent.rmdir)
     if not os.path.lexists(path):  # a full disk leaves a part of the file
-        undo.callback(lambda: os.path.lexists(path) and path.unlink())
+        undo.callback(lambda: path.unlink() if os.path.lexists(path) else None)
     create_file(folder, name, text, mode)

@@ -40,7 +40,7 @@ def _diagnostics(project: Project) -> list[str]:
     if notes:
         lines += ["Notes:", "", *(f"- `{note.location}`: {note.message}." for note in notes), ""]
     if config.read_by:
-        lines += [f"`{config.cib.source.name}` was read by {config.read_by}.", ""]
+        lines += [f"`{config.require_cib.source.name}` was read by {config.read_by}.", ""]
     if project.tool_messages:
         lines += ["## Messages from the cluster's own tools", "",
                   *(f"- `{location}`: {message}." for location, message in project.tool_messages), ""]
@@ -97,11 +97,12 @@ def _questions(project: Project) -> list[str]:
 
 
 def _annotated_input(project: Project) -> list[str]:
+    headings: dict[str, str] = dict(_HEADINGS.items())  # a line may also have the kind "comment"
     lines = ["## Line by line", ""]
     for file in project.config.files:
         lines += [f"### {file.name}", "", "```text"]
         for number, text, kind, explanation in project.dispositions.lines(file):
             remark = "" if kind in ("kept", "comment") else f"  <- {explanation}"
-            lines.append(f"{number:4}  {_HEADINGS.get(kind, kind).lower():10}  {text.rstrip()}{remark}")
+            lines.append(f"{number:4}  {headings.get(kind, kind).lower():10}  {text.rstrip()}{remark}")
         lines += ["```", ""]
     return lines

@@ -51,7 +51,7 @@ class CibTopology:
 
     def __init__(self, config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions, forced_stubs: frozenset[str],
                  suspects: frozenset[str] = frozenset()) -> None:
-        self.config, self.cib, self.dispositions = config, config.cib, dispositions
+        self.config, self.cib, self.dispositions = config, config.require_cib, dispositions
         self._suspects = suspects
         #: The group entry of each stub that clients can probe, by resource id.
         self._probed_stubs: dict[str, dict[str, Any]] = {}
@@ -116,6 +116,7 @@ class CibTopology:
         corosync = self.config.corosync
         quorum: dict[str, Any] = {"policy": "two_node" if self.config.is_two_node else "majority"}
         if self.config.has_quorum_device:
+            assert corosync is not None
             algorithm = corosync.last("quorum", "device", "net", "algorithm")
             quorum = {"policy": "qdevice", "device": QUORUM_HOST,
                       "algorithm": algorithm.value if algorithm and algorithm.value in ("ffsplit", "lms") else "ffsplit"}
@@ -187,9 +188,9 @@ class CibTopology:
         """
         if not any(part["kind"] == "vip" for part in group) or any(part.get("port") for part in group):
             return
-        colocations = [(score_or_zero(constraint.get("score", "INFINITY")), *pair) for constraint in self.cib.constraints("rsc_colocation")
-                if constraint.get("with-rsc-role").lower() not in ("slave", "unpromoted") for pair in self.cib.dependencies(constraint)
-                if any(part.type.startswith("IPaddr") for part in self.cib.primitives_in.get(pair[0], ()))]
+        colocations = [(score_or_zero(constraint.get("score", "INFINITY")), dependent, target) for constraint in self.cib.constraints("rsc_colocation")
+                if constraint.get("with-rsc-role").lower() not in ("slave", "unpromoted") for dependent, target in self.cib.dependencies(constraint)
+                if any(part.type.startswith("IPaddr") for part in self.cib.primitives_in.get(dependent, ()))]
         for score, dependent, clone in colocations:
             # If several addresses are colocated with the clone, the one with the highest score is used.
             if dependent in units and self.cib.is_promotable(clone) and clone not in self._served and 0 < score >= max(

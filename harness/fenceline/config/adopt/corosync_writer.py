@@ -58,12 +58,9 @@ def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology
     yield f"{indent}{' '.join(block.words)} {{"
     member = None
     if block.name == "node":
-        values = {directive.name.rstrip(":"): directive.value for directive in block.body or ()}
         member = layout.machine_of(block)
-        if member is not None and "name" not in values:
-            yield f"{indent}    name: {member}"
-        if member is not None and "nodeid" not in values:
-            yield f"{indent}    nodeid: {layout.node_ids[member]}"
+        if member is not None:
+            yield from (f"{indent}    {line}" for line in _missing_node_settings(block, member, layout))
     for directive in block.body or ():
         if directive.name == "interface" and not has_nodelist:
             dispositions.record(corosync.at(directive), "stood in", "becomes a knet link in the same network")
@@ -100,3 +97,12 @@ def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology
     if block.name == "net" and not any(directive.name.rstrip(":") == "tls" for directive in block.body or ()):
         yield f"{indent}    tls: off"
     yield f"{indent}}}"
+
+
+def _missing_node_settings(node: Directive, member: str, layout: Layout) -> Iterator[str]:
+    """Yield the name and the node id of ``member``, unless its ``node`` block sets them."""
+    keys = {directive.name.rstrip(":") for directive in node.body or ()}
+    if "name" not in keys:
+        yield f"name: {member}"
+    if "nodeid" not in keys:
+        yield f"nodeid: {layout.node_ids[member]}"

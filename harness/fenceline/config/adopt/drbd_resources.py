@@ -30,7 +30,7 @@ class DrbdResources:
         if config.drbd:
             import_drbd(self._draft, [file.source for file in config.drbd])
             self._record_conversion(dispositions)
-        primitives = [primitive for primitive in config.cib.resources if primitive.agent == "ocf:linbit:drbd"]
+        primitives = [primitive for primitive in config.require_cib.resources if primitive.agent == "ocf:linbit:drbd"]
         stacked = {block.value for file in config.drbd for block in file.root.all("resource")
                    if any(True for _ in block.all("stacked-on-top-of"))}
         is_pair = len(config.members) == 2
@@ -41,7 +41,7 @@ class DrbdResources:
         self.names = {primitive.id: self._draft.drbd_resource(primitive.value("drbd_resource", "r0"), primitive.location)
                       for primitive in primitives if primitive.id not in self.unsupported}
         if self.names and not config.drbd:
-            location = next(primitive.location for primitive in config.cib.resources if primitive.id in self.names)
+            location = next(primitive.location for primitive in config.require_cib.resources if primitive.id in self.names)
             dispositions.record(location, "stood in", "the input has no DRBD configuration: DRBD's defaults and protocol C are used")
         self.raw: list[dict[str, Any]] = self._draft.raw["storage"].get("drbd", []) if is_pair else []
 
@@ -61,7 +61,7 @@ class DrbdResources:
         named = re.match(r"/dev/drbd/by-res/([^/]+)", device)
         name = self._draft.drbd_devices.get(device) or (identifier(named[1], "r") if named else None)
         if name is None:
-            cib = self._config.cib
+            cib = self._config.require_cib
             others = [other for constraint in cib.constraints("rsc_colocation") for dependent, other in cib.dependencies(constraint)
                       if dependent == filesystem.top_level_id]
             colocated = {self.names[primitive.id] for other in others for primitive in cib.primitives_in.get(other, ())

@@ -37,7 +37,7 @@ class Fencing:
     """
 
     def __init__(self, config: SourceConfig, layout: Layout, pdus: Pdus, dispositions: Dispositions, disks: list[str]) -> None:
-        self._config, self._cib, self._layout, self._pdus = config, config.cib, layout, pdus
+        self._config, self._cib, self._layout, self._pdus = config, config.require_cib, layout, pdus
         self._dispositions = dispositions
         self.luns: list[dict[str, Any]] = []
         self.links: dict[str, str] = {}

@@ -159,12 +159,12 @@ class Layout:
     def allocate_address(self) -> ipaddress.IPv4Address:
         """Allocate an address that the configuration does not use, for a virtual machine's stub."""
         if self.service is None:
-            networks = [network for resource in self._config.cib.resources if resource.type == "IPaddr2"
+            networks = [network for resource in self._config.require_cib.resources if resource.type == "IPaddr2"
                     and (address := _ipv4(resource.value("ip").split("/")[0])) is not None
                     and (network := _network(address)).is_private]
             self.service = networks[0] if networks else FALLBACK_NETWORK
         taken = {int(address) % 256 for address in self._vips.values()} | {
-            int(address) % 256 for resource in self._config.cib.resources
+            int(address) % 256 for resource in self._config.require_cib.resources
             if (address := _ipv4(resource.value("ip").split("/")[0])) is not None}
         number = next(number for number in range(101, _FIRST_SPARE_HOST) if number not in taken)
         allocated = self.service.network_address + number
@@ -206,7 +206,7 @@ class Layout:
     def bmcs(self) -> dict[str, ipaddress.IPv4Address]:
         """The configured BMC address of each machine. Empty unless all of them are in one private network of their own.
         """
-        addresses = {machine: address for device in self._config.cib.devices if device.type in IPMI_AGENTS
+        addresses = {machine: address for device in self._config.require_cib.devices if device.type in IPMI_AGENTS
                 and len(targets := fence_targets(device)) == 1 and (machine := self.machine(targets[0])) is not None
                 and (address := _ipv4(next(filter(None, map(device.value, ADDRESS_PARAMETERS)), ""))) is not None}
         networks = {_network(address) for address in addresses.values()}
@@ -242,6 +242,7 @@ class Layout:
             networks[self._link_name(index)] = {"role": "heartbeat", "subnet": str(network or f"10.{base}.{10 + index}.0/24")}
             if network is None and self.rings[index][0] is not None:
                 for node in self._nodes.values():
+                    assert self._config.corosync is not None  # the nodes come from its nodelist
                     line = next((directive.line for directive in node.body or () if directive.name == f"ring{index}_addr"), node.line)
                     self._dispositions.record(self._config.corosync.source.at(line), "stood in",
                                     f"link {index} is moved out of the clients' network, so that each can be cut separately")

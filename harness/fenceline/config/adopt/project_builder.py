@@ -118,6 +118,8 @@ def _build_project(config: SourceConfig, name: str | None, budget: Budget, diagn
         dispositions.record(location, "kept", f"{message}: read as an older release read it")
     topology_name = name or _cluster_name(config)
     runnable = _translate_cluster_conf(config, dispositions) if config.cluster_conf is not None else config
+    generated: dict[str, tuple[str, int]]
+    questions: list[tuple[str, str, str]]
     if runnable.cib is None:
         raw, generated, questions = converted_topology(config, topology_name, budget, dispositions), {}, []
         topology = validate_topology(raw, config.files[0].name)
@@ -143,6 +145,7 @@ def _build_project(config: SourceConfig, name: str | None, budget: Budget, diagn
 
 def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) -> SourceConfig:
     """Return ``config`` with the CIB for its cluster.conf, and record what the translation drops."""
+    assert config.cluster_conf is not None
     source, root = config.cluster_conf
     dispositions.record(source.name, "translated", "Pacemaker replaces cman and rgmanager, with the same failover domains, "
                                          "recovery, votes, fence devices and start order")
@@ -153,7 +156,7 @@ def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) ->
 
 def _suspect_resources(config: SourceConfig, diagnostics: list[Diagnostic]) -> frozenset[str]:
     """Return the ids of the resources whose failure would not be detected or recovered. Scenarios kill these."""
-    return frozenset(resource.id for resource in config.cib.resources for diagnostic in diagnostics
+    return frozenset(resource.id for resource in config.require_cib.resources for diagnostic in diagnostics
                      if not diagnostic.is_note and "is killed" in diagnostic.shown_by and re.match(
                          rf"{re.escape(resource.id)}[: ]", diagnostic.message))
 
@@ -211,24 +214,25 @@ def _cluster_name(config: SourceConfig) -> str:
 def _adopt_cib(config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions, forced_stubs: frozenset[str],
               suspects: frozenset[str]) -> tuple[dict[str, Any], dict[str, tuple[str, int]],
                                                list[tuple[str, str, str]], Topology]:
-    check_names(config.cib.source, config.cib.as_written)
-    check_unique_ids(config.cib)
-    known = {resource.id for resource in config.cib.resources}
+    cib = config.require_cib
+    check_names(cib.source, cib.as_written)
+    check_unique_ids(cib)
+    known = {resource.id for resource in cib.resources}
     if forced_stubs - known:
         raise FencelineError(f"--stand-in {', '.join(sorted(forced_stubs - known))}: no such resource; there are "
                              f"{', '.join(sorted(known))}")
     cib_topology = CibTopology(config, name, budget, dispositions, forced_stubs, suspects)
-    topology = validate_topology(cib_topology.raw, config.cib.source.name)
+    topology = validate_topology(cib_topology.raw, cib.source.name)
     writer = CibWriter(cib_topology, dispositions)
     generated = {"adopted/cib.xml": (writer.text, 0o600)}
     if config.corosync is not None:
         generated["adopted/corosync.conf"] = (corosync_text(config.corosync, cib_topology.layout, topology, dispositions), 0o644)
     else:
-        dispositions.record(config.cib.source.name, "kept", "unchanged; timing, votes and links come from a generated corosync.conf")
-        cib_topology.questions.append((config.cib.source.name, "Which token timeout, votes and links does corosync.conf set?",
+        dispositions.record(cib.source.name, "kept", "unchanged; timing, votes and links come from a generated corosync.conf")
+        cib_topology.questions.append((cib.source.name, "Which token timeout, votes and links does corosync.conf set?",
                                 f"{topology.stack.quorum.policy}, token {topology.stack.token:g} s, one link; add corosync.conf to the input"))
     if config.members_inferred_from:
-        cib_topology.questions.append((config.cib.source.name, "Which nodes are the members? No file lists them.",
+        cib_topology.questions.append((cib.source.name, "Which nodes are the members? No file lists them.",
                                 f"{', '.join(config.members)}, inferred from {config.members_inferred_from}"))
     for path, content in writer.files.items():
         generated[f"adopted/files{path}"] = content
@@ -241,7 +245,7 @@ def _adopt_cib(config: SourceConfig, name: str, budget: Budget, dispositions: Di
 
 def _web_server_setup(config: SourceConfig) -> list[str]:
     """Return shell commands that enable the web servers' own configuration, and add the X-Node response header."""
-    types = {resource.type for resource in config.cib.resources}
+    types = {resource.type for resource in config.require_cib.resources}
     lines = []
     if types & {"apache", "apache2"}:
         lines += ["mkdir -p /var/log/apache2 /run/apache2 /etc/apache2/conf-enabled /etc/apache2/mods-enabled",
@@ -261,7 +265,7 @@ def _web_server_setup(config: SourceConfig) -> list[str]:
 
 def _locks_setup(config: SourceConfig, topology: Topology) -> list[str]:
     """Return the shell command that starts the lock manager, if one is needed and Pacemaker does not start it."""
-    if not topology.cluster_mountpoints or any(resource.type == "controld" for resource in config.cib.resources):
+    if not topology.cluster_mountpoints or any(resource.type == "controld" for resource in config.require_cib.resources):
         return []
     return ["(until corosync-quorumtool -s; do sleep 1; done; systemctl start dlm) </dev/null >/dev/null 2>&1 &"]
 
@@ -284,9 +288,9 @@ def _pages_setup(pages: dict[str, dict[str, str]]) -> list[str]:
 def _tickets_setup(config: SourceConfig, dispositions: Dispositions) -> list[str]:
     """Return shell commands that grant all tickets to this site, which is the only one."""
     lines = []
-    for constraint in config.cib.constraints("rsc_ticket"):
+    for constraint in config.require_cib.constraints("rsc_ticket"):
         name = constraint.get("ticket")
-        dispositions.record(config.cib.at(constraint), "kept", f"{constraint.get('id')}: the ticket {name} is granted at every start, because there is only one site and no booth")
+        dispositions.record(config.require_cib.at(constraint), "kept", f"{constraint.get('id')}: the ticket {name} is granted at every start, because there is only one site and no booth")
         command = f"crm_ticket --ticket {shlex.quote(name)} --grant --force"
         lines.append(f"(until {command}; do sleep 1; done) </dev/null >/dev/null 2>&1 &")
     return list(dict.fromkeys(lines))

@@ -18,17 +18,17 @@ def failover_domain(config: SourceConfig, layout: Layout, resources: list[Primit
     members = config.members
     # A negative score excludes a node even if no other node is left.
     banned = {name for name in members if node_scores.get(name, 0) < 0}
-    colocated = {(target, is_promoted_role(constraint.get("with-rsc-role"))) for constraint in config.cib.constraints("rsc_colocation")
+    colocated = {(target, is_promoted_role(constraint.get("with-rsc-role"))) for constraint in config.require_cib.constraints("rsc_colocation")
               if score_or_zero(constraint.get("score", "INFINITY")) >= INFINITY
-              for dependent, target in config.cib.dependencies(constraint) if dependent in top_level_ids}
+              for dependent, target in config.require_cib.dependencies(constraint) if dependent in top_level_ids}
     for clone, is_promoted in sorted(colocated):
-        names = {clone, *(resource.id for resource in config.cib.primitives_in.get(clone, ()))}
+        names = {clone, *(resource.id for resource in config.require_cib.primitives_in.get(clone, ()))}
         any_role_scores, role_scores = location_scores(config, names), location_scores(config, names, promoted=is_promoted)
         # The service prefers the node where the clone is promoted.
-        for name in role_scores if clone in config.cib.clones else ():
+        for name in role_scores if clone in config.require_cib.clones else ():
             extra = -INFINITY if role_scores[name] <= -INFINITY else role_scores[name] - any_role_scores.get(name, 0)
             node_scores[name] = max(-INFINITY, min(INFINITY, node_scores.get(name, 0) + extra))
-    opt_in = not config.cib.is_on("symmetric-cluster", True)
+    opt_in = not config.require_cib.is_on("symmetric-cluster", True)
     eligible = [name for name in members if name not in banned and node_scores.get(name, 0) > -INFINITY
            and (not opt_in or name in node_scores)]
     order = sorted(eligible or members, key=lambda name: -node_scores.get(name, 0))
@@ -44,7 +44,7 @@ def configured_down(config: SourceConfig, layout: Layout) -> list[str]:
     These are members in standby or maintenance; resources that are stopped, unmanaged or banned from every node; and,
     if a member is down, all cloned resources.
     """
-    cib, down = config.cib, []
+    cib, down = config.require_cib, []
     for name, node in cib.nodes.items():
         attributes = cib.settings(node, "instance_attributes")
         if any(is_true(attributes, state, False) for state in ("standby", "maintenance")):

@@ -32,7 +32,7 @@ class Volumes:
     """
 
     def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
-        self._config, self._cib, self.dispositions = config, config.cib, dispositions
+        self._config, self._cib, self.dispositions = config, config.require_cib, dispositions
         self.has_locks = any(resource.type == "controld" or resource.value("fstype").lower() in CLUSTER_FILESYSTEMS
                               for resource in self._cib.resources)
         self.drbd = DrbdResources(config, dispositions)

@@ -30,10 +30,8 @@ def import_sources(sources: Sequence[Source], name: str) -> Draft:
         raise FencelineError("\n  - ".join((error.message, *notes)), error.detail) from error
 
 
-def _convert_files(sources: Sequence[Source], unknown_notes: Sequence[tuple[str, str]], name: str) -> Draft:
-    """Sort ``sources`` by kind and convert them. ``unknown_notes`` are (location, text) for values known only at run
-    time.
-    """
+def _sort_by_kind(sources: Sequence[Source]) -> tuple[dict[str, list[Source]], dict[str, UnrecognisedError]]:
+    """Return {kind name: cluster files} and {file name: error} for the other files. Raise if there is no cluster file."""
     files: dict[str, list[Source]] = {}
     unrecognised: dict[str, UnrecognisedError] = {}
     detected: list[tuple[Source, FileKind]] = []
@@ -55,6 +53,14 @@ def _convert_files(sources: Sequence[Source], unknown_notes: Sequence[tuple[str,
             unrecognised[source.name] = UnrecognisedError(source.name, "an application's file")
     if not files:
         raise next(iter(unrecognised.values()))
+    return files, unrecognised
+
+
+def _convert_files(sources: Sequence[Source], unknown_notes: Sequence[tuple[str, str]], name: str) -> Draft:
+    """Sort ``sources`` by kind and convert them. ``unknown_notes`` are (location, text) for values known only at run
+    time.
+    """
+    files, unrecognised = _sort_by_kind(sources)
     given = [kind for kind in file_kinds() if kind.name in files]
     for kind in given:
         if kind.concatenates:
@@ -86,6 +92,7 @@ def _convert_files(sources: Sequence[Source], unknown_notes: Sequence[tuple[str,
     finalisers = [kind.read_before(draft, files[kind.name]) for kind in given if kind.read_before]
     if not cluster.needs <= files.keys():
         raise _missing_files_error(files, given, unrecognised)
+    assert cluster.read is not None
     cluster.read(draft, files)
     for finalise in finalisers:
         finalise(draft)

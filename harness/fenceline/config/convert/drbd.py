@@ -52,9 +52,9 @@ class DrbdFiles:
     def reconcile(self, draft: Draft) -> None:
         """Check the resources against the converted cluster, and adjust their fencing policy."""
         raw = draft.raw
-        for host, location in self.hosts.items():
+        for host, host_location in self.hosts.items():
             if draft.known_node(host) is None and (host in self.replicas or not self.replicas):
-                draft.note(location, f"{host} is not a node of the cluster: another node holds its replica")
+                draft.note(host_location, f"{host} is not a node of the cluster: another node holds its replica")
         used = {mount.get("drbd") for service in raw["services"].values() for mount in service["group"]}
         for resource in raw.get("storage", {}).get("drbd", ()):
             location = self.resource_locations.get(resource["name"])
@@ -83,7 +83,7 @@ def import_drbd(draft: Draft, sources: Sequence[Source]) -> DrbdFiles:
     resources = [(source, directive) for source, root in parsed for directive in root.all("resource")
                  if directive.body is not None and len(directive.words) > 1]
     for source, root in parsed:
-        for directive in root.body:
+        for directive in root.children:
             if directive.name == "include" and not find_included(directive.value, source, sources):
                 draft.note(source.at(directive.line), f"include {directive.value}: not read: give those files as well")
             elif directive.name not in ("common", "resource", "global", "include"):

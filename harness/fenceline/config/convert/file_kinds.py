@@ -192,6 +192,7 @@ def _matches_enough_lines(kind: FileKind, source: Source, text: str) -> bool:
     """Return False for prose in which fewer than half of the lines match the pattern of a Heartbeat file."""
     if kind.name not in _PROSE_LIKE_KINDS or kind.name in PurePosixPath(source.name).name.lower():
         return True
+    assert kind.pattern is not None  # every prose-like kind has one
     lines = [line for line in text.splitlines() if line.strip()]
     return 2 * sum(bool(kind.pattern.match(line)) for line in lines) >= len(lines)
 

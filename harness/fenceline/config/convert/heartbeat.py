@@ -95,7 +95,9 @@ def _is_legacy(settings: dict[str, list[HaCfLine]]) -> bool:
 
 def _resource_lines(source: Source) -> list[tuple[str, str, list[str]]]:
     """Return (location, preferred node, resources) for each line of haresources, joining continuations."""
-    lines, words, start_line = [], [], 0
+    lines = []
+    words: list[str] = []
+    start_line = 0
     for number, line in enumerate([*source.text.splitlines(), ""], 1):
         text = line.partition("#")[0].rstrip()
         if not words:
@@ -137,6 +139,26 @@ def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLi
         stack["keepalive"] = format_duration(_MIN_KEEPALIVE_S)
     if "udpport" in settings:
         stack["udpport"] = draft.parse_number(settings["udpport"][-1].text, settings["udpport"][-1].location)
+    media = _import_media(draft, settings, stack)
+    _import_pings(draft, settings, stack)
+    _import_respawns(draft, settings, stack)
+    for line in settings.get("crm", ()):
+        if not booleans.HEARTBEAT.is_false(line.text):
+            draft.note(line.location, f"crm {line.text}: with a resource manager, heartbeat ignores haresources; imported without the resource manager")
+    for line in settings.get("autojoin", ()):
+        if line.text.lower() != "none":
+            draft.note(line.location, f"autojoin {line.text}: the topology has only the listed nodes")
+    if not media and "serial" not in settings:
+        draft.note(source.name, "the file names no link (bcast, ucast, mcast), so heartbeat refuses to start: the topology has one link")
+    for word, lines in settings.items():
+        if word not in _KNOWN_DIRECTIVES and word not in IRRELEVANT_DIRECTIVES:
+            for line in lines:
+                draft.note(line.location, f"{word} {line.text}".rstrip() + ": not expressed")
+    return stack
+
+
+def _import_media(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict[str, Any]) -> list[str]:
+    """Convert the medium of the first link, and return the network media that ha.cf names."""
     media = [word for word in settings if word in MEDIA]
     if media:
         stack["media"] = media[0]
@@ -155,7 +177,11 @@ def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLi
             draft.note(line.location, f"{word} {line.text}: the topology uses {media[0]}, as on the first link")
     for line in settings.get("serial", ()):
         draft.note(line.location, f"serial {line.text}: there are no serial lines between the machines")
-    _import_pings(draft, settings, stack)
+    return media
+
+
+def _import_respawns(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict[str, Any]) -> None:
+    """Convert the respawn lines, of which only ipfail is supported. Call ``_import_pings`` first."""
     for line in settings.get("respawn", ()):
         is_ipfail = any(word.endswith("/ipfail") for word in line.text.split()[1:2])
         if is_ipfail and not {"ping", "ping_group"} & stack.keys():
@@ -166,19 +192,6 @@ def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLi
             stack["ipfail"] = True
         else:
             draft.note(line.location, f"respawn {line.text}: left out")
-    for line in settings.get("crm", ()):
-        if not booleans.HEARTBEAT.is_false(line.text):
-            draft.note(line.location, f"crm {line.text}: with a resource manager, heartbeat ignores haresources; imported without the resource manager")
-    for line in settings.get("autojoin", ()):
-        if line.text.lower() != "none":
-            draft.note(line.location, f"autojoin {line.text}: the topology has only the listed nodes")
-    if not media and "serial" not in settings:
-        draft.note(source.name, "the file names no link (bcast, ucast, mcast), so heartbeat refuses to start: the topology has one link")
-    for word, lines in settings.items():
-        if word not in _KNOWN_DIRECTIVES and word not in IRRELEVANT_DIRECTIVES:
-            for line in lines:
-                draft.note(line.location, f"{word} {line.text}".rstrip() + ": not expressed")
-    return stack
 
 
 def _import_pings(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict[str, Any]) -> None:

@@ -32,7 +32,8 @@ def ext4_options(fstype: str, options: str) -> tuple[str, list[str]]:
 
 def nfs_options(options: str) -> tuple[str, dict[str, Any]]:
     """Split NFS mount options into (the remaining options, the settings for ``storage.nfs``)."""
-    rest, settings = [], {}
+    rest = []
+    settings: dict[str, Any] = {}
     for option in options.split(","):
         name, _, value = option.partition("=")
         if name in ("vers", "nfsvers", "minorversion"):

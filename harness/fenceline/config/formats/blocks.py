@@ -40,6 +40,12 @@ class Directive:
         """The words after the first."""
         return " ".join(self.words[1:])
 
+    @property
+    def children(self) -> list[Directive]:
+        """The ``body`` of a directive that is known to be a block, such as the root."""
+        assert self.body is not None
+        return self.body
+
     def all(self, *names: str) -> Iterator[Directive]:
         """Return the child directives that have one of ``names``."""
         return (child for child in self.body or () if child.name in names)
@@ -79,8 +85,9 @@ def parse_blocks(source: Source, comments: str, by_line: bool) -> Directive:
     start_line = 0
 
     def finish(body: list[Directive] | None = None) -> None:
-        stack[-1].body.append(Directive(tuple(words), start_line, body))
-        words.clear()
+        if words:
+            stack[-1].children.append(Directive(tuple(words), start_line, body))
+            words.clear()
 
     number = 0
     for number, text in enumerate(source.text.splitlines(), 1):
@@ -88,38 +95,45 @@ def parse_blocks(source: Source, comments: str, by_line: bool) -> Directive:
             if token == "{":
                 if words:
                     finish([])
-                elif not (by_line and stack[-1].body and stack[-1].body[-1].body is None):
-                    raise FencelineError(f"{source.at(number)}: a brace without a name before it")
-                else:  # the brace is on a separate line
-                    stack[-1].body[-1].body = []
-                stack.append(stack[-1].body[-1])
+                else:
+                    _attach_brace(stack[-1], source, number, by_line)
+                stack.append(stack[-1].children[-1])
                 if len(stack) > MAX_DEPTH:
-                    raise InputLimitError(f"{source.at(number)}: blocks are nested more than {MAX_DEPTH} deep: check "
-                                          "the braces")
+                    raise InputLimitError(f"{source.at(number)}: blocks are nested more than {MAX_DEPTH} deep: check the braces")
             elif token == "}":
-                if words:
-                    if not by_line:
-                        raise _missing_semicolon(source, start_line, words)
-                    finish()
+                if words and not by_line:
+                    raise _missing_semicolon(source, start_line, words)
+                finish()
                 if len(stack) == 1:
                     raise FencelineError(f"{source.at(number)}: a closing brace too many")
                 stack.pop()
             elif token == ";":
-                if words:
-                    finish()
+                finish()
             else:
                 if words and start_line != number and token in _DRBD_KEYWORDS:
                     raise _missing_semicolon(source, start_line, words)
                 if not words:
                     start_line = number
                 words.append(token.removeprefix('"'))
-        if by_line and words:
+        if by_line:
             finish()
+    _check_complete(source, number, words, stack)
+    return root
+
+
+def _attach_brace(parent: Directive, source: Source, line: int, by_line: bool) -> None:
+    """Make the last directive of ``parent`` a block, for an opening brace that is on a separate line."""
+    if not (by_line and parent.body and parent.body[-1].body is None):
+        raise FencelineError(f"{source.at(line)}: a brace without a name before it")
+    parent.body[-1].body = []
+
+
+def _check_complete(source: Source, last_line: int, words: list[str], stack: list[Directive]) -> None:
+    """Raise FencelineError if the file ends within a directive or a block."""
     if words:
-        raise FencelineError(f"{source.at(number)}: the file ends within `{' '.join(words)}`")
+        raise FencelineError(f"{source.at(last_line)}: the file ends within `{' '.join(words)}`")
     if len(stack) > 1:
         raise FencelineError(f"{source.at(stack[-1].line)}: the block `{' '.join(stack[-1].words)}` is not closed: the file is incomplete")
-    return root
 
 
 def _missing_semicolon(source: Source, line: int, words: list[str]) -> FencelineError:

@@ -57,7 +57,7 @@ class HostInfo:
         try:
             os.close(os.open("/dev/net/tun", os.O_RDWR | os.O_CLOEXEC))
         except OSError as error:
-            return error.strerror
+            return error.strerror or str(error)
         return ""
 
     def image(self) -> GuestImage | None:

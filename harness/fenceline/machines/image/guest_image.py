@@ -201,6 +201,7 @@ def _user_supplied_image(guest: Guest) -> GuestImage:
     """Describe a user-supplied disk. Its key comes from its name, size and mtime, since the contents are too large to
     hash.
     """
+    assert guest.image is not None
     path = Path(guest.image).expanduser().absolute()
     if guest.debs:
         raise ImageError(f"guest.image: packages can't be added to {path}: install them in the disk, or omit --deb")

@@ -337,6 +337,7 @@ def _run_logged(sandbox: Sandbox, command: list[str], log: Path, build_progress:
     try:
         with (log.open("a") as out,
               sandbox.running(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace") as child):
+            assert child.stdout is not None
             for line in child.stdout:
                 out.write(line)
                 out.flush()

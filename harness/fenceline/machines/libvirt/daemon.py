@@ -128,7 +128,9 @@ class Libvirtd:
             raise HostError(f"{self.folder} is too long a path for a Unix socket: set TMPDIR to a shorter one")
         self._entries.append(self._journal.begin("folder", path=str(self.folder)))
         cache = self._make_files()
-        self.emulator = ensure_wrapper(Path(shutil.which("qemu-system-x86_64", path=search_path())), cache)
+        qemu = shutil.which("qemu-system-x86_64", path=search_path())
+        assert qemu is not None  # require_programs found it
+        self.emulator = ensure_wrapper(Path(qemu), cache)
         # Until a QEMU has been reaped, libvirt considers it alive and does not release its domain name.
         process.adopt_orphans()
         with self._log.open("ab") as log:
@@ -172,6 +174,7 @@ class Libvirtd:
         deadline = HOST_CLOCK.now() + START_TIMEOUT_S
         socket = self.folder / "run/libvirt-sock"
         while not socket.exists():
+            assert self._process is not None
             if self._process.poll() is not None or HOST_CLOCK.now() > deadline:
                 raise HostError("libvirtd does not start", last_lines(self._log, "log"))
             HOST_CLOCK.sleep(0.01)

@@ -59,12 +59,13 @@ class LibvirtDriver:
             if uri is None:
                 self._daemon = Libvirtd(context.fabric, context.journal, context.folder / "libvirt")
                 self._daemon.start()
-            self._connection = open_connection(uri or self._daemon.uri)
+            connection_uri = uri or self._private_uri()
+            self._connection = open_connection(connection_uri)
             kind = self._kind(context)
             if self._daemon is not None:
                 self._daemon.probe_capabilities(self._connection, kind)
             self.slowdown = EMULATION_SLOWDOWN if kind == "qemu" else 1.0
-            self._host = HypervisorConnection(context, self._connection, kind, uri or self._daemon.uri, self.slowdown,
+            self._host = HypervisorConnection(context, self._connection, kind, connection_uri, self.slowdown,
                                      self._daemon)
             for kind, listener in ((libvirt.VIR_DOMAIN_EVENT_ID_LIFECYCLE, self._on_lifecycle),
                                    (libvirt.VIR_DOMAIN_EVENT_ID_REBOOT, self._on_reboot)):
@@ -78,7 +79,12 @@ class LibvirtDriver:
         self._worker = threading.Thread(target=self._dispatch_stop_events, name="libvirt-ends", daemon=True)
         self._worker.start()
 
+    def _private_uri(self) -> str:
+        assert self._daemon is not None
+        return self._daemon.uri
+
     def _kind(self, context: DriverContext) -> Hypervisor:
+        assert self._connection is not None
         if self._connection.getType() == "TEST":
             return "test"
         return "kvm" if kvm_usable(context.image)[0] else "qemu"
@@ -101,7 +107,7 @@ class LibvirtDriver:
         stamp_ns = self._clock.now_ns()
         machine = self._by_uuid.get(domain.UUIDString())
         boot = machine.last if machine else None
-        if boot is None:
+        if machine is None or boot is None:
             return
         if event == libvirt.VIR_DOMAIN_EVENT_STOPPED:
             boot.gone.set()

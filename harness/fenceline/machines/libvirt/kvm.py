@@ -46,12 +46,14 @@ def kvm_usable(image: GuestImage) -> tuple[bool, str]:
         return False, f"{EMULATOR} is not installed: apt-get install qemu-system-x86"
     if sandbox_problem() and not NO_SANDBOX.is_given:
         return False, "it cannot be tried without the sandbox"
-    cache_file = cache_dir() / "kvm" / f"{_key(image.qemu_kernel, Path(emulator))}.json"
+    kernel = image.qemu_kernel
+    assert kernel is not None  # only an image that boots itself has none
+    cache_file = cache_dir() / "kvm" / f"{_key(kernel, Path(emulator))}.json"
     with contextlib.suppress(OSError, ValueError, KeyError):
         cached = json.loads(cache_file.read_text())
         return bool(cached["usable"]), str(cached["reason"])
-    usable, reason = probe([emulator, *_arguments(image.qemu_kernel)], PROBE_TIMEOUT_S,
-                           Sandbox(cached=[image.qemu_kernel], devices=[DEVICE]))
+    usable, reason = probe([emulator, *_arguments(kernel)], PROBE_TIMEOUT_S,
+                           Sandbox(cached=[kernel], devices=[DEVICE]))
     with contextlib.suppress(OSError):  # if the result cannot be cached, the next call probes again
         cache_file.parent.mkdir(parents=True, exist_ok=True)
         for old in cache_file.parent.glob("*.json"):  # from earlier boots of the host
@@ -77,6 +79,7 @@ def _arguments(kernel: Path) -> list[str]:
 def probe(command: list[str], timeout_s: float, sandbox: Sandbox) -> tuple[bool, str]:
     """Run ``command`` in ``sandbox`` for at most ``timeout_s``. Return whether a kernel started, and the reason."""
     with sandbox.running(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as child:
+        assert child.stdout is not None
         output, has_ended = _read_until(child.stdout.fileno(), _FIRST_LINE, HOST_CLOCK.now() + timeout_s)
     if _FIRST_LINE in output:
         return True, "KVM booted the guest image's kernel"

@@ -98,7 +98,7 @@ class LibvirtMachine(MachineBase):
             self.launch(lambda: self.host.connection.createXML(self.xml(), self._start_flags))
             stamp_ns = self.context.clock.now_ns()
             if self._start_flags:
-                self.run.domain.resume()
+                self._current_boot.domain.resume()
         self.emit("power.on", stamp_ns)
 
     @property
@@ -186,8 +186,14 @@ class LibvirtMachine(MachineBase):
     def _has_power(self) -> bool:
         return self.run is not None
 
+    @property
+    def _current_boot(self) -> Boot:
+        """The boot of a machine that is known to be powered on."""
+        assert self.run is not None
+        return self.run
+
     def _cut_power(self) -> int:
-        boot = self.run
+        boot = self._current_boot
         if boot.pid is not None:
             # libvirt's destroy would ask QEMU to quit, which flushes its caches.
             process.kill(boot.pid, boot.started)
@@ -215,7 +221,7 @@ class LibvirtMachine(MachineBase):
         self.last = None
 
     def _clean_up_boot(self) -> None:
-        boot = self.run
+        boot = self._current_boot
         while boot.entries:  # the journaled resources ended with the process
             self.context.journal.done(boot.entries.pop())
         self.run = None
@@ -227,11 +233,11 @@ class LibvirtMachine(MachineBase):
 
     def _suspend(self) -> None:
         with machine_errors(f"{self.name} does not pause"):
-            self.run.domain.suspend()
+            self._current_boot.domain.suspend()
 
     def _continue(self) -> None:
         with machine_errors(f"{self.name} does not resume"):
-            self.run.domain.resume()
+            self._current_boot.domain.resume()
 
     def panic(self) -> None:
         """Inject an NMI, which ``unknown_nmi_panic`` makes fatal.
@@ -240,7 +246,7 @@ class LibvirtMachine(MachineBase):
         """
         with self.lock:
             self._require_running()
-            boot = self.run
+            boot = self._current_boot
             console = FileTail(self.spec.console)
             with machine_errors(f"{self.name} can't be given an NMI"):
                 boot.domain.injectNMI()
@@ -275,7 +281,7 @@ class LibvirtMachine(MachineBase):
     def is_plugged(self, network: str) -> bool:
         """Return whether both libvirt and the fabric report the cable as connected."""
         with self.lock:
-            is_card_plugged = True
+            is_card_plugged: bool | None = True
             if self.run is not None:
                 with machine_errors(f"{self.name}'s cards can't be read"):
                     is_card_plugged = is_plugged(self.run.domain.XMLDesc(), self._nic(network).mac)

@@ -12,7 +12,7 @@ import selectors
 import socket
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, cast
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.wait import Deadline
@@ -68,7 +68,7 @@ def count_frames(fabric: Any, watches: Sequence[Watch], seconds: float,
         for number, watch in tap_watches:
             counts[number] += watch.counts(frame)
 
-    sockets: list[tuple[socket.socket, Sequence[tuple[int, Watch]]]] = []
+    sockets: list[tuple[socket.socket, list[tuple[int, Watch]]]] = []
     with selectors.DefaultSelector() as selector:
         try:
             for tap, tap_watches in by_tap.items():
@@ -80,7 +80,7 @@ def count_frames(fabric: Any, watches: Sequence[Watch], seconds: float,
             deadline = Deadline(HOST_CLOCK, seconds)
             while (remaining_s := deadline.remaining_s) > 0:
                 for key, _ in selector.select(remaining_s):
-                    read(key.fileobj, key.data)
+                    read(cast(socket.socket, key.fileobj), key.data)
             drain_deadline = Deadline(HOST_CLOCK, _DRAIN_TIMEOUT_S)
             for sock, tap_watches in reversed(sockets):
                 with contextlib.suppress(BlockingIOError):  # the queue is empty

@@ -117,10 +117,16 @@ class UmlMachine(MachineBase):
     def _has_power(self) -> bool:
         return self._process is not None
 
+    @property
+    def _kernel_process(self) -> subprocess.Popen:
+        """The process of a machine that is known to be powered on."""
+        assert self._process is not None
+        return self._process
+
     def _cut_power(self) -> int:
-        process.kill_group(self._process.pid)
+        process.kill_group(self._kernel_process.pid)
         stamp_ns = self.context.clock.now_ns()
-        self._process.wait()
+        self._kernel_process.wait()
         return stamp_ns
 
     def _clean_up_boot(self) -> None:
@@ -133,17 +139,17 @@ class UmlMachine(MachineBase):
         self._cow_file.unlink(missing_ok=True)
 
     def _suspend(self) -> None:
-        process.stop_group(self._process.pid)
+        process.stop_group(self._kernel_process.pid)
 
     def _continue(self) -> None:
-        process.signal_group(self._process, signal.SIGCONT)
+        process.signal_group(self._kernel_process, signal.SIGCONT)
 
     def panic(self) -> None:
         with self.lock:
             self._require_running()
             reply = self._sysrq("c")
             # A panicked kernel does not reply, so only its exit confirms the panic.
-            if not process.wait_exit(self._process.pid, 10):
+            if not process.wait_exit(self._kernel_process.pid, 10):
                 raise MachineError(f"{self.name} did not panic within 10 s: {reply or 'no answer from uml_mconsole'}")
             self._record_power_off("panic", self._cut_power())
 

@@ -95,6 +95,12 @@ class Calendar:
         if path is not None:
             self.listen(path)
 
+    @property
+    def require_path(self) -> Path:
+        """The socket that kernels connect to, once ``listen`` has been called."""
+        assert self.path is not None
+        return self.path
+
     def listen(self, path: Path) -> None:
         """Accept kernels at the socket ``path``. Call it only once."""
         self.path = path
@@ -286,7 +292,7 @@ class Calendar:
             self._epolls.popitem()[1].close()
         if self._listener is not None:
             self._listener.close()
-            self.path.unlink(missing_ok=True)
+            self.require_path.unlink(missing_ok=True)
 
     def _round_up_to_tick(self, when: int) -> int:
         return when + -when % self._tick if self._tick else when
@@ -376,6 +382,7 @@ class Calendar:
         return bool(events)
 
     def _accept(self) -> None:
+        assert self._listener is not None
         connection, _ = self._listener.accept()
         self.watch(connection, lambda: self._read_start_message(connection))
 

@@ -148,14 +148,15 @@ class VirtualClock:
         waiter: _Waiter = self._local.turn
         waiter.was_notified = False
         # notify() calls release() on the entries of this queue, in order.
-        changed._waiters.append(waiter)
+        waiters = changed._waiters  # type: ignore[attr-defined]
+        waiters.append(waiter)
         changed.release()
         try:
             self._wait(None if seconds is None else _ceil_ns(seconds))
         finally:
             changed.acquire()
-            if waiter in changed._waiters:
-                changed._waiters.remove(waiter)
+            if waiter in waiters:
+                waiters.remove(waiter)
         return waiter.was_notified
 
     def random_bytes(self, size: int, label: str) -> bytes:
@@ -163,6 +164,7 @@ class VirtualClock:
         return derive_bytes(str(self.seed), f"{label} {self._random_calls[label]}", size)
 
     def poller(self) -> Poller:
+        assert self._make_poller is not None
         return self._make_poller(self)
 
     def thread(self, work: Callable[[], object], name: str) -> threading.Thread:

@@ -99,6 +99,7 @@ class CommandChannel:
         """Send ``command`` to a machine that is ready. Its reply arrives as virtual time advances."""
         self._number += 1
         pending = self._open[self._number] = PendingCommand()
+        assert self.console is not None
         self.console.write((json.dumps({"id": self._number, "command": command, "input": text}) + "\n").encode())
         return pending
 

@@ -45,6 +45,7 @@ class CpuPool:
         local_machines = shares.pop(None, ())
         with contextlib.ExitStack() as pending:
             for worker, share in shares.items():
+                assert worker is not None  # the local share was removed above
                 pending.callback(worker.finish)
                 worker.begin(partial(run, share))
             run(local_machines)

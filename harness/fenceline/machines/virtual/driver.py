@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 from dataclasses import replace
 from pathlib import Path
+from typing import cast, TYPE_CHECKING
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import FencelineError, MachineError
@@ -26,6 +27,9 @@ from fenceline.machines.virtual.console_session import CommandChannel, ConsoleSe
 from fenceline.machines.virtual.agent_stream import LineStream
 from fenceline.machines.virtual.work_costs import PROFILES
 
+if TYPE_CHECKING:
+    from fenceline.machines.virtual.network.fabric import VirtualFabric
+
 _SYSTEM_DISKS = 2  # root and seed
 _PANIC_TIMEOUT_S = 10.0
 _WATCHDOG_POLL_NS = 500_000_000  # between checks of the console for the watchdog's message
@@ -39,7 +43,7 @@ class VirtualMachine(MachineBase):
                  seed: int, line: CommandChannel) -> None:
         self._skew_s = kernel_seed(seed, spec.name, 0) / 2**64 * _MAX_SKEW_S
         super().__init__(replace(spec, boot_time=spec.boot_time + self._skew_s) if spec.boot_time else spec, context)
-        self._clock: VirtualClock = context.clock
+        self._clock = cast(VirtualClock, context.clock)
         self._seed, self._boots = seed, 0
         self._is_panicking = False
         self._survival_probability = 0.0  # of cached sectors at the next power cut
@@ -51,7 +55,8 @@ class VirtualMachine(MachineBase):
         self._kernel = self._make(kernel.binary, number)
 
     def _make(self, binary: Path, number: int) -> KernelProcess:
-        calendar, folder, fabric = self._clock.calendar, self.spec.folder, self.context.fabric
+        calendar, folder = self._clock.calendar, self.spec.folder
+        fabric = cast("VirtualFabric", self.context.fabric)
         devices: list = [Disk(calendar, f"{self.name}.vd{letter}", folder / f"vd{letter}", medium)
                          for letter, medium in zip("abcdefghijklmnop", self._media, strict=False)]
         for nic in self.spec.nics:
@@ -82,13 +87,14 @@ class VirtualMachine(MachineBase):
     def _start(self) -> None:
         self._boots += 1
         self._stream = LineStream(self._clock)
-        self._kernel.devices[-2].on_output = self._stream.feed
+        cast(Console, self._kernel.devices[-2]).on_output = self._stream.feed
         self._console_tail = FileTail(self.spec.console)
         stamp_ns = self._clock.now_ns()
         self._kernel.power_on({"LD_PRELOAD": str(seeded_library()),
                                "FENCELINE_SEED": str(kernel_seed(self._seed, self.name, self._boots))},
                               lambda: self._on_kernel_exit(self._boots))
         pid = self._kernel.pid
+        assert pid is not None
         self._entry = self.context.journal.begin("process", pid=pid, start_time=process.start_time(pid), group=True)
         self.emit("power.on", stamp_ns)
         self._poll_watchdog(self._boots)
@@ -101,6 +107,7 @@ class VirtualMachine(MachineBase):
         """
         if boot != self._boots or self._kernel.client is None:
             return
+        assert self._console_tail is not None
         fired = self._console_tail.contains(SOFTDOG_MESSAGE)
         if fired and had_fired:
             self._clock.thread(lambda: self._reset_hung(boot), f"watchdog-{self.name}")
@@ -169,9 +176,11 @@ class VirtualMachine(MachineBase):
         super().pause(watchdog)
 
     def _suspend(self) -> None:
+        assert self._kernel.client is not None
         self._clock.calendar.pause(self._kernel.client)
 
     def _continue(self) -> None:
+        assert self._kernel.client is not None
         self._clock.calendar.resume(self._kernel.client)
 
     def slow_down(self, slowness: float) -> None:
@@ -222,7 +231,7 @@ class VirtualDriver:
         self._context, self._kernel, self._seed = context, kernel, seed
         self._machines: list[VirtualMachine] = []
         self._lines: dict[str, CommandChannel] = {}
-        self._clock: VirtualClock = context.clock
+        self._clock = cast(VirtualClock, context.clock)
         self._clock.calendar.on_cpu_burst = self._report_burst
         self._last_burst_ns: dict[str, int] = {}  # by machine
         self._clock.calendar.listen(context.folder / "clock")

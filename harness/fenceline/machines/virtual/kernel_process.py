@@ -54,7 +54,7 @@ class KernelProcess:
         devices = [f"virtio_uml.device={os.path.relpath(device.path, self.folder)}:{device.virtio_id}"
                    for device in self.devices]
         return [str(self.binary), f"mem={self.memory // 2**20}M", "seccomp=on",
-                f"time-travel=ext:{self.number}:{os.path.relpath(self.calendar.path, self.folder)}",
+                f"time-travel=ext:{self.number}:{os.path.relpath(self.calendar.require_path, self.folder)}",
                 *devices,
                 "root=/dev/vda", "rw", "rootfstype=ext4", "quiet", "con=null", "con0=null,fd:1", "ssl=null",
                 f"umid={self.name}", "uml_dir=.", "net.ifnames=0", "panic=0",
@@ -84,7 +84,7 @@ class KernelProcess:
         # The guest writes nothing on the host: its folder is in memory, with only the sockets of its devices in it.
         access = Sandbox(cached=[Path(environment["LD_PRELOAD"])] if "LD_PRELOAD" in environment else [],
                          scratch=[self.folder], workdir=self.folder, environment={"HOME": ".", **environment},
-                         writable=[self.calendar.path, *(device.path for device in self.devices)])
+                         writable=[self.calendar.require_path, *(device.path for device in self.devices)])
         try:
             with self.console.open("ab") as console, process.ordinary_priority(), self.calendar.cpus.pinned_for(self.number):
                 # A new group but not a new session: the host's scheduler divides a CPU among sessions, so the running

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from fenceline.core.errors import HostError
 from fenceline.machines.kinds import DRIVERS
 
 if TYPE_CHECKING:
+    from fenceline.machines.virtual.clock import VirtualClock
     from fenceline.core.clock import Clock
     from fenceline.machines.doctor.checks import Check
     from fenceline.machines.doctor.host_info import HostInfo
@@ -57,7 +58,8 @@ class Virtual:
 
     def fabric(self, identity: str, topology: Topology, journal: Journal, clock: Clock) -> Any:
         from fenceline.machines.virtual.network.fabric import VirtualFabric
-        return VirtualFabric(clock, topology, clock.seed)
+        virtual_clock = cast("VirtualClock", clock)
+        return VirtualFabric(virtual_clock, topology, virtual_clock.seed)
 
     def checks(self) -> Sequence[Callable[[HostInfo], Check]]:
         from fenceline.machines.virtual.checks import CHECKS
@@ -76,7 +78,7 @@ class Virtual:
         if missing:
             raise HostError(f"{context.fabric.topology.name} can't run in virtual time: its kernel has no {missing}: "
                             "try another --driver")
-        return VirtualDriver(context, kernel, context.clock.seed)
+        return VirtualDriver(context, kernel, cast("VirtualClock", context.clock).seed)
 
 
 def missing_kernel_feature(topology: Topology, options: frozenset[str]) -> str:

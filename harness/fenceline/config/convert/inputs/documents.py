@@ -73,7 +73,7 @@ def _cluster_excerpts(page: Source, given: Sequence[FileKind]) -> list[Source]:
     command_blocks = [excerpt for excerpt, kind in blocks if shell and (kind is shell or (
         kind is None and any(map(_CONTINUATION[shell.name].match, excerpt.text.splitlines()))))]
     excerpts = [_merge_excerpts(command_blocks)] if command_blocks else []
-    excerpts += [excerpt for excerpt, kind in blocks if kind not in (None, shell, *given)
+    excerpts += [excerpt for excerpt, kind in blocks if kind is not None and kind not in (shell, *given)
               and kind.name in (cluster.name, *cluster.companions)]
     return list({excerpt.text: excerpt for excerpt in excerpts}.values()) or [page]
 

@@ -22,7 +22,8 @@ _ATTRIBUTE = re.compile(r"""\s([\w:-]+)=("[^"]*"|'[^']*')""")
 
 def resolve_unknown_values(sources: Sequence[Source]) -> tuple[list[Source], list[tuple[str, str]]]:
     """Remove or replace the unknown values in ``sources``. Return (the sources, [(location, note)])."""
-    known, notes = [], []
+    known = []
+    notes: list[tuple[str, str]] = []
     for source in sources:
         if isinstance(source, SplicedSource) and source.unknown:
             source = _UnknownValueFilter(source, notes).source

@@ -34,7 +34,7 @@ class _FileCollector:
     commands: frozenset[str] = frozenset()
 
     def __init__(self) -> None:
-        self.files = _WrittenFiles()
+        self.files: dict[str, list[tuple[int, str]]] = _WrittenFiles()
 
     def command(self, line: int, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
         """Ignore a command."""

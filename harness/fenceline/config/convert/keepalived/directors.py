@@ -94,7 +94,7 @@ def _align_instance_names(draft: Draft, first: _Director, other: _Director) -> N
     for instance in other.instances():
         identity, name = instance.last("virtual_router_id"), instance.words[1]
         matching_name = ids.get(identity.value) if identity else None
-        if name not in names and matching_name is not None and matching_name not in other_names:
+        if identity and name not in names and matching_name is not None and matching_name not in other_names:
             instance.words = (instance.name, matching_name)
             draft.note(other.source.at(instance.line), f"{name} is {matching_name} of {first.name}: both have the "
                                                   f"virtual_router_id {identity.value}")
@@ -129,9 +129,9 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
     """Convert the VRRP instance ``name`` of all directors, and return the name of its service."""
     instances: list[_Instance] = []
     for director in directors:
-        first, *others = [item for item in director.instances() if item.words[1] == name] or [None]
-        instances += [_Instance(director.root, first, director)] if first else []
-        for item in others:
+        definitions = [item for item in director.instances() if item.words[1] == name]
+        instances += [_Instance(director.root, first, director) for first in definitions[:1]]
+        for item in definitions[1:]:
             draft.note(director.source.at(item.line), f"vrrp_instance {name} is defined twice: the first definition is used")
     director, instance = instances[0].director, instances[0].block
     location = director.source.at(instance.line)
@@ -161,12 +161,12 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
     if service:
         _import_stack(draft, director, instance, number)
         _import_preempt_delay(draft, instances)
-    for item in instances:
-        draft.note_unknown(item.director.source, item.block, _KNOWN_OPTIONS)
-        for block in item.block.all("authentication"):
-            draft.note(item.at(block), "authentication: VRRP version 3 has none")
-        for (line, _), reason in advert_mismatches(instances[0], item):
-            draft.note(item.at(line), f"{name}: {reason}: the directors reject each other's adverts, and both hold the address: in the topology they accept them")
+    for configured in instances:
+        draft.note_unknown(configured.director.source, configured.block, _KNOWN_OPTIONS)
+        for block in configured.block.all("authentication"):
+            draft.note(configured.at(block), "authentication: VRRP version 3 has none")
+        for (line, _), reason in advert_mismatches(instances[0], configured):
+            draft.note(configured.at(line), f"{name}: {reason}: the directors reject each other's adverts, and both hold the address: in the topology they accept them")
     return service
 
 
@@ -209,9 +209,9 @@ def _preference_order(draft: Draft, instances: list[_Instance], names: list[str]
         other = next(entry for entry in instances if entry.director.name == equal[0])
         draft.note(other.at(other.block.last("priority") or other.block),
                    f"{' and '.join([order[0], *equal])} have the same priority {ranks[order[0]]}: the higher address wins, and neither preempts the other; in the topology {order[0]} is the first, without failback")
-    for entry, successor in pairwise(order):
-        if ranks[entry] == ranks[successor] != ranks[order[0]]:
-            draft.note(instances[0].at(instances[0].block), f"{entry} and {successor} have the same priority {ranks[entry]}: the higher address wins; in the topology {entry} comes first")
+    for predecessor, successor in pairwise(order):
+        if ranks[predecessor] == ranks[successor] != ranks[order[0]]:
+            draft.note(instances[0].at(instances[0].block), f"{predecessor} and {successor} have the same priority {ranks[predecessor]}: the higher address wins; in the topology {predecessor} comes first")
     others = [name for name in draft.cluster_nodes if name not in ranks]
     best = _preferred(instances)
     if len(names) == 1 and best.option("state", "MASTER") != "MASTER" and best.effective_nopreempt is None and best.priority != OWNER_PRIORITY:
@@ -306,8 +306,8 @@ def _note_unconverted(draft: Draft, director: _Director) -> None:
     source = director.source
     balanced = {directive.name.split("/")[0] for instance in director.instances()
                 for directive in instance.inside("virtual_ipaddress")}
-    tracked = {directive.name for block in director.root.body for directive in block.inside("track_script", "track_process")}
-    for directive in director.root.body:
+    tracked = {directive.name for block in director.root.children for directive in block.inside("track_script", "track_process")}
+    for directive in director.root.children:
         location = source.at(directive.line)
         if directive.name in ("vrrp_script", *PROCESS_TRACKERS) and directive.value not in tracked:
             draft.note(location, f"{directive.name} {directive.value}: no instance tracks it")

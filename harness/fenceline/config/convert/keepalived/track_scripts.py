@@ -35,7 +35,7 @@ def import_proxy(draft: Draft, source: Source, root: Directive, instance: Direct
         script = scripts.get(tracked.name)
         location = source.at((script or tracked).line)
         command = script.last("script", "process") if script else None
-        if command is None:
+        if script is None or command is None:
             draft.note(location, f"{tracked.name} is tracked: no such vrrp_script with a script")
         elif is_balanced or not is_web_check(tracked.name, command.value):
             options = "".join(f", {' '.join(directive.words)}" for directive in script.body or () if directive.name not in (
@@ -87,7 +87,9 @@ def _checked_proxy(draft: Draft, source: Source, script: Directive, tracked: Dir
     draft.note_unknown(source, script, frozenset({"script", "process", "interval", "weight", "fall", "rise", "user",
                                                    "timeout"}))
     servers = [draft.helper_node(name, "real-server") for name in _BACKENDS]
-    is_haproxy = "haproxy" in f"{script.value} {script.last('script', 'process').value}"
+    command = script.last("script", "process")
+    assert command is not None  # import_proxy checked it
+    is_haproxy = "haproxy" in f"{script.value} {command.value}"
     subject = "haproxy.cfg is not read: the proxy" if is_haproxy else "the tracked application is replaced by HAProxy, which"
     draft.note(source.at(script.line), f"{subject} forwards requests to {' and '.join(servers)}, port 80")
     return {"kind": "daemon", "name": "haproxy", "real_servers": servers}

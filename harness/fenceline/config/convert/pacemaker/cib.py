@@ -173,6 +173,11 @@ def _import_properties(draft: Draft, properties: Settings, defaults: Settings, s
                 draft.note(location, "maintenance-mode: the topology's cluster starts without it")
         elif name not in _HANDLED_PROPERTIES and not is_default(_DEFAULTS, name, value):
             draft.note(location, f"{spelling[name]}={value}: not expressed")
+    _import_resource_defaults(draft, properties, defaults)
+
+
+def _import_resource_defaults(draft: Draft, properties: Settings, defaults: Settings) -> None:
+    stack = draft.raw["stack"]
     for name, (value, location) in defaults.items():
         if name == "migration-threshold":
             stack["migration_threshold"] = 0 if value.upper().endswith("INFINITY") else draft.parse_number(value, location)

@@ -125,7 +125,7 @@ class ConstraintReader:
         if not rules or constraint.get("node"):
             return [({node}, parse_score(self._draft, constraint.get("score", "INFINITY"), location))] if node else [], rules
         evaluated = [rule_scores(self._draft, self._source, rule, self._attributes) for rule in rules]
-        return ([], rules) if None in evaluated else ([score_entry for entries in evaluated for score_entry in entries], [])
+        return ([], rules) if None in evaluated else ([score_entry for entries in evaluated for score_entry in entries or ()], [])
 
     def _record_scores(self, constraint: Element, names: Sequence[str], location: str, label: str) -> None:
         """Record the scores of a location constraint for ``names``, or note why it cannot be converted."""
@@ -200,9 +200,9 @@ class ConstraintReader:
         for block, other in pairwise(sets):
             dependents, targets = self._members(block, "role"), self._members(other, "role")
             pairs += product(dependents[:1] if _is_sequential(block) else dependents, targets[-1:] if _is_sequential(other) else targets)
-        for (name, role), (other, with_role) in pairs:
-            self._record_colocation(location, f"{label} ({name}, {other}, score {constraint.get('score')})", score,
-                           (name, role.lower()), (other, with_role.lower()))
+        for (name, role), (target, with_role) in pairs:
+            self._record_colocation(location, f"{label} ({name}, {target}, score {constraint.get('score')})", score,
+                           (name, role.lower()), (target, with_role.lower()))
 
     def _record_colocation(self, location: str, label: str, score: int, dependent: tuple[str, str], target: tuple[str, str]) -> None:
         (name, role), (other, with_role) = dependent, target

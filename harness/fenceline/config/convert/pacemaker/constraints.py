@@ -108,7 +108,8 @@ class Constraints:
 
     def waits_for(self, mirror: str, unit: str) -> bool:
         """Return whether ``unit`` starts after the promotion of ``mirror``, directly or indirectly."""
-        waiting, before = set(self.after_promotion.get(mirror, ())), set()
+        waiting = set(self.after_promotion.get(mirror, ()))
+        before: set[str] = set()
         while waiting != before:
             before = set(waiting)
             waiting |= {then for first, then in self.ordered if first in waiting}
@@ -139,15 +140,15 @@ class Constraints:
         """
         total: dict[str, int] = {}
         for member in members:
-            for node, scores in self.scores.get(member, {}).items():
+            for node, score in self.scores.get(member, {}).items():
                 # -INFINITY absorbs any other score.
-                is_banned = total.get(node, 0) <= -INFINITY or scores <= -INFINITY
-                total[node] = -INFINITY if is_banned else min(total.get(node, 0) + scores, INFINITY)
+                is_banned = total.get(node, 0) <= -INFINITY or score <= -INFINITY
+                total[node] = -INFINITY if is_banned else min(total.get(node, 0) + score, INFINITY)
         for member in self.colocated_units(members):
             # The preferences of colocated units count fully. Their bans only stop those units.
-            for node, scores in self.scores.get(member, {}).items():
-                if min(scores, total.get(node, 0)) > -INFINITY:
-                    total[node] = min(total.get(node, 0) + scores, INFINITY)
+            for node, score in self.scores.get(member, {}).items():
+                if min(score, total.get(node, 0)) > -INFINITY:
+                    total[node] = min(total.get(node, 0) + score, INFINITY)
         banned = {node for node, score in total.items() if score < 0}  # any negative score is a ban
         if opt_in:
             banned |= {node for node in draft.cluster_nodes

@@ -40,7 +40,7 @@ def import_corosync(draft: Draft, source: Source, root: Directive, ids: Mapping[
     stack, links = draft.raw["stack"], count_links(draft, source, root, nodelist_nodes(root))
     nodes = [(source, node) for node in nodelist_nodes(root)]
     ids = _match_nodes(draft, nodes, ids)
-    for block in root.body:
+    for block in root.children:
         if block.name == "totem":
             _import_totem(draft, source, block, stack, len(nodes))
             for directive in () if draft.link_addresses else block.all("interface"):
@@ -119,8 +119,8 @@ def _match_nodes(draft: Draft, nodes: Sequence[tuple[Source, Directive]], ids: M
                 draft.alias(name, unmatched[0])
         else:
             draft.note(location, f"{' '.join(names) or 'a node'} is not a node of the CIB: left out")
-    return {number: machine for _, node in nodes
-            if (number := value_of(node, "nodeid")) and (machine := _draft_node(draft, node, ids))}
+    return {number: member for _, node in nodes
+            if (number := value_of(node, "nodeid")) and (member := _draft_node(draft, node, ids))}
 
 
 def _draft_node(draft: Draft, node: Directive, ids: Mapping[str, str]) -> str | None:

@@ -114,7 +114,7 @@ class DrbdClones:
         for unit in dict.fromkeys((*mounted, *colocated)):
             if mounted and not constraints.waits_for(clone, unit) and unit not in early:
                 self._draft.note(self._location_of(unit), f"{unit}: no order makes it wait until {clone} is promoted: in the topology it waits")
-            if unit != anchor:
+            if anchor is not None and unit != anchor:
                 constraints.together.append((unit, anchor))
         for unit in constraints.after_promotion.get(clone, []):
             if unit not in colocated and unit not in mounted:

@@ -28,12 +28,8 @@ def import_stonith(draft: Draft, source: Source, devices: Sequence[Element], ena
         watchdog: The value of stonith-watchdog-timeout.
         has_levels: Whether fencing levels were converted, which already noted each replaced agent.
     """
-    if enabled and not devices and re.search(r"[1-9]", watchdog):
-        draft.note(source.name, "diskless SBD, where a lost node is reset by its watchdog: replaced by a virtual BMC per node")
-    elif enabled and not devices and any("stonith" in note and "not read" in note for note in draft.notes):
-        draft.note(source.name, "the fencing devices that are not read are replaced by a virtual BMC per node")
-    elif enabled and not devices:
-        draft.note(source.name, "stonith-enabled without a device: Pacemaker would start no resource; the topology has a virtual BMC per node")
+    if enabled and not devices:
+        _note_no_device(draft, source, watchdog)
     reason = "stonith-enabled is false: no node is fenced"
     if enabled and devices and all(device.get("type") in DUMMY_AGENTS for device in devices):
         enabled, reason = False, "it reports a node as off without switching it off: the topology has no fencing either"
@@ -68,6 +64,16 @@ def import_stonith(draft: Draft, source: Source, devices: Sequence[Element], ena
             draft.note(location, f"{name}: {reason}")
     if not enabled:
         draft.raw["fencing"].pop("delay", None)
+
+
+def _note_no_device(draft: Draft, source: Source, watchdog: str) -> None:
+    """Note what replaces the fencing of a cluster that has it enabled but has no device."""
+    if re.search(r"[1-9]", watchdog):
+        draft.note(source.name, "diskless SBD, where a lost node is reset by its watchdog: replaced by a virtual BMC per node")
+    elif any("stonith" in note and "not read" in note for note in draft.notes):
+        draft.note(source.name, "the fencing devices that are not read are replaced by a virtual BMC per node")
+    else:
+        draft.note(source.name, "stonith-enabled without a device: Pacemaker would start no resource; the topology has a virtual BMC per node")
 
 
 def stronger_fencing_remark(agent: str) -> str:

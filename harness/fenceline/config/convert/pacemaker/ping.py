@@ -21,6 +21,13 @@ def find_ping(clone: Element) -> Element | None:
     return next((primitive for primitive in clone.all("primitive") if primitive.get("type") in _AGENTS), None)
 
 
+def require_ping(clone: Element) -> Element:
+    """Return the ping resource in a ``clone`` that is known to have one."""
+    ping = find_ping(clone)
+    assert ping is not None
+    return ping
+
+
 def ping_attribute(draft: Draft, source: Source, ping: Element) -> str:
     """Return the name of the node attribute that ``ping`` sets."""
     return read_settings(draft, source, ping, "instance_attributes").get("name", ("pingd", ""))[0]
@@ -38,7 +45,7 @@ def import_ping(draft: Draft, source: Source, clone: Element, constraints: Const
                                                      constraints.colocated_with_promoted(name)[:1])]
         affected = list(dict.fromkeys(service for unit in units if (service := services.get(unit))))
         if affected and "ping" not in stack:
-            stack["ping"] = {**_ping_settings(draft, source, find_ping(clone)), "rule": rule, "services": affected}
+            stack["ping"] = {**_ping_settings(draft, source, require_ping(clone)), "rule": rule, "services": affected}
         elif affected:
             draft.note(source.at(clone.line), f"{', '.join(affected)}: the rule {rule}: not expressed: only one kind of rule is supported")
     if "ping" not in stack:

@@ -28,7 +28,7 @@ from fenceline.config.convert.pacemaker.fence_devices import import_stonith
 from fenceline.config.convert.pacemaker.fence_levels import convert_levels, read_levels
 from fenceline.config.convert.pacemaker.drbd_clones import DrbdClones
 from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, import_operations, note_operation_settings
-from fenceline.config.convert.pacemaker.ping import ping_attribute, import_ping, find_ping
+from fenceline.config.convert.pacemaker.ping import ping_attribute, import_ping, find_ping, require_ping
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 
@@ -90,7 +90,7 @@ class ResourceConverter(DrbdClones):
         if not self._units:
             raise draft.error_with_notes(f"{self._source.name} has no primitive and no group that could be a service")
         self._import_fencing()
-        attribute = ping_attribute(draft, self._source, find_ping(self._ping)) if self._ping else ""
+        attribute = ping_attribute(draft, self._source, require_ping(self._ping)) if self._ping else ""
         constraints = ConstraintReader(draft, self._source, self._configuration, list(self._units),
                                        {element.get("id") for element in self._devices} | self._device_containers,
                                        set(self._mirrors), attribute, self._implicit_clones).read()

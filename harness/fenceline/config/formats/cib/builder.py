@@ -17,6 +17,7 @@ class Word(str):
     """A word of a statement, with its ``line``."""
 
     __slots__ = ("line",)
+    line: int
 
     def __new__(cls, text: str, line: int) -> Word:
         word = super().__new__(cls, text)

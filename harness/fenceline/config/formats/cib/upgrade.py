@@ -53,9 +53,9 @@ def _upgrade_constraint(constraint: Element) -> None:
     from_id, to_id = attributes.pop("from"), attributes.pop("to", "")
     if constraint.tag == "rsc_colocation":
         attributes |= {"rsc": from_id, "with-rsc": to_id}
-        for key, new in (("from_role", "rsc-role"), ("to_role", "with-rsc-role")):
+        for key, new_key in (("from_role", "rsc-role"), ("to_role", "with-rsc-role")):
             if key in attributes:
-                attributes[new] = attributes.pop(key).capitalize()
+                attributes[new_key] = attributes.pop(key).capitalize()
         attributes.pop("symmetrical", None)
     elif constraint.tag == "rsc_order":
         action, to_action = attributes.pop("action", ""), attributes.pop("to_action", "")

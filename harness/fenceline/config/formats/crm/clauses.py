@@ -21,7 +21,8 @@ _RULE_KEYS = frozenset({"role", "start", "end", "duration", "hours", "years", "m
 
 def parse_clauses(element: Element, words: list[str], line: int) -> None:
     """Add the clauses in ``words`` to ``element``. Each clause runs up to the next keyword."""
-    keyword, arguments = "", []
+    keyword = ""
+    arguments: list[str] = []
     for word in (*words, ""):
         if word in (*SET_KEYWORDS, "op", "operations", ""):
             _parse_clause(element, keyword, arguments, line)

@@ -68,9 +68,9 @@ def extract_statements(source: Source, notes: NoteCollector | None = None) -> li
     if _is_shell_script(source):
         interpret_script(source, collector)
         # the script writes a file that is loaded by hand
-        for text in () if collector.statements else collector.files.values():
-            if any(_STATEMENT.match(line) for _, line in text):
-                collector.command(text[0][0], ["crm", "configure"], text)
+        for lines in () if collector.statements else collector.files.values():
+            if any(_STATEMENT.match(line) for _, line in lines):
+                collector.command(lines[0][0], ["crm", "configure"], lines)
         return sorted(collector.statements, key=lambda statement: statement[0])
     for number, text in logical_lines(source):
         match = _STATEMENT_PREFIX.match(text)
@@ -169,7 +169,7 @@ class _StatementCollector:
             for pair in dropped:
                 self._note(number, f"{' '.join(words[:2])}: {pair}: unknown variable: not read")
         if not is_known(text):
-            self._note(number, f"{show_unknown(' '.join(words[:2]))}: the variable {UNKNOWN.search(text)[1]} is not "
+            self._note(number, f"{show_unknown(' '.join(words[:2]))}: the variable {UNKNOWN.findall(text)[0]} is not "
                                "known: not read")
         elif words[:1] == ["configure"] and len(words) > 1:
             self.add_statement(number, text.partition("configure")[2].strip())

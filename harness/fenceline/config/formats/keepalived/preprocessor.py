@@ -51,9 +51,10 @@ def _expanded_lines(source: Source, sources: Sequence[Source], ancestors: tuple[
         match = _INCLUDE.match(line)
         included = [candidate for candidate in _resolve_include(match[2], source, sources) if candidate.name not in ancestors] if match else []
         yield "" if included else line, source.at(number)
+        prefix = (match[1] or "") if match else ""
         for included_file in included:
             for text, location in _expanded_lines(included_file, sources, (*ancestors, included_file.name)):
-                yield (match[1] or "") + text, location
+                yield prefix + text, location
 
 
 def misspelt_ids(text: str) -> dict[str, tuple[str, int]]:

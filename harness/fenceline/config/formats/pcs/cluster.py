@@ -33,10 +33,10 @@ def set_up_cluster(state: PcsState, words: list[str]) -> None:
         if word in ("transport", "totem", "quorum", "link", "compression", "crypto"):
             keyword = word
             if word == "link":
-                state.section("totem").body.append(Directive(("interface",), state.line, []))
+                state.section("totem").children.append(Directive(("interface",), state.line, []))
         elif keyword == "link" and word.partition("=")[0] in _LINK_OPTIONS:
             name, _, value = word.partition("=")
-            state.section("totem").body[-1].body.append(Directive((_LINK_OPTIONS[name], value), state.line))
+            state.section("totem").children[-1].children.append(Directive((_LINK_OPTIONS[name], value), state.line))
         elif not keyword and "=" not in word:
             names.append(word.split(","))
         elif not keyword and names:
@@ -49,24 +49,29 @@ def set_up_cluster(state: PcsState, words: list[str]) -> None:
     state.require([name for node_names in names for name in node_names], 1, "nodes")
     if name := options["--name"] if is_old_syntax else rest[0]:
         state.set_option(state.section("totem"), "cluster_name", name)
+    _apply_long_options(state, options)
+    if is_old_syntax and ("--addr1" in options or any(len(node_names) > 1 for node_names in names)):
+        state.set_option(state.section("totem"), "rrp_mode", options.get("--rrpmode", "passive"))
+    _add_defaults(state, is_old_syntax)
+    _add_nodes(state, names, is_old_syntax)
+    if previous and state.setup and _nodelist_entries(previous) != _nodelist_entries(state.setup):
+        state.note_here("pcs cluster setup: an earlier setup has other nodes: the last one is used, the first is left out")
+    _update_two_node(state)
+    state.set_option(state.section("quorum"), "provider", "corosync_votequorum")
+
+
+def _apply_long_options(state: PcsState, options: dict[str, str]) -> None:
+    """Apply the ``--option value`` pairs of ``pcs cluster setup``."""
     for option, value in options.items():
         if option in ("--token", "--token_coefficient", "--consensus", "--transport"):
             state.set_option(state.section("totem"), option[2:], value)
         elif option in ("--wait_for_all", "--auto_tie_breaker", "--last_man_standing"):
             state.set_option(state.section("quorum"), option[2:], value)
         elif option in ("--addr0", "--addr1"):
-            state.section("totem").body.append(Directive(("interface",), state.line, [
+            state.section("totem").children.append(Directive(("interface",), state.line, [
                 Directive(("ringnumber", option[-1]), state.line), Directive(("bindnetaddr", value), state.line)]))
         elif option not in ("--name", "--rrpmode", "--start", "--enable", "--wait", "--force"):
             state.note_here(f"pcs cluster setup {option} {value}: not expressed")
-    if is_old_syntax and ("--addr1" in options or any(len(node_names) > 1 for node_names in names)):
-        state.set_option(state.section("totem"), "rrp_mode", options.get("--rrpmode", "passive"))
-    _add_defaults(state, is_old_syntax)
-    _add_nodes(state, names, is_old_syntax)
-    if previous and _nodelist_entries(previous) != _nodelist_entries(state.setup):
-        state.note_here("pcs cluster setup: an earlier setup has other nodes: the last one is used, the first is left out")
-    _update_two_node(state)
-    state.set_option(state.section("quorum"), "provider", "corosync_votequorum")
 
 
 def _add_defaults(state: PcsState, is_old_syntax: bool) -> None:
@@ -94,7 +99,7 @@ def _apply_setup_option(state: PcsState, keyword: str, word: str) -> bool:
 
 
 def _nodelist_entries(setup: Directive) -> list[tuple[str, ...]]:
-    return [setting.words for block in setup.all("nodelist") for node in block.all("node") for setting in node.body]
+    return [setting.words for block in setup.all("nodelist") for node in block.all("node") for setting in node.children]
 
 
 def change_setup(state: PcsState, words: list[str]) -> None:
@@ -141,14 +146,14 @@ def _add_nodes(state: PcsState, names: list[list[str]], is_old_syntax: bool) -> 
         body = [Directive(("name", node_names[0]), state.line), Directive(("nodeid", str(index)), state.line)]
         addresses = node_names if is_old_syntax or len(node_names) == 1 else node_names[1:]
         body += [Directive((f"ring{ring}_addr", address), state.line) for ring, address in enumerate(addresses)]
-        nodelist.body.append(Directive(("node",), state.line, body))
+        nodelist.children.append(Directive(("node",), state.line, body))
         add_element(nodes, "node", state.line, id=str(index), uname=node_names[0])
 
 
 def _update_two_node(state: PcsState) -> None:
     """Set ``two_node`` for two nodes without a tie breaker or quorum device, as pcs does."""
     quorum = state.section("quorum")
-    quorum.body = [directive for directive in quorum.body if directive.name != "two_node"]
+    quorum.body = [directive for directive in quorum.children if directive.name != "two_node"]
     has_tie_breaker = any(directive.value != "0" for directive in quorum.all("auto_tie_breaker"))
     if len(state.builder.section("nodes").children) == 2 and not has_tie_breaker and not any(quorum.all("device")):
         state.set_option(quorum, "two_node", "1")
@@ -167,7 +172,7 @@ def change_nodes(state: PcsState, words: list[str]) -> None:
         nodes = state.builder.section("nodes")
         nodes.children = [node for node in nodes.children if node.get("uname") not in positional]
         nodelist = state.section("nodelist")
-        nodelist.body = [node for node in nodelist.body if not any(
+        nodelist.body = [node for node in nodelist.children if not any(
             setting.name == "name" and setting.value in positional for setting in node.body or ())]
     _update_two_node(state)
 
@@ -182,7 +187,7 @@ def add_quorum_device(state: PcsState, words: list[str]) -> None:
     """Handle ``add [votes=.. timeout=..] model net host=.. algorithm=.. [heuristics mode=..]``."""
     if words[:1] in (["remove"], ["delete"]):
         quorum = state.section("quorum")
-        quorum.body = [directive for directive in quorum.body if directive.name != "device"]
+        quorum.body = [directive for directive in quorum.children if directive.name != "device"]
         _update_two_node(state)
         return
     if words[:1] != ["add"] or "model" not in words[:-1]:
@@ -199,7 +204,7 @@ def add_quorum_device(state: PcsState, words: list[str]) -> None:
         body.append(Directive(("heuristics",), state.line,
                               [Directive(pair, state.line) for pair in split_pairs(words[heuristics + 1:])]))
     quorum = state.section("quorum")
-    quorum.body = [directive for directive in quorum.body if directive.name not in ("device", "two_node")]
+    quorum.body = [directive for directive in quorum.children if directive.name not in ("device", "two_node")]
     quorum.body.append(Directive(("device",), state.line, body))
 
 

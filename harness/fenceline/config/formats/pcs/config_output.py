@@ -100,14 +100,14 @@ class _Parser:
 
     def resource(self, line: int, indent: int, text: str) -> bool:
         """Parse a line of the resources or the fence devices."""
-        if (outer := _CONTAINER.match(text)) or (inner := _PRIMITIVE.match(text)):
+        if declaration := (outer := _CONTAINER.match(text)) or _PRIMITIVE.match(text):
             self._parents = [entry for entry in self._parents if entry[0] < indent]
             parent = self._parents[-1][1] if self._parents else self.builder.section("resources")
             if outer:
                 element = add_element(parent, outer[1].lower(), line, id=outer[2])
             else:
-                agent = ":".join(field for field in (inner[2], inner[3], inner[4]) if field)
-                element = add_agent(parent, "primitive", inner[1], agent, line)
+                agent = ":".join(field for field in (declaration[2], declaration[3], declaration[4]) if field)
+                element = add_agent(parent, "primitive", declaration[1], agent, line)
             self._parents.append((indent, element))
             self._subsection = ""
             return True
@@ -121,13 +121,13 @@ class _Parser:
         owner = self._parents[-1][1]
         words = [Word(word, line) for word in _split(_ID.sub("", text))]
         if self._subsection == "Operations" and words:
-            matched = [op for block in owner.all("operations") for op in block.children]
+            operations = [op for block in owner.all("operations") for op in block.children]
             if "=" in words[0]:  # below `monitor: ID`
-                for op in matched[-1:]:
+                for op in operations[-1:]:
                     op.attributes.update(split_pairs(words))
             else:
-                matched = [word for word in words[1:] if "=" in word]
-                add_operation(owner, [Word(words[0].rstrip(":"), line), *matched], line)
+                pairs = [word for word in words[1:] if "=" in word]
+                add_operation(owner, [Word(words[0].rstrip(":"), line), *pairs], line)
         elif self._subsection in _SET_TAGS:
             add_pairs(owner, _SET_TAGS[self._subsection], split_pairs(word for word in words if "=" in word), line)
         return bool(self._subsection)
@@ -153,8 +153,8 @@ class _Parser:
         if head == "Expression" and self._rules:
             add_expression(self._rules[-1][1], _split(rest), line)
             return True
-        if self._last is not None and (fields := _split(text)) and all("=" in word for word in fields):
-            self._last.attributes.update(split_pairs(fields))
+        if self._last is not None and (words := _split(text)) and all("=" in word for word in words):
+            self._last.attributes.update(split_pairs(words))
             return True
         match = next(filter(None, (pattern.match(text) for pattern in _LOCATIONS)), None)
         if match is None:
@@ -225,12 +225,12 @@ class _Parser:
         value = value.strip()
         if name in ("Device", "Heuristics", "Model"):
             if value:
-                block.body.append(Directive(("model", value), line))
+                block.children.append(Directive(("model", value), line))
             inner = Directive((value or name.lower(),), line, [])
-            block.body.append(inner)
+            block.children.append(inner)
             self._quorum_blocks.append((indent, inner))
         elif name != "Options":
-            block.body.append(Directive((name, value), line))
+            block.children.append(Directive((name, value), line))
         return True
 
     def tag(self, line: int, indent: int, text: str) -> bool:

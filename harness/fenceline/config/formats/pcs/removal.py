@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 
 from fenceline.config.formats.cib.builder import remove_pairs
 from fenceline.config.formats.pcs.state import PcsState
@@ -56,6 +57,12 @@ def remove_colocation(state: PcsState, words: list[str]) -> None:
     _drop_constraints(state, lambda constraint: constraint.tag == "rsc_colocation" and pair == {constraint.get("rsc"), constraint.get("with-rsc")})
 
 
+def _refers_to(ids: set[str], constraint: Element) -> bool:
+    """Return whether ``constraint`` names one of the resources ``ids``, directly or in a resource set."""
+    return any(constraint.get(attribute) in ids for attribute in _RESOURCE_ATTRIBUTES) or any(
+        ref.get("id") in ids for ref in constraint.walk() if ref.tag == "resource_ref")
+
+
 def delete(state: PcsState, words: list[str]) -> None:
     """Delete ``RESOURCE...`` and their constraints. Deleting a group deletes its members."""
     resources = state.builder.section("resources")
@@ -69,8 +76,7 @@ def delete(state: PcsState, words: list[str]) -> None:
             and not any(element is not resource and element.tag in ("primitive", "group") for element in outer.children)}
         for outer in list(resources.walk()):
             outer.children = [element for element in outer.children if not element.get("id") or element.get("id") not in deleted_ids]
-        _drop_constraints(state, lambda element, deleted_ids=deleted_ids: any(element.get(word) in deleted_ids for word in _RESOURCE_ATTRIBUTES) or any(
-            ref.get("id") in deleted_ids for ref in element.walk() if ref.tag == "resource_ref"))
+        _drop_constraints(state, partial(_refers_to, deleted_ids))
 
 
 def ungroup(state: PcsState, words: list[str]) -> None:

@@ -205,7 +205,8 @@ def update(state: PcsState, words: list[str]) -> None:
     """Handle ``RESOURCE [parameters] [op ...] [meta ...]``."""
     if not words or not (resource := state.find_resource(words[0])):
         return
-    keyword, arguments = "params", []
+    keyword = "params"
+    arguments: list[str] = []
     for word in (*words[1:], "op"):
         if word in ("op", "meta"):
             if keyword == "op":

@@ -225,7 +225,8 @@ def _fill_credential(word: str) -> str:
 
 def _without_options(words: list[str]) -> list[str]:
     """Remove the global options of pcs from ``words``."""
-    remaining, skip = [], False
+    remaining: list[str] = []
+    skip = False
     for word in words:
         if skip:
             skip = False

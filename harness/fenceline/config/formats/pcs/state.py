@@ -52,7 +52,7 @@ class PcsState:
         section = next(self.setup.all(name), None)
         if section is None:
             section = Directive((name,), self.line, [])
-            self.setup.body.append(section)
+            self.setup.children.append(section)
         return section
 
     def set_option(self, block: Directive, name: str, value: str) -> None:

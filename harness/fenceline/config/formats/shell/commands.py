@@ -80,7 +80,7 @@ def apply_filter(words: list[str], text: str) -> str | None:
             return "".join(character for character in text if character not in rest[1])
         if change := _CASES.get((rest[0], rest[1])):
             return change(text)
-        return text.replace(*rest) if len(rest[0]) == len(rest[1]) == 1 else None
+        return text.replace(rest[0], rest[1]) if len(rest[0]) == len(rest[1]) == 1 else None
     if name == "sed" and (match := re.fullmatch(
             r"(?:-e )?s([/|,#])((?:[^\\+?(){}|]|\\\.)*?)\1((?:[^\\&]|\\[^\w\\]|\\_)*?)\1(g?)", arguments)):
         try:
@@ -147,7 +147,7 @@ _SUBCOMMANDS = ("configure", "resource", "stonith", "constraint", "property", "c
 
 
 def wrapped_commands(words: Sequence[str], text: Sequence[tuple[int, str]], commands: Collection[str],
-              ) -> list[tuple[list[Word], Sequence[tuple[int, str]]]]:
+              ) -> list[tuple[list[str], Sequence[tuple[int, str]]]]:
     """Return the calls of ``commands`` that a wrapper runs, each with its standard input.
 
     The call may be the wrapper's last arguments (``timeout 60 pcs ...``), one argument (``ssh HOST "pcs ...; pcs
@@ -165,7 +165,7 @@ def wrapped_commands(words: Sequence[str], text: Sequence[tuple[int, str]], comm
             else:
                 scripts.append((number, script))
         text = ()
-    calls: list[tuple[list[Word], Sequence[tuple[int, str]]]] = []
+    calls: list[tuple[list[str], Sequence[tuple[int, str]]]] = []
     for line, script in scripts:
         if not any(re.search(rf"(^|[\s/;&|]){name}\s+(-|\w)", script) for name in commands):
             continue

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Sequence, Callable
 from typing import TYPE_CHECKING, Protocol
 
 from fenceline.config.formats.shell.patterns import glob_to_regex
@@ -64,6 +64,11 @@ class ControlFlow:
     _handler: CommandHandler
     _variables: Variables
     _words: WordExpander
+    # The interpreter implements these as methods.
+    _execute: Callable[[Node], Status]
+    _block: Callable[[Node], Status]
+    _skip: Callable[..., Status]
+    _is_relevant: Callable[[str], bool]
 
     def _list(self, node: Node) -> Status:
         left, right = node.named_children[0], node.named_children[-1]
@@ -76,7 +81,9 @@ class ControlFlow:
         return self._execute(right)
 
     def _if(self, node: Node) -> Status:
-        condition, branch, state = [], [], "if"
+        condition: list[Node] = []
+        branch: list[Node] = []
+        state = "if"
         others: list[Node] = []
         for child in node.children:
             if child.type in ("then", "fi"):

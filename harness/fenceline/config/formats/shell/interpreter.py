@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from fenceline.config.formats.cib.builder import Word, line_of
 from fenceline.config.formats.limits import MIB, Allowance, cpu_limit
@@ -71,12 +71,12 @@ def interpret_script(source: Source, handler: CommandHandler) -> None:
     text = blank_output(source.text.replace("\r", ""))
     text = _EXPANSION_WITH_OPERATOR.sub(lambda match: mask_operators(match[0]), text)
     text = _INNER_COMMENT.sub("", _OLD_ARITHMETIC.sub(r"$((\1))", text))
-    text = _PROMPT.sub("", _CONTINUATION_PROMPT.sub("", text)).encode(errors="replace")
-    root = _parser().parse(text).root_node
+    script = _PROMPT.sub("", _CONTINUATION_PROMPT.sub("", text)).encode(errors="replace")
+    root = _parser().parse(script).root_node
     queue = [root] if root.has_error else []
     for node in queue:  # breadth first: the list grows during the loop
         queue += node.children
-        first_byte = text[node.start_byte:node.end_byte][:1]
+        first_byte = script[node.start_byte:node.end_byte][:1]
         if node.is_missing or (node.type == "ERROR" and first_byte in (b"'", b'"')):
             if node.is_missing and node.type == ";":
                 raise FencelineError(f"{source.at(node.start_point[0] + 1)}: bash refuses this line: put parentheses and other special characters in quotation marks: '( a b )'")
@@ -86,7 +86,7 @@ def interpret_script(source: Source, handler: CommandHandler) -> None:
             culprit = node.parent if node.is_missing and node.parent else node
             raise FencelineError(f"{source.at(culprit.start_point[0] + 1)}: {problem}: the script is incomplete")
     with cpu_limit(_MAX_CPU_S, f"{source.name}: following the script takes more than {_MAX_CPU_S:g} s: {_REMEDY}"):
-        _Interpreter(text, handler, _WorkBudget(source)).run_all(root)
+        _Interpreter(script, handler, _WorkBudget(source)).run_all(root)
 
 
 class _WorkBudget:
@@ -107,6 +107,17 @@ class _WorkBudget:
     def spend(self, characters: int) -> None:
         """Count ``characters`` that the current statement produced."""
         self._characters.spend(characters, self._source.at(self._line))
+
+
+def _appended(previous: object, value: str | list[str] | dict[str, str]) -> str | list[str] | dict[str, str]:
+    """Return the result of ``+=``. A value of another type replaces the previous one."""
+    if type(previous) is not type(value):
+        return value
+    if isinstance(value, dict):
+        return {**cast("dict[str, str]", previous), **value}
+    if isinstance(value, list):
+        return cast("list[str]", previous) + value
+    return cast(str, previous) + value
 
 
 class _Interpreter(Streams):
@@ -191,7 +202,7 @@ class _Interpreter(Streams):
     def _assign(self, node: Node) -> Status:
         name, *value = node.named_children
         appends = any(child.type == "+=" for child in node.children)
-        assigned = self._array(value[0]) if value and value[0].type == "array" else (
+        assigned: str | list[str] | dict[str, str] = self._array(value[0]) if value and value[0].type == "array" else (
             " ".join(self._words.expand(value[0], splits=False)) if value else "")
         if name.type == "subscript":
             key = " ".join(self._words.expand(name.named_children[-1], splits=False))
@@ -205,15 +216,15 @@ class _Interpreter(Streams):
             self._variables.arguments.add(self._words.text_of(name))
             assigned = unknown(self._words.text_of(name))
         previous = self._variables.by_name.get(self._words.text_of(name), [] if isinstance(assigned, list) else "")
-        if appends and type(previous) is type(assigned):
-            assigned = {**previous, **assigned} if isinstance(assigned, dict) else previous + assigned
+        if appends:
+            assigned = _appended(previous, assigned)
         self._variables.by_name[self._words.text_of(name)] = assigned
         return Status.SUCCESS
 
     def _array(self, node: Node) -> list[str] | dict[str, str]:
         words = [word for child in node.named_children for word in self._words.expand(child)]
         pairs = [re.fullmatch(r"\[(.*?)\]=(.*)", word, re.DOTALL) for word in words]
-        return {pair[1].strip("\"'"): pair[2] for pair in pairs} if words and all(pairs) else words
+        return {pair[1].strip("\"'"): pair[2] for pair in pairs if pair} if words and all(pairs) else words
 
     def _declare(self, node: Node) -> Status:
         text = self._words.text_of(node)
@@ -275,6 +286,10 @@ class _Interpreter(Streams):
             return [Status.SUCCESS, *(self._call(command, (), node) for command in commands)][-1]
         if name not in _PRINT_COMMANDS and (nested := wrapped_commands(words, text, self._handler.commands)):
             return [self._call(command, stdin, node) for command, stdin in nested][-1]
+        return self._builtin(name, words, text, node)
+
+    def _builtin(self, name: str, words: list[str], text: Sequence[tuple[int, str]], node: Node) -> Status:
+        """Run a shell builtin or a filter. Any other command has unknown output."""
         if name == "set" and "--" in words:
             self._variables.positional = words[words.index("--") + 1:]
         elif name == "shift" and self._variables.positional is not None:

@@ -27,7 +27,6 @@ class Streams(ControlFlow):
     #: The captured output, while a command substitution is evaluated.
     _output: list[str] | None
     _functions: dict[str, Node]
-    _is_relevant: Callable[[str], bool]
     _substitute: Callable[[str], str]
     _command: Callable[..., Status]
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Iterable
 from typing import TYPE_CHECKING
 
 from fenceline.config.formats.cib.builder import Word
@@ -85,6 +85,7 @@ def _expand_braces(word: str, spend: Callable[[int], None]) -> list[str]:
     match = _BRACES.search(word)
     if match is None:
         return [word]
+    parts: Iterable[str]
     if match[2]:
         first, last = int(match[2]), int(match[3])
         direction = 1 if first <= last else -1

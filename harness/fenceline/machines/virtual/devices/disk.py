@@ -121,7 +121,7 @@ class Disk(Device):
         now = self.calendar.now
         for head, chain in requests:
             self.requests += 1
-            kind, _, sector = struct.unpack("<IIQ", self.memory[chain[0][0]:chain[0][0] + 16])
+            kind, _, sector = struct.unpack("<IIQ", self.require_memory[chain[0][0]:chain[0][0] + 16])
             body, status_offset = chain[1:-1], chain[-1][0]
             length = sum(size for _, size, _ in body)
             cost = self.flush_latency if kind == _FLUSH else self.latency + length * self.ns_per_byte
@@ -130,7 +130,7 @@ class Disk(Device):
             def done(head: int = head, kind: int = kind, sector: int = sector, body: list[Buffer] = body,
                      status_offset: int = status_offset) -> None:
                 status, written = self._execute(kind, sector, body)
-                self.memory[status_offset] = status
+                self.require_memory[status_offset] = status
                 self.give(self.rings[0], head, written + 1)
                 self.call(0)
             self.after(self._busy_until - now, done)

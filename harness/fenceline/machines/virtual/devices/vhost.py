@@ -104,9 +104,15 @@ class Device:
         """Return whether the guest's driver has enabled ``ring``."""
         return self.memory is not None and self.rings[ring].enabled
 
+    @property
+    def require_memory(self) -> mmap.mmap:
+        """The memory of a guest that is known to be running."""
+        assert self.memory is not None
+        return self.memory
+
     def take(self, ring: Ring) -> tuple[int, list[Buffer]] | None:
         """Return the head and the buffers of the next available descriptor chain, or None."""
-        memory = self.memory
+        memory = self.require_memory
         position = ring.available
         if int.from_bytes(memory[position + 2:position + 4], "little") == ring.taken:
             return None
@@ -128,9 +134,9 @@ class Device:
 
     def give(self, ring: Ring, head: int, length: int) -> None:
         """Return the chain ``head`` to the guest, with ``length`` bytes written to it."""
-        struct.pack_into("<II", self.memory, ring.used + 4 + 8 * (ring.given % ring.size), head, length)
+        struct.pack_into("<II", self.require_memory, ring.used + 4 + 8 * (ring.given % ring.size), head, length)
         ring.given = (ring.given + 1) & 0xFFFF
-        struct.pack_into("<H", self.memory, ring.used + 2, ring.given)
+        struct.pack_into("<H", self.require_memory, ring.used + 2, ring.given)
 
     def call(self, number: int) -> None:
         """Interrupt the guest for the ring ``number``. Call it only from a calendar job.
@@ -163,7 +169,7 @@ class Device:
 
     def gather(self, chain: list[Buffer]) -> bytes:
         """Return the data that the guest wrote into ``chain``."""
-        memory = self.memory
+        memory = self.require_memory
         return b"".join([memory[position:position + length] for position, length, writable in chain if not writable])
 
     def scatter(self, chain: list[Buffer], data: bytes) -> int:
@@ -171,7 +177,7 @@ class Device:
         written = 0
         for position, length, _ in chain:
             part = data[written:written + length]
-            self.memory[position:position + len(part)] = part
+            self.require_memory[position:position + len(part)] = part
             written += len(part)
             if written == len(data):
                 break
@@ -221,6 +227,7 @@ class Device:
         self.calendar.watch(connection, self._readable, self.machine)
 
     def _readable(self) -> None:
+        assert self._connection is not None
         try:
             if self._is_set_up:  # no more descriptors will come, and checking for them is slow
                 data = self._connection.recv(65536)
@@ -252,6 +259,7 @@ class Device:
         self._rest = data
 
     def _reply(self, request: int, payload: bytes) -> None:
+        assert self._connection is not None
         with contextlib.suppress(ConnectionError):  # it has just exited; the next read sees the closed connection
             self._connection.sendall(_HEADER.pack(request, _VERSION | _IS_REPLY, len(payload)) + payload)
 

@@ -120,7 +120,7 @@ class NetworkCard(Device, Port):
             rest = rest[written:]
             used.append((head, written, chain[0][0]))
         if len(used) > 1:  # num_buffers
-            struct.pack_into("<H", self.memory, used[0][2] + 10, len(used))
+            struct.pack_into("<H", self.require_memory, used[0][2] + 10, len(used))
         for head, written, _ in used:
             self.give(ring, head, written)
         return True

@@ -5,6 +5,7 @@ from __future__ import annotations
 import selectors
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import HostError
@@ -18,6 +19,10 @@ from fenceline.machines.virtual.network.sockets import VirtualSocket
 from fenceline.machines.virtual.network.switch import Port, Rule, Switch
 
 _MAX_QUEUED_FRAMES = 256  # for an external host
+
+
+def _matches(drop: Drop, frame: Frame) -> bool:
+    return drop.packets.matches(frame.data, frame.packet_length)
 
 
 class SwitchRules:
@@ -56,8 +61,7 @@ class SwitchRules:
                     self._mac_bytes(node, sender_network) for node, sender_network in drop.senders if sender_network == network)
                 if sources is None or sources:
                     switch.add(Rule(f"{name} {number}", sources, loss=percent / 100, at_entry=True,
-                                    match=lambda frame, packets=drop.packets: packets.matches(
-                                        frame.data, frame.packet_length)))
+                                    match=partial(_matches, drop)))
 
     def drop_counts(self, name: str) -> tuple[int, int]:
         rules = [rule for _, rule in self._rules_of(name)]

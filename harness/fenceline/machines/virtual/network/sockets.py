@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import io
 import os
 import selectors
 import socket
@@ -14,12 +15,16 @@ import struct
 import threading
 from collections import deque
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.network.frames import Frame
 from fenceline.machines.virtual.network.host import Host
 from fenceline.machines.virtual.network.switch import Port, Switch
 from fenceline.machines.virtual.network.tcp import Connection
+
+if TYPE_CHECKING:
+    from _typeshed import WriteableBuffer
 
 _MAX_QUEUED = 4096  # datagrams or frames per socket; beyond this the oldest are lost
 
@@ -145,9 +150,8 @@ class TcpSocket(VirtualSocket):
         buffer[:len(data)] = data
         return len(data)
 
-    def makefile(self, mode: str = "rb", buffering: int = -1) -> object:
+    def makefile(self, mode: str = "rb", buffering: int = -1) -> io.BufferedReader:
         """Return a buffered reader, which pymysql needs."""
-        import io
         return io.BufferedReader(_RawReader(self))
 
     def getpeername(self) -> tuple[str, int]:
@@ -162,19 +166,17 @@ class TcpSocket(VirtualSocket):
         super().close()
 
 
-class _RawReader:
+class _RawReader(io.RawIOBase):
     """Adapts a ``TcpSocket`` for io.BufferedReader."""
 
-    def __new__(cls, sock: TcpSocket) -> object:
-        import io
+    def __init__(self, sock: TcpSocket) -> None:
+        self._socket = sock
 
-        class Raw(io.RawIOBase):
-            def readable(self) -> bool:
-                return True
+    def readable(self) -> bool:
+        return True
 
-            def readinto(self, buffer: memoryview) -> int:
-                return sock.recv_into(buffer)
-        return Raw()
+    def readinto(self, buffer: WriteableBuffer) -> int:
+        return self._socket.recv_into(memoryview(buffer))
 
 
 class UdpSocket(VirtualSocket):

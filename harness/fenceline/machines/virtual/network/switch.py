@@ -9,6 +9,7 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.network.frames import Frame
@@ -170,7 +171,7 @@ class Switch:
         """Deliver the frames that ``rule`` holds, in their original order. The rule stays active."""
         held, rule.held = rule.held, []
         for target, frame in held:
-            self._calendar.after(0, lambda target=target, frame=frame: self._deliver(target, frame))
+            self._calendar.after(0, partial(self._deliver, target, frame))
 
     def send(self, source: Port, frame: Frame) -> None:
         """Accept a frame from ``source``, and schedule its delivery."""
@@ -194,7 +195,7 @@ class Switch:
             if target is source:
                 continue
             for delay, sent in self._apply_rules(source, target, frame, now):
-                calendar.at(arrival_ns + delay, lambda target=target, sent=sent: self._deliver(target, sent))
+                calendar.at(arrival_ns + delay, partial(self._deliver, target, sent))
 
     def _passes_entry_rules(self, source: Port, frame: Frame) -> bool:
         for rule in self.rules:
