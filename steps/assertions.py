@@ -139,7 +139,7 @@ def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> No
         vip = str(settings.required_vip.address)
         context.from_now.expect_no_next_event(lambda since: lambda event: (
             event.kind == "address" and event.data["ip"] == vip and event.data["present"] and event.node != name),
-            float(seconds), f"{vip} on another node than {name}")
+            float(seconds), f"{vip} on a node other than {name}")
         held = context.cluster.agents.holdings_of(name)
         assert f"address {vip}" in held, f"{name} does not have {vip}; it has {', '.join(held) or 'nothing'}"
         context.from_now.expect_reply(service)

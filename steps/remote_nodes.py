@@ -18,7 +18,7 @@ def holder_into_standby(context: ScenarioContext, node: str) -> None:
 
 @then(phrase(r"the connection to <node> is held by another member within <seconds>"))
 def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
-    """Assert that a member holds the connection, and that it is neither lost nor in standby."""
+    """Assert that a member holds the connection, and that this member is neither lost nor in standby."""
     name = context.node(node)
     in_standby = {cast(OnNode, active.fault).node for active in context.cluster.faults.active_by_name("standby")}
 
@@ -26,5 +26,5 @@ def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
         holder = context.state().holder(name)
         return holder not in {None, *in_standby} and not context.faults.is_lost(holder)
     context.since_fault.expect_condition(is_held, float(seconds),
-                              f"another member than {', '.join(sorted(in_standby)) or 'those that are lost'} to hold the "
+                              f"a member other than {', '.join(sorted(in_standby)) or 'those that are lost'} to hold the "
                               f"connection to {name}")

@@ -53,7 +53,7 @@ def test_metadata_and_list(asked, capsys):
                                    ["action=lift\n", "plug=rs-01\n"]])
 def test_unsupported_requests_are_refused(asked, capsys, lines):
     assert fence.main([], lines) == 1
-    assert "there are on, off, reboot, status of rs-01, rs-02" in capsys.readouterr().err
+    assert "the actions are on, off, reboot, status; the nodes are rs-01, rs-02" in capsys.readouterr().err
 
 
 def test_it_runs_standalone():

@@ -105,7 +105,7 @@ def test_stays_with_real_servers(tmp_path, monkeypatch):
         red(assertions.stays, scene, "web", B, "0.1", match="lb2 does not have 192.168.70.200; it has nothing")
         red(assertions.stays, scene, "web", A, "0.1", match="web answered")
         scene.clock.soon(4.9, cluster.log.record, "guest", "lb2", "address", {**vip, "present": True})
-        red(assertions.stays, scene, "web", A, "5", match="192.168.70.200 on another node than lb1")
+        red(assertions.stays, scene, "web", A, "5", match="192.168.70.200 on a node other than lb1")
 
 
 def test_request_sent_during_injection_does_not_count(stage, say, reply):

@@ -26,7 +26,7 @@ def hold(scene, *nodes):
 def test_held_by_another(stage):
     remote_nodes.holder_into_standby(stage, "node remote1")
     assert stage.cluster.stack.calls == ["standby node1 True"]
-    red(remote_nodes.held_by_another, stage, "node remote1", "0.2", match="another member than node1 to hold")
+    red(remote_nodes.held_by_another, stage, "node remote1", "0.2", match="a member other than node1 to hold")
     hold(stage)
     red(remote_nodes.held_by_another, stage, "node remote1", "0.2")
     hold(stage, "node2")

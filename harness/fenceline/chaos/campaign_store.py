@@ -106,7 +106,7 @@ class CampaignStore:
             yield Episode(number, schedule, begun, self._outcome(number, outcome) if outcome else None, seconds or 0.0)
 
     def _outcome(self, number: int, text: str) -> Outcome:
-        """Return the saved outcome. Its run folder is inside this campaign, also if that was moved or is foreign."""
+        """Return the saved outcome. Its run folder is mapped into the campaign's folder, which may have moved."""
         outcome = outcome_from_json(text)
         episode_folder, run = self.path.parent / EPISODES / f"{number:05d}", Path(os.path.normpath(outcome.folder))
         if not outcome.folder or episode_folder in (run, run.parent):
@@ -114,16 +114,16 @@ class CampaignStore:
         return replace(outcome, folder=str(episode_folder if run.name in (episode_folder.name, "..") else episode_folder / run.name))
 
     def check(self, own: Sequence[Path], planned: Sequence[str] = ()) -> None:
-        """Check the episodes of earlier sessions, which may be somebody else's.
+        """Validate the episodes of earlier sessions. They are untrusted, because the file may come from another user.
 
         Args:
             own: The topology folders of the user's project.
             planned: Topologies that the command has checked already.
 
         Raises:
-            NoCampaign: If an episode is malformed.
-            ScheduleError: If its schedule is.
-            TopologyError: If its topology lies outside the folders that the user named.
+            CampaignFileError: If an episode is malformed.
+            ScheduleError: If an episode's schedule is malformed.
+            TopologyError: If an episode's topology lies outside the folders that the user named.
         """
         try:
             float(self._fact("spent"))

@@ -111,7 +111,7 @@ class ScheduleExecutor:
 
     def _start_timed(self, number: int, action: Action, start_ns: int) -> Task:
         def run() -> None:
-            assert action.at is not None  # an action without an anchor has a time
+            assert action.at is not None  # an action has either an event to wait for (``after``) or a time
             if not self._finished.wait(max(0.0, action.at - (self.context.clock.now_ns() - start_ns) / 1e9)):
                 self._execute_guarded(number, action)
         return Task(self.context.clock, run, str(action))
@@ -128,7 +128,7 @@ class ScheduleExecutor:
         for thread in threads:
             thread.join(remaining_s())
         for anchored in armed:
-            with contextlib.suppress(FaultError):  # Its moment may never come.
+            with contextlib.suppress(FaultError):  # The event that it waits for may never occur.
                 anchored.wait(remaining_s())
         if self.schedule.stays:
             self.context.clock.sleep(remaining_s())

@@ -17,13 +17,14 @@ from fenceline.scenario.pool import ClusterPool
 @contextmanager
 def episode_runner(folder: Path, project: Project, driver: str, uri: str | None, history: Path | None,
              log_progress: Callable[[str], None], reuse_worlds: bool = False) -> Iterator[EpisodeRunner]:
-    """Yield a runner for machines of ``driver``. Its clusters are removed when the block ends, also on Ctrl-C.
+    """Yield a runner for machines of ``driver``. Its clusters are removed when the block ends, even on Ctrl-C.
 
     Args:
         folder: The parent of the run folders.
         uri: The libvirt URI, or None for a private daemon.
         history: The SQLite file in which results are recorded, if any.
         log_progress: Receives each line of progress.
+        reuse_worlds: Whether simulated clusters are reused too. That is faster, but such runs cannot be replayed.
     """
     host = local_environment(driver, uri)
 

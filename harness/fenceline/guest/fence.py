@@ -80,7 +80,7 @@ def main(arguments, lines):
         return 0 if bmcs else 1
     plug = options.get("plug") or options.get("port") or options.get("nodename")
     if action not in FORWARDED_ACTIONS or plug not in bmcs:
-        print(f"fence_fenceline: {action} of {plug!r}: there are {', '.join(FORWARDED_ACTIONS)} of {', '.join(bmcs)}",
+        print(f"fence_fenceline: {action} of {plug!r}: the actions are {', '.join(FORWARDED_ACTIONS)}; the nodes are {', '.join(bmcs)}",
               file=sys.stderr)
         return 1
     return run_fence_ipmilan(bmcs[plug], action)

@@ -24,8 +24,10 @@ def check(name: str, history: History) -> CheckResult:
 def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     """Return ``result`` adjusted by the scenario's ``expect`` events.
 
-    An expected violation that occurred is PASS. One that did not occur is FAIL, unless it was only allowed. It is
-    UNKNOWN if an undecided step ended the scenario before the violation could occur. An UNKNOWN result stays UNKNOWN,
+    An expected violation that occurred gives PASS. If a required violation did not occur, the result is FAIL, or
+    UNKNOWN if an undecided step ended the scenario early. A violation that was merely allowed need not occur.
+
+    An UNKNOWN result stays UNKNOWN,
     and the evidence check cannot be expected to fail.
     """
     if result.check == "evidence":
@@ -46,7 +48,7 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
 
 
 def _validate_expectations(result: CheckResult, history: History) -> CheckResult:
-    """Make the evidence INVALID if the scenario expects something that does not exist, and so could never fail."""
+    """Make the evidence check INVALID if an expectation names an unknown invariant or service."""
     tally = Tally("evidence")
     for event in history.events_of("expect"):
         if "break" in event.data and event.data["break"] not in INVARIANTS:

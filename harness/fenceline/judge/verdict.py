@@ -31,8 +31,8 @@ def judge(events: Iterable[Event], topology: Topology) -> Judgement:
 
     The first rule that applies gives the verdict:
 
-    1. FAIL if a safety invariant was certainly violated. A double mount is a double mount whatever the harness or the
-    fault did, and a broken run must never hide it.
+    1. FAIL if a safety invariant was certainly violated. A violation such as a double mount is real even if the
+    harness or a fault failed, so a broken run must never hide it.
     2. BROKEN, then INVALID. The other results prove nothing in such a run: a late service, a failed step or an
     unexplained fencing may come from a stalled host or from a fault that had no effect.
     3. FAIL if a step failed, another invariant was violated, or an expected violation did not occur.
@@ -110,7 +110,7 @@ def _figures(history: History, reported_outages: tuple[Outage, ...]) -> dict[str
 
 
 def _reported_seconds(events: Iterable[Event]) -> float | None:
-    """Return the ``seconds`` of the last of ``events``, or None if there is none, it was skipped or it had problems."""
+    """Return ``data["seconds"]`` of the last event. Return None if there is no such value, or the event lists problems."""
     last = list(events)[-1:]
     return last[0].data.get("seconds") if last and not last[0].data.get("problems") else None
 

@@ -25,7 +25,7 @@ def single_line(text: str) -> str:
 
 
 def guest_path(path: str) -> str:
-    """Return ``path`` if it stays inside a guest's file system, also while that is a folder on the host.
+    """Return ``path`` if it stays inside a guest's file system, even while that is a folder on the host.
 
     Raises:
         ValueError: If it has a ``..`` or a control character, or is too long.

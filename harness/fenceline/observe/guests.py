@@ -112,7 +112,7 @@ class GuestObserver:
             self._clear_state()
 
     def _clear_state(self) -> None:
-        with self._lock:  # power events arrive in another thread than the loop's
+        with self._lock:  # power events arrive outside the loop's thread
             self.current = {}
 
     def _read(self, stream: AgentStream) -> None:

@@ -61,11 +61,11 @@ def is_swept(text: str) -> bool:
 
 
 def arm_sweep(context: Any, first: str, last: str, max_points: int, action: Callable[[], Any], what: str) -> None:
-    """Store the range of the sweep in ``context``. In a rerun, also anchor ``action`` to that run's point.
+    """Store the range of the sweep in ``context``. In a rerun, also schedule ``action`` for that run's point.
 
     Raises:
         ClusterError: If the machines are not deterministic, or the scenario already has a sweep step.
-        FaultError: If ``first`` or ``last`` is not an anchor event.
+        FaultError: If ``first`` or ``last`` is not an event that a step can wait for.
     """
     if not context.clock.is_repeatable:
         raise ClusterError("at every moment: this step needs deterministic runs, which only machines in virtual time have: choose another --driver, and tag the scenario for it")

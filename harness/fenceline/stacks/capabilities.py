@@ -17,9 +17,10 @@ starts.
 - ``upgrade``: the topology says what a node is upgraded to.
 - ``failover SERVICE``: the service runs on one node and has another to go to.
 - ``process SERVICE``: the service has an application process on a node.
+- ``process SERVICE that a signal stops``: that process is not made of kernel threads.
 - ``agent SERVICE``: an agent script starts and stops that process.
 - ``mount SERVICE``: the service has a file system.
-- ``component NAME``: a unit of the stack that can be stopped on its own.
+- ``component NAME``: a systemd unit of the stack that can be stopped on its own.
 - ``daemon NAME``: a daemon of the stack that can be killed.
 - ``packets KIND``: a kind of traffic between the machines.
 - ``DRBD``, ``DRBD resource NAME``: the resources in storage.drbd.
@@ -107,7 +108,7 @@ def _service_capabilities(topology: Topology, name: str, service: Service) -> se
         names.add(f"failover {name}")
     if service.daemon is not None and not is_virtual_machine(service):
         names.add(f"process {name}")
-        if not service.daemon.kill_command:  # such an application consists of kernel threads
+        if not service.daemon.kill_command:  # an application with a kill command consists of kernel threads
             names.add(f"process {name} that a signal stops")
     if agent_file(service) and not topology.stack.runs_everywhere:
         names.add(f"agent {name}")

@@ -34,7 +34,7 @@ _MAX_ATTEMPTS = 8
 _GUIDED_CANDIDATES = 12
 #: The shares of guided actions that are timed into a failover, and that wait for one of its moments.
 _IN_FAILOVER_SHARE, _ANCHORED_SHARE = 0.35, 0.4
-#: The extra weight of the first action that costs a node. Every state except "steady" needs such a loss.
+#: The extra weight of the first action that takes a node down. Every state except "steady" needs such a loss.
 _FIRST_LOSS_WEIGHT = 4.0
 #: Assumed durations, used only to predict the state that an action will hit.
 _FENCING_S, _TAKEOVER_S = 1.5, 6.0

@@ -18,7 +18,7 @@ from fenceline.model.topology import Topology
 
 #: How long a lost node may need to boot and rejoin, in addition to the topology's ``boot_time``.
 REJOIN_S = 25.0
-#: How long the effect of a fault that costs no node may last, for healing and a new membership.
+#: How long the effect of a fault may last if no node is lost: the time to heal it and form a new membership.
 SETTLE_S = 3.0
 
 

@@ -31,7 +31,8 @@ from fenceline.model.verdict import Verdict
 OUTCOME = "outcome.json"
 _REUSE = "reuse"
 _PR_SET_PDEATHSIG = 1  # of linux/prctl.h
-#: Runs (schedule, parent of the run folder, origin).
+#: Runs one episode. Its arguments are the schedule, the parent of the run folder, and a text that says where the
+#: schedule came from (its origin).
 RunEpisode = Callable[[Schedule, Path, str], Outcome]
 
 
@@ -82,7 +83,7 @@ def die_with_parent() -> None:
 
 
 def worker_command(driver: str, history: Path, reuse: bool = False) -> tuple[str, ...]:
-    """Return the command that starts a worker for ``driver``. With ``reuse``, it reuses clusters in virtual time too.
+    """Return the command that starts a worker for ``driver``. With ``reuse``, it reuses even simulated clusters.
 
     The driver's kernel is built first if necessary, because a worker that compiles it would seem to hang.
 

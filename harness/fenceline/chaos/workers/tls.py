@@ -36,7 +36,7 @@ class FleetSecurityError(FencelineError):
 
 @dataclass(frozen=True)
 class Endpoint:
-    """A scheduler's address, checked, and the ``distributed.Security`` with which one role connects and listens."""
+    """A validated scheduler address, and the TLS settings (``distributed.Security``) of this process."""
 
     protocol: Literal["tcp", "tls"]
     host: str
@@ -60,7 +60,7 @@ def endpoint(address: str, certificates: Path | None, role: Role) -> Endpoint:
     Args:
         address: ``tls://HOST[:PORT]``, or ``tcp://HOST[:PORT]`` if HOST is ``localhost`` or a loopback IP address.
         certificates: A folder with ``ca.pem``, ``ROLE.pem`` and ``ROLE.key``. Required for ``tls://``.
-        role: The part that this process has in the fleet.
+        role: Whether this process is the scheduler, a worker or a client.
 
     Raises:
         FleetSecurityError: If the address is malformed or unprotected, or the certificates are missing or unusable.

@@ -43,7 +43,9 @@ def adopt(args: argparse.Namespace) -> int:
 
 
 def _default_folder(name: str) -> Path:
-    """Return the folder ``name`` here. The input chose that name, so it must not select a folder that has content.
+    """Return the path of the new project ``name`` in the current directory.
+
+    The name comes from untrusted configuration files, so it must not select a folder that has content.
 
     Raises:
         FencelineError: If something of that name exists, other than an empty folder.

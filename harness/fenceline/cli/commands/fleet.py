@@ -1,4 +1,4 @@
-"""``certificates``, ``scheduler`` and ``worker``: the processes of a fleet."""
+"""The commands ``certificates``, ``scheduler`` and ``worker``, which set up a fleet: hosts that share jobs by dask."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def certificates(args: argparse.Namespace) -> int:
     from fenceline.chaos.workers.tls import CA_FILE, ROLES, create_certificates
 
     create_certificates(args.folder, args.days)
-    print(f"created in {args.folder}; copy each host only the files of its role:")
+    print(f"created in {args.folder}; copy to each host only the files of its role:")
     for role in ROLES:
         print(f"  {role + ':':11}{CA_FILE} {role}.pem {role}.key")
     return 0
@@ -49,7 +49,7 @@ def scheduler(args: argparse.Namespace) -> int:
 
 
 def worker(args: argparse.Namespace) -> int:
-    """Run the jobs of a scheduler until Ctrl-C, or those that come by a pipe until it is closed."""
+    """Run a scheduler's jobs until Ctrl-C. If the jobs arrive on standard input, run until that is closed."""
     from fenceline.chaos.workers.fleet import CLUSTER, stop_worker, distributed, start_worker, unreachable
     from fenceline.chaos.workers.ssh import STDIN
     from fenceline.chaos.workers.identity import identity
@@ -108,7 +108,10 @@ def _prepare_host() -> None:
 
 
 def _without_http(server_class: type) -> type:
-    """dask's servers open an HTTP port without authentication even with ``dashboard=False``, and no option stops it."""
+    """Return a subclass of a dask server that opens no HTTP port.
+
+    dask opens one without authentication even with ``dashboard=False``, and no option stops it.
+    """
     class Server(server_class):
         def start_http_server(self, *args: Any, **kwargs: Any) -> None:
             pass

@@ -118,7 +118,7 @@ def wait_stopped(cluster: ClusterHandle, nodes: Sequence[str], since_ns: int | N
     A node that has been off since ``since_ns`` (default: now) counts as stopped.
 
     Raises:
-        OrderUndone: If a daemon is still running at the deadline.
+        CommandIgnored: If a daemon is still running at the deadline.
         FaultError: If the node is unreachable at the deadline.
     """
     serving = cluster.topology.stack.serving_daemons  # separate units, which keep running
@@ -139,7 +139,7 @@ def wait_stopped(cluster: ClusterHandle, nodes: Sequence[str], since_ns: int | N
 
 
 def _are_missing_from_membership(cluster: ClusterHandle, nodes: Sequence[str]) -> bool:
-    """Return whether there are quorate other members, and each of them lacks one of ``nodes`` in its membership.
+    """Return whether other members are quorate, and each of them lacks one of ``nodes`` in its membership.
 
     This uses the reports of the guest agents. In a large cluster, polling Pacemaker while knet brings up its links
     would be the main load.

@@ -1,7 +1,7 @@
 """Packet faults through netem: delay, duplication, reordering, corruption, burst loss and batching.
 
-If the host kernel has netem, it runs in the fabric and affects what a node receives; the simulated switch does the
-same. Otherwise it runs in the guest kernel and affects what the node sends. The evidence records which was used.
+If the host kernel has netem, it runs in the fabric (the network between the machines) and affects what a node
+receives. The simulated switch does the same. Otherwise netem runs in the guest kernel and affects what the node sends. The evidence records which was used.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Network, packets", "from outside, in the fabric", "the queueing discipline or the rules are deleted")
 
-#: A rate limit is confirmed by flooding the interface for as long as this many bytes take, within these bounds. The
+#: A rate limit is confirmed by a flood. It lasts as long as _FLOOD_BYTES take at the limit, within the two bounds. The
 #: flood must be short because it blocks heartbeats: a full second caused a token timeout.
 _FLOOD_BYTES, _MIN_FLOOD_S, _MAX_FLOOD_S = 40_000, 0.25, 1.0
 _FLOOD_ATTEMPTS = 3  # a busy host may fail to send fast enough
@@ -113,7 +113,7 @@ class RateLimit(NodeTraffic):
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         sent, passed = self._flood(cluster)
         if passed < 0.9 * sent:
-            raise FaultError(f"{self.node} still receives {passed} of {sent} bytes only on {self.network}")
+            raise FaultError(f"{self.node} still receives only {passed} of {sent} bytes on {self.network}")
         return {"sent_bytes_s": round(sent / self._flood_s), "passed_bytes_s": round(passed / self._flood_s)}
 
 

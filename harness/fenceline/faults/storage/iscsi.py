@@ -213,7 +213,7 @@ class SessionReset(OneShot, _SessionFault):
         def has_new_connection() -> bool:
             now[:] = self._connections(cluster)
             return bool(now) and not set(now) & set(before)
-        waited = cluster.poll(has_new_connection, _LOGIN_TIMEOUT_S, f"{self.node} to have another connection than {', '.join(before)}",
+        waited = cluster.poll(has_new_connection, _LOGIN_TIMEOUT_S, f"{self.node} to have a connection other than {', '.join(before)}",
                               FaultError)
         return {"connection_before": before, "connection_now": now, "waited_s": round(waited, 3)}
 

@@ -125,12 +125,12 @@ def _must_fail_back(topology: Topology, name: str) -> bool:
     stack, service = topology.stack, topology.services[name]
     return (service.domain.failback and stack.failback_s is not None and "resource-stickiness" not in service.meta
             and is_independent(topology, name)
-            # The promotion of a replica decides the placement first.
+            # A replicated service follows the promoted replica, whatever its failover domain prefers.
             and not (stack.manages_resources and spans_nodes(topology, name)))
 
 
 def _can_regain(history: History, name: str, node: str) -> bool:
-    """Return whether the stack returns the service to ``node``. Heartbeat does so only when the node rejoins."""
+    """Return whether the stack moves the service back to ``node``. Heartbeat does so only when the node rejoins."""
     stack = history.topology.stack
     if stack.manages_resources or stack.moves_addresses_only:
         return True

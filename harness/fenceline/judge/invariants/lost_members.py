@@ -108,8 +108,8 @@ def _had_services(history: History, loss: Loss) -> bool:
 def _left_after_rejoining(history: History, causes: Causes, loss: Loss) -> bool:
     """Return whether the lost node had been fenced and had rejoined, with no new fault since.
 
-    Then it left by itself, as a node does when it learns that it was fenced. ``whole_again`` reports that it is
-    missing.
+    Then it left by itself, as a node does when it learns that it was fenced. The recovery invariant reports
+    that it is missing.
     """
     last_ns = max((event.t_ns for event in history.fencing_events() if event.node == loss.lost
                    and event.t_ns < loss.seen.t_ns and was_member(history, loss.lost, event.t_ns, loss.seen.t_ns)),

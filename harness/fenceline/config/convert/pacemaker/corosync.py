@@ -17,7 +17,7 @@ from fenceline.config.formats.source import Source
 from fenceline.config.convert.pacemaker.votequorum import import_quorum
 from fenceline.model.units import format_duration, parse_duration
 
-#: Options that get no "not expressed" note: they are converted, or irrelevant because the fabric has its own addresses.
+#: Options that get no "not expressed" note: they are converted, or irrelevant because the test network has its own addresses.
 _KNOWN_OPTIONS = {"totem": {"version", "cluster_name", "interface", "ip_version", "secauth", "crypto_cipher", "crypto_hash",
                      "token", "token_coefficient", "consensus", "join", "transport", "rrp_mode", "link_mode", "nodeid",
                      "clear_node_high_bit"},
@@ -102,7 +102,7 @@ def _match_nodes(draft: Draft, nodes: Sequence[tuple[Source, Directive]], ids: M
     by_order = not ids and len(unmatched) == len(unknown) > 1
     for location, names in unknown:
         if by_order:
-            # alpha-hb is alpha, but an address gives no such hint
+            # The name alpha-hb suggests the node alpha. An address gives no such hint.
             by_prefix = [candidate for candidate in unmatched if any(name.lower().startswith(candidate.lower()) for name in names)]
             if not by_prefix:
                 draft.note(location, f"{' '.join(names)} is assumed to be {unmatched[0]}, going by their order")

@@ -169,8 +169,9 @@ class _Parser:
         return True
 
     def relation(self, line: int, text: str, tag: str) -> bool:
-        """Parse a line of an order, colocation or ticket constraint. Later versions print the options on a separate
-        line.
+        """Parse a line of an order, colocation or ticket constraint.
+
+        After 0.11.4, pcs prints the options on a separate line.
         """
         words = _split(_WITH_ID.sub("", text))
         if self._last is not None and words and all("=" in word for word in words):

@@ -161,7 +161,7 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         if None not in networks and len(set(networks)) == 2 and outliers and not set(networks) & {links[link][0] for link in uniform_links}:
             node = nodes[outliers[-1]]
             yield diagnostic_at(config.corosync.at_key(node, name),
-                     message=f"{ring_addresses(node)[name]} is in another network than {name} of the other nodes: the link "
+                     message=f"{ring_addresses(node)[name]} is in a different network from {name} of the other nodes: the link "
                           "is dead, unless it is routed")
 
 

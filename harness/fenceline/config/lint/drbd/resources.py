@@ -128,7 +128,7 @@ def check_host_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagn
             # Blame the host that is alone in its network, or the later of two.
             outlier = min(reversed(range(len(host_links))), key=lambda index: host_links.count(host_links[index]))
             yield diagnostic_at(resource.file.at(host_addresses[outlier][1]), *(resource.file.at(address) for _, address in host_addresses),
-                     message=f"{resource.block.value}: {host_addresses[outlier][1].words[-1]} is in another network than the other node's address: the nodes may not connect, and the loss of either network disconnects them")
+                     message=f"{resource.block.value}: {host_addresses[outlier][1].words[-1]} is in a different network from the other node's address: the nodes may not connect, and the loss of either network disconnects them")
         wrong = [on.value for on, address in host_addresses
                  if owners.get(_ip_address(address), short_name(on.value)) != short_name(on.value)]
         if len(wrong) > 1:

@@ -32,7 +32,7 @@ def check_parameter_paths(config: CibConfig, budget: float) -> Iterator[Diagnost
 
 
 def _is_typo_for_mount(path: str, mount: str, mounts: Collection[str]) -> bool:
-    """Return whether ``path`` is under none of ``mounts``, but would be under ``mount`` without a typo."""
+    """Return whether ``path`` is under none of ``mounts``, but looks like a misspelled path under ``mount``."""
     parent, _, last = mount.rpartition("/")
     name = path.removeprefix(f"{parent}/").partition("/")[0]
     return (path.startswith(f"{parent}/") and bool(intended_name(name, (last,)))

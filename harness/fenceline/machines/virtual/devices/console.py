@@ -14,7 +14,7 @@ _LATENCY = 10_000  # ns either way
 
 
 class Console(Device):
-    """Calls ``on_output``, between turns, with the data that the guest writes."""
+    """Calls ``on_output`` with the data that the guest writes. The call is made by the simulation's scheduler."""
 
     virtio_id: ClassVar[int] = 3
     ring_count: ClassVar[int] = 2

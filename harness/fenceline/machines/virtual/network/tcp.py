@@ -21,7 +21,7 @@ _WRAP = 1 << 32
 class Connection:
     """A connection from ``host`` to ``port`` of ``address``. The constructor sends the SYN.
 
-    ``changed`` is called from a calendar job whenever the state may have changed.
+    ``changed`` is called by the simulation's scheduler (``Calendar``) whenever the state may have changed.
 
     Attributes:
         received: Data that has arrived and has not been ``read``.

@@ -114,7 +114,7 @@ def check_unconstrained_address(config: CibConfig, _budget: float) -> Iterator[D
     for unit, members in cib.primitives_in.items():
         if len(databases) == 1 and unit == members[0].top_level_id and unit not in cib.constrained_ids | cib.clones.keys() | bound and all(
                 resource.type in ADDRESS_AGENTS for resource in members) and databases[0] not in colocated:
-            yield diagnostic_at(members[0].location, message=f"{unit} has no constraints: it may run on another node than the promoted instance of {databases[0]}, so that clients cannot write")
+            yield diagnostic_at(members[0].location, message=f"{unit} has no constraints: it may run on a different node from the promoted instance of {databases[0]}, so that clients cannot write")
 
 
 @cib_rule("colocation-without-score", "Pacemaker Explained, colocation: score, 0 by default", SHOWN_BY_TAKEOVER)
