@@ -76,9 +76,9 @@ def confirmation_summaries(findings: Mapping[FindingKey, tuple[Schedule, Outcome
         if episode.outcome is not None:
             runs[episode.schedule].append(episode.outcome)
     summaries = {}
-    for kind, (schedule, outcome) in findings.items():
+    for finding_key, (schedule, outcome) in findings.items():
         reruns = runs[dump_schedule(schedule.model_copy(update={"driver": driver}))]
         if reruns:
             reproduced = sum(outcome.broken[0] in rerun.broken for rerun in reruns)
-            summaries[kind] = f"{driver}: {reproduced} of {len(reruns)}"
+            summaries[finding_key] = f"{driver}: {reproduced} of {len(reruns)}"
     return summaries

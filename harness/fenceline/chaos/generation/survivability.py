@@ -66,8 +66,8 @@ class Survivability:
 
     def recovered_s(self, end_s: float, impacts: Iterable[Impact]) -> float:
         """Return when the effect of a fault is over, if it has ``impacts`` and is healed at ``end_s``."""
-        costs_a_node = any(impact.lost or impact.left or impact.unfit or self.victims(impact) for impact in impacts)
-        return end_s + (self.topology.boot_time + REJOIN_S if costs_a_node else SETTLE_S)
+        takes_node_down = any(impact.lost or impact.left or impact.unfit or self.victims(impact) for impact in impacts)
+        return end_s + (self.topology.boot_time + REJOIN_S if takes_node_down else SETTLE_S)
 
     def outcomes(self, impact: Impact) -> tuple[Impact, ...]:
         """Return the possible results of ``impact``: itself, and itself plus each fencing that it justifies."""

@@ -9,7 +9,7 @@ import re
 import threading
 import time
 
-POLL = 0.100  # s
+POLL_INTERVAL_S = 0.100  # s
 _HEARTBEAT_NODE = re.compile(r"Status update for node (\S+): status (\w+)")
 _HEARTBEAT_DEAD = re.compile(r"node (\S+): is dead")
 _HEARTBEAT_SELF = re.compile(r"Local status now set to: '(\w+)'|updating status to (\w+)")
@@ -54,11 +54,11 @@ class HeartbeatWatch(threading.Thread):
     def run(self):
         while True:
             self.look()
-            time.sleep(POLL)
+            time.sleep(POLL_INTERVAL_S)
 
     def look(self):
         """Read the new log lines and report the resulting state."""
-        alive = is_process(self._pid)
+        alive = process_exists(self._pid)
         if self._alive and not alive:
             self._status = {}
         self._alive = alive
@@ -86,7 +86,7 @@ class HeartbeatWatch(threading.Thread):
         return lines
 
 
-def is_process(path):
+def process_exists(path):
     """Return whether the process in the PID file ``path`` exists."""
     with contextlib.suppress(OSError, ValueError), open(path) as file:
         return os.path.exists(f"/proc/{int(file.read().strip())}")

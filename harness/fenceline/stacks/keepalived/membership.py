@@ -8,7 +8,7 @@ import os
 import threading
 import time
 
-POLL = 0.100  # s
+POLL_INTERVAL_S = 0.100  # s
 
 
 class KeepalivedWatch(threading.Thread):
@@ -25,11 +25,11 @@ class KeepalivedWatch(threading.Thread):
     def run(self):
         while True:
             self.look()
-            time.sleep(POLL)
+            time.sleep(POLL_INTERVAL_S)
 
     def look(self):
         """Report the current state."""
-        is_up = is_process(self._pid) and all(
+        is_up = process_exists(self._pid) and all(
             self._state(name) in ("MASTER", "BACKUP") for name in self._instances)
         self._report({"quorate": is_up, "members": [self._node] if is_up else []}, None)
 
@@ -39,7 +39,7 @@ class KeepalivedWatch(threading.Thread):
         return ""
 
 
-def is_process(path):
+def process_exists(path):
     """Return whether the process in the PID file ``path`` exists."""
     with contextlib.suppress(OSError, ValueError), open(path) as file:
         return os.path.exists(f"/proc/{int(file.read().strip())}")

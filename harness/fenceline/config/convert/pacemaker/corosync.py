@@ -80,7 +80,7 @@ def _match_nodes(draft: Draft, nodes: Sequence[tuple[Source, Directive]], ids: M
         {node id in the nodelist: node}
     """
     unmatched, unknown = list(draft.cluster_nodes), []
-    is_listed = bool(unmatched)
+    draft_has_nodes = bool(unmatched)
     for source, node in nodes:
         names, location = node_names(node), source.at(node.line)
         draft.link_addresses.update((name, location) for name in names if is_address(name))
@@ -110,7 +110,7 @@ def _match_nodes(draft: Draft, nodes: Sequence[tuple[Source, Directive]], ids: M
             unmatched.remove(machine)
             for name in names:
                 draft.alias(name, machine)
-        elif not is_listed and names:
+        elif not draft_has_nodes and names:
             machine = draft.node(names[0], location)
             for name in names:
                 draft.alias(name, machine)
@@ -131,13 +131,13 @@ def _draft_node(draft: Draft, node: Directive, ids: Mapping[str, str]) -> str | 
 
 def _import_votes(draft: Draft, nodes: Sequence[tuple[Source, Directive]], ids: Mapping[str, str]) -> None:
     """Copy ``quorum_votes`` to the nodes, if the quorum policy supports weighted votes."""
-    is_counted = draft.raw["stack"]["quorum"]["policy"] == "majority"
+    supports_votes = draft.raw["stack"]["quorum"]["policy"] == "majority"
     for source, node in nodes:
         setting, machine = values_of(node).get("quorum_votes"), _draft_node(draft, node, ids)
         if setting is None or setting.value == "1":
             continue
         votes = draft.parse_number(setting.value, source.at(setting.line))
-        is_kept = is_counted and machine is not None and votes <= MAX_VOTES
+        is_kept = supports_votes and machine is not None and votes <= MAX_VOTES
         if is_kept:
             draft.raw["nodes"][machine]["votes"] = votes
         draft.note(source.at(node.line), f"{machine or 'a node'} has {votes} votes: {'kept' if is_kept else 'every node has one vote in the topology'}")
