@@ -152,7 +152,7 @@ def only_answered_by(context: ScenarioContext, service: str, name: str, seconds:
     """Assert that only the machine ``name`` answers for a service from now on. ``noun`` is used in the message."""
     context.from_now.expect_no_next_event(lambda since: lambda event: (good_reply(service, since)(event)
                                                           and event.data["from"] != name),
-                             seconds, f"{service} was answered by another {noun} than {name}")
+                             seconds, f"{service} was answered by a {noun} other than {name}")
     # The absence of other replies proves nothing unless this machine still answers.
     context.from_now.expect_reply(service, name)
 

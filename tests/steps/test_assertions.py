@@ -87,7 +87,7 @@ def test_stays(stage, reply):
         reply("rs-02")  # sent before the step, so it does not count
         green(assertions.stays, stage, "web", A, "5")
         stage.clock.soon(4.9, reply, "rs-02")
-        red(assertions.stays, stage, "web", A, "5", match="web was answered by another node than rs-01")
+        red(assertions.stays, stage, "web", A, "5", match="web was answered by a node other than rs-01")
 
 
 def test_stays_with_real_servers(tmp_path, monkeypatch):

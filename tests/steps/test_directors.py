@@ -33,7 +33,7 @@ def test_only_answers(stage, reply):
         reply("rs-01")  # before the step began
         green(directors.only_answers, stage, B, "web", "5")
     with keep(stage, reply, "rs-01"):
-        red(directors.only_answers, stage, B, "web", "5", match="web was answered by another machine than rs-02")
+        red(directors.only_answers, stage, B, "web", "5", match="web was answered by a machine other than rs-02")
 
 
 def test_silence_is_no_answer(stage):

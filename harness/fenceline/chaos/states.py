@@ -19,11 +19,11 @@ from fenceline.model.topology import Topology
 
 #: A membership counts as forming for this long after its last change.
 _FORMING_NS = SECOND
-#: An older reply no longer shows that a node is active.
+#: A reply shows for this long that its node is active.
 _REPLY_VALID_NS = 1_500_000_000
 #: Replies cause a new evaluation at most this often.
 _EVALUATION_INTERVAL_NS = SECOND // 10
-#: An unfinished fencing counts as in progress for this long.
+#: A fencing request that never completes counts as in progress for this long.
 _FENCING_NS = 60 * SECOND
 
 
@@ -145,7 +145,11 @@ class StateTracker:
                 if not self._is_running(node) or any(node not in members for members in memberships if members)}
 
     def _pending_service(self) -> tuple[str, str | None, str] | None:
-        """Return (service, the node that has part of it, the kind of its next resource) for a service that is down."""
+        """Return (name, node, resource kind) for the first service that is down, or None.
+
+        The node is one that already runs some of the service's resources, if any. The kind is that of the resource
+        that starts next.
+        """
         for name, service in self.topology.services.items():
             if name not in self._last_request_ns or service.active == "all":
                 continue

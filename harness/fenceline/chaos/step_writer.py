@@ -31,7 +31,7 @@ class _Candidate:
 class StepWriter:
     """Writes steps for clusters of ``topology`` in which clients probe ``service``.
 
-    Nodes are called by their role if the service's first node is predictable, and otherwise by name.
+    Nodes are called by their role if the node on which the service starts is predictable, and otherwise by name.
     """
 
     def __init__(self, topology: Topology, service: str) -> None:

@@ -1,5 +1,6 @@
 """Coverage guidance: prefers rare situations, and mutates schedules that led to a new sequence of cluster states.
 
+A situation (``Hit``) is a fault, the role of its target, and the state of the cluster when the fault is injected.
 The guide only weights the random choices. The same seed and the same history give the same schedule.
 """
 
@@ -50,7 +51,7 @@ class Guide:
         weight = 1.0 / (1 + times_tried) ** 2 + 0.1 / (1 + self._faults[hit.fault])
         if hit.concurrent_faults:
             weight += max(1.0 / (1 + self._pairs[hit.fault, other]) ** 2 for other in hit.concurrent_faults)
-        if hit.earlier_faults:  # A fault meets the leftovers of earlier ones, in any state.
+        if hit.earlier_faults:  # Earlier faults may have lasting effects, so prefer rare orders of faults.
             weight *= fmean(1.0 / (1 + self._successions[order]) ** 2 for order in _successions_of(hit))
         # The steady state is hit often enough without guidance.
         return weight if hit.state != State.STEADY or hit.concurrent_faults else 0.3 * weight

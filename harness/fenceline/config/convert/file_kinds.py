@@ -83,9 +83,8 @@ class FileKind:
     #: Whether several files of this kind are allowed, and whether they are concatenated.
     allows_several: bool = False
     concatenates: bool = False
-    #: Converts a whole cluster from a file of this kind and files of the ``companions`` kinds, of which those in
-    #: ``needs`` are required. Raises FencelineError, with a location, on bad input. None if this kind does not define a
-    #: cluster.
+    #: Converts a whole cluster from a file of this kind and files of the ``companions`` kinds. The kinds in ``needs``
+    #: are required. Raises FencelineError, with a location, on bad input. None if this kind does not define a cluster.
     read: Callable[[Draft, Files], object] | None = None
     companions: frozenset[str] = frozenset()
     needs: frozenset[str] = frozenset()
@@ -178,7 +177,7 @@ def is_cluster_file(source: Source, kind: FileKind, alone: bool = False) -> bool
     """Return whether ``source``, which matches ``kind``, really is a cluster configuration file.
 
     A shell script counts only if it has crm or pcs commands. Other files easily match Heartbeat's weak patterns, so a
-    Heartbeat file must also have its usual name, unless it is ``alone`` (no other cluster's file was given).
+    Heartbeat file must also have its usual name, unless it is ``alone`` (no other cluster file was given).
     """
     if is_script(source):
         return kind.name in ("crm", "pcs")

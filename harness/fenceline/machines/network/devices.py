@@ -1,4 +1,4 @@
-"""Queries the fabric's network devices through netlink, instead of parsing the output of ip and tc."""
+"""Queries the devices of the fabric (the network between the machines) through netlink, instead of through ip and tc."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class HostDevices:
     namespace: str
 
     def entered(self) -> contextlib.AbstractContextManager[None]:
-        """Move the calling thread into the fabric during the block."""
+        """Move the calling thread into the fabric's network namespace during the block."""
         raise NotImplementedError
 
     def tap(self, node: str, network: str) -> str:

@@ -178,7 +178,7 @@ def _add_group_member(group: ET.Element, topology: Topology, name: str, service:
     # Init scripts and systemd units have no parameters.
     parameters = _parameters(topology, name, resource) if agent.startswith("ocf:") else {}
     operations = _add_primitive(group, identity, agent, parameters | resource.extra.parameters, resource.monitor, depth, resource.extra.meta)
-    # A node that lost a cluster file system can neither unmount nor remount it without a reboot.
+    # A node that lost access to a cluster file system can neither unmount nor remount it without a reboot.
     is_shared = isinstance(resource, Filesystem) and resource.mountpoint in topology.cluster_mountpoints
     for op in operations:
         op.attrib.update(on_fail(service.recovery, op.attrib["name"]))
@@ -214,7 +214,8 @@ def _parameters(topology: Topology, name: str, resource: Resource) -> dict[str, 
     if isinstance(resource, Vip):
         # By default IPaddr2 sends five gratuitous ARPs, 200 ms apart, in the background. That is the desired behavior.
         parameters = {"ip": str(resource.address), "cidr_netmask": str(service_subnet(topology).prefixlen)}
-        # -U belongs to another ARP sender, so send_arp fails in the background. An arp_count of 0 would be rejected.
+        # The seeded defect passes -U, an option that send_arp does not know, so no ARP is sent. An arp_count of 0 would be
+        # rejected.
         is_unannounced = "not-announced" in topology.services[name].mistakes
         return parameters | {"send_arp_opts": "-U"} if is_unannounced else parameters
     if isinstance(resource, Filesystem):

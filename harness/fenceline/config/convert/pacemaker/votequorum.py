@@ -97,6 +97,7 @@ def _import_majority_options(draft: Draft, source: Source, values: Mapping[str, 
 
 
 def _milliseconds(draft: Draft, source: Source, directive: Directive) -> str:
+    """Convert a value in milliseconds to a duration of a topology, at least 100 ms."""
     return format_duration(max(draft.parse_number(directive.value, source.at(directive.line)), 100) / 1000)
 
 

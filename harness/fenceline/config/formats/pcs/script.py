@@ -125,7 +125,7 @@ def parse_pcs(notes: NoteCollector, source: Source, with_timeouts: bool = True,
     return handler.state.builder.root, handler.state.setup
 
 
-#: Commands that remain meaningful if one of their options is dropped.
+#: Commands that remain meaningful if one of their NAME=VALUE arguments is dropped.
 _WITH_PAIRS = ("resource", "stonith", "property", "cluster")
 
 

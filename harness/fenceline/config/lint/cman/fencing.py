@@ -81,7 +81,7 @@ def _fence_action(device: Element, unit: Element) -> str:
     return next(filter(None, actions), "reboot").lower()
 
 
-@rule("cman-clean-start", "fenced(8): clean_start is for who is certain that all nodes are down", SHOWN_BY_PARTITION)
+@rule("cman-clean-start", "fenced(8): clean_start is safe only if all other nodes are known to be down", SHOWN_BY_PARTITION)
 def cman_clean_start(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """clean_start is on, so nodes that were never seen at startup are not fenced."""
     if config.cluster_conf is None:

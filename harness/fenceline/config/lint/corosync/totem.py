@@ -143,7 +143,7 @@ def check_links_independent(config: SourceConfig, _budget: float) -> Iterator[Di
                      message=f"{_node_settings(node).get('name', 'a node')} has its links swapped: its link numbers do not match those of the first node")
 
 
-@rule("link-elsewhere", "corosync.conf(5), ringX_addr: the same link is one network", SHOWN_BY_LINK_LOSS)
+@rule("link-elsewhere", "corosync.conf(5), ringX_addr: all addresses of a link are in one network", SHOWN_BY_LINK_LOSS)
 def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One node's address on a link is in a different network than the other nodes' addresses.
 
@@ -165,7 +165,7 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                           "is dead, unless it is routed")
 
 
-@rule("quorum-device-inside", "corosync-qdevice(8): it must run on a machine that is no node", SHOWN_BY_POWER_LOSS)
+@rule("quorum-device-inside", "corosync-qdevice(8): the quorum device must run outside the cluster", SHOWN_BY_POWER_LOSS)
 def check_quorum_device_host(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The quorum device runs on a cluster node or at a floating address."""
     corosync = config.corosync

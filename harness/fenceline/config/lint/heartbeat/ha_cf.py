@@ -111,7 +111,7 @@ def deadping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                  message=f"deadping {too_short[0][0][0]:g} s is not longer than two beats of {too_short[0][1][0]:g} s: Heartbeat does not start")
 
 
-@rule("deadtime-short", "ha.cf(5), deadtime: it is found by a warntime under load", _BY_PAUSE)
+@rule("deadtime-short", "ha.cf(5), deadtime: choose it from the warntime messages logged under load", _BY_PAUSE)
 def deadtime_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """deadtime is below one second, so a briefly overloaded node is declared dead."""
     too_short = [dead for file in config.ha_cf if (dead := _time_setting(file, "deadtime")) and dead[0] < 1]

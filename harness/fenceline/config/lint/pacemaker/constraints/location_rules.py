@@ -89,7 +89,7 @@ def check_undefined_attribute(config: CibConfig, _budget: float) -> Iterator[Dia
                          message=f"{constraint.get('id')}: no node has {name} = {value} (found: {', '.join(sorted(values[name]))}): the rule never matches")
 
 
-@cib_rule("ping-says-nothing", "ocf_pacemaker_ping(7): host_list, multiplier; it is a clone", SHOWN_BY_POWER_LOSS)
+@cib_rule("ping-says-nothing", "ocf_pacemaker_ping(7): host_list, multiplier; the resource must be cloned", SHOWN_BY_POWER_LOSS)
 def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A connectivity attribute is missing on some nodes, measures nothing useful, or is tested wrongly."""
     cib = config.cib

@@ -227,7 +227,7 @@ def locks_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                     yield diagnostic_at(op.location, message=f"{resource.id}: monitor with on-fail={op.on_fail}: only fencing the node releases the locks of a failed DLM", )
 
 
-@cib_rule("operation-twice", "Pacemaker Explained, resource operations: one of a name and interval", SHOWN_BY_TAKEOVER)
+@cib_rule("operation-twice", "Pacemaker Explained, resource operations: name and interval must be unique together", SHOWN_BY_TAKEOVER)
 def operation_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has two operations with the same name, interval and role, and only one of them runs.
 

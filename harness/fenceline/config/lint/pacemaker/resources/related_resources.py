@@ -81,7 +81,7 @@ def _starts_after(config: CibConfig, earlier: Primitive, later: Primitive) -> bo
     return names.index(later.id) > names.index(earlier.id)
 
 
-@cib_rule("probe-elsewhere", "ocf_heartbeat_azure-lb(7): it is where the address is", SHOWN_BY_POWER_LOSS)
+@cib_rule("probe-elsewhere", "ocf_heartbeat_azure-lb(7): the probe listener must run with the address", SHOWN_BY_POWER_LOSS)
 def probe_elsewhere(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The health probe resource of a cloud load balancer is not colocated with any service."""
     cib = config.cib
@@ -123,7 +123,7 @@ def number_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                      message=f"{resource.id} and {first.id} both have the {parameter} {key[1]}: clients reach the wrong one")
 
 
-@cib_rule("ers-beside-ascs", "SAP, enqueue replication: it runs on another node", SHOWN_BY_POWER_LOSS)
+@cib_rule("ers-beside-ascs", "SAP, enqueue replication: the replication server must run on another node", SHOWN_BY_POWER_LOSS)
 def ers_beside_ascs(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """SAP's enqueue replication server is colocated with the central services, or lacks IS_ERS."""
     cib = config.cib
