@@ -37,8 +37,8 @@ class StepWriter:
     def __init__(self, topology: Topology, service: str) -> None:
         self.topology, self.service = topology, service
         preferred = topology.preferred_nodes(service)
-        is_home_known = topology.services[service].domain.ordered and topology.services[service].active == "one"
-        node_by_role = assign_roles(topology, service, preferred[0]) if is_home_known else {}
+        is_start_node_known = topology.services[service].domain.ordered and topology.services[service].active == "one"
+        node_by_role = assign_roles(topology, service, preferred[0]) if is_start_node_known else {}
         self._role_of: dict[str, str] = {}
         for role, node in node_by_role.items():
             self._role_of.setdefault(node, role)

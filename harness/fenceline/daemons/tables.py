@@ -38,11 +38,11 @@ def extract(rootfs: Path, folder: Path) -> None:
     """
     target = data_path(folder)
     target.parent.mkdir()
-    done = subprocess.run(["debugfs", "-R", f"rdump {_SOURCE} {target.parent}", str(rootfs)], capture_output=True,
+    result = subprocess.run(["debugfs", "-R", f"rdump {_SOURCE} {target.parent}", str(rootfs)], capture_output=True,
                           text=True, check=False, timeout=120)
     missing = [name for name in _REQUIRED_FILES if not confined(target.parent, f"{DATA}/{name}").exists()]
-    if done.returncode or missing:
-        raise HostError(f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): {done.stderr.strip().rpartition(chr(10))[2]}; rebuild it with: fenceline image build")
+    if result.returncode or missing:
+        raise HostError(f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): {result.stderr.strip().rpartition(chr(10))[2]}; rebuild it with: fenceline image build")
     # The log file has 96 MiB of mostly zeros, which debugfs writes out in full.
     subprocess.run(["fallocate", "--dig-holes", str(target / "ib_logfile0")], capture_output=True, check=False,
                    timeout=60)

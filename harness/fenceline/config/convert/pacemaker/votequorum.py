@@ -93,10 +93,10 @@ def _import_majority_options(draft: Draft, source: Source, values: Mapping[str, 
     if last_man_standing:
         quorum["last_man_standing"] = True
         if window := values.get("last_man_standing_window"):
-            quorum["last_man_standing_window"] = _milliseconds(draft, source, window)
+            quorum["last_man_standing_window"] = _duration_from_ms(draft, source, window)
 
 
-def _milliseconds(draft: Draft, source: Source, directive: Directive) -> str:
+def _duration_from_ms(draft: Draft, source: Source, directive: Directive) -> str:
     """Convert a value in milliseconds to a duration of a topology, at least 100 ms."""
     return format_duration(max(draft.parse_number(directive.value, source.at(directive.line)), 100) / 1000)
 
@@ -116,14 +116,14 @@ def _import_device(draft: Draft, source: Source, device: Directive, quorum: dict
     quorum.update(policy="qdevice", device=draft.helper_node(QUORUM_HOST, "quorum-device"))
     device_options = values_of(device)
     for key, (topology_key, default_ms) in _DEVICE_TIMES.items():
-        quorum[topology_key] = _milliseconds(draft, source, device_options.get(key) or Directive((key, str(default_ms)), device.line))
+        quorum[topology_key] = _duration_from_ms(draft, source, device_options.get(key) or Directive((key, str(default_ms)), device.line))
     votes = device_options.get("votes")
     for net in device.all("net"):
         net_options = values_of(net)
         if "tie_breaker" in net_options:
             quorum["tie_breaker"] = _tie_breaker(draft, source, net_options["tie_breaker"], ids)
         if "connect_timeout" in net_options:
-            quorum["connect_timeout"] = _milliseconds(draft, source, net_options["connect_timeout"])
+            quorum["connect_timeout"] = _duration_from_ms(draft, source, net_options["connect_timeout"])
         if "algorithm" in net_options and net_options["algorithm"].value in ("ffsplit", "lms"):
             quorum["algorithm"] = net_options["algorithm"].value
         elif "algorithm" in net_options:

@@ -42,10 +42,10 @@ def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     devices = [element for element in root.walk() if element.tag in ("device", "fencedevice") and element.get("name") not in manual_devices]
     if len(members) == 2 and any(element.get("two_node") == "1" for element in root.all("cman")) and not any(
             element.tag == "quorumd" for element in root.walk()) and any(element.tag == "device" for element in devices):
-        unit_delays = {element.get("name"): element.get("delay") for element in devices if element.tag == "fencedevice"}
+        definition_delays = {element.get("name"): element.get("delay") for element in devices if element.tag == "fencedevice"}
         # Only the first device of each node takes part in the fence race.
         first_devices = [next((element for element in node.walk() if element.tag == "device" and element in devices), None) for node in members]
-        delays_s = [parse_seconds(element.get("delay") or unit_delays.get(element.get("name"), "")) or 0 for element in first_devices if element is not None]
+        delays_s = [parse_seconds(element.get("delay") or definition_delays.get(element.get("name"), "")) or 0 for element in first_devices if element is not None]
         if not any((parse_seconds(element.get("delay")) or 0) > 0 for element in root.walk()):
             yield diagnostic_at(*(source.at(element.line) for element in devices if element.tag == "device"),
                      message="neither node's fence device has a delay: when the nodes lose contact, they fence each other")
@@ -61,14 +61,14 @@ def cman_supplies_apart(config: SourceConfig, _budget: float) -> Iterator[Diagno
     if config.cluster_conf is None:
         return
     source, root = config.cluster_conf
-    units = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"}
+    definitions = {element.get("name"): element for element in root.walk() if element.tag == "fencedevice"}
     for method in (element for element in root.walk() if element.tag == "method"):
         outlets: dict[tuple[str, str], list[Element]] = {}
         for device in method.all("device"):
-            if device.get("name") in units and is_pdu(units[device.get("name")].get("agent")):
+            if device.get("name") in definitions and is_pdu(definitions[device.get("name")].get("agent")):
                 outlets.setdefault((device.get("name"), device.get("port") or device.get("plug")), []).append(device)
         devices = [device for outlet_devices in outlets.values() for device in outlet_devices]
-        actions = [_fence_action(device, units[device.get("name")]) for device in sorted(devices, key=lambda device: device.line)]
+        actions = [_fence_action(device, definitions[device.get("name")]) for device in sorted(devices, key=lambda device: device.line)]
         off_count = actions.count("off")
         all_off = off_count >= len({name for name, _ in outlets}) and actions[:off_count] == ["off"] * off_count
         if len(outlets) > 1 and not all_off:
@@ -76,8 +76,8 @@ def cman_supplies_apart(config: SourceConfig, _budget: float) -> Iterator[Diagno
                      message=f"the outlets {', '.join(' '.join(outlet) for outlet in outlets)} of a node are switched one after the other: one supply is always on, so the node keeps running although it counts as fenced")
 
 
-def _fence_action(device: Element, unit: Element) -> str:
-    actions = (element.get(attribute) for element in (device, unit) for attribute in ("action", "option"))
+def _fence_action(device: Element, definition: Element) -> str:
+    actions = (element.get(attribute) for element in (device, definition) for attribute in ("action", "option"))
     return next(filter(None, actions), "reboot").lower()
 
 
@@ -103,17 +103,17 @@ def cman_wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     reported: set[tuple[str, str, str]] = set()
     for node in (element for element in root.walk() if element.tag == "clusternode"):
         for device in (device for device in node.walk() if device.tag == "device" and device.get("name") in devices):
-            unit = devices[device.get("name")]
-            address = next((value for attribute in ("ipaddr", "ip", "hostname") for element in (device, unit)
+            definition = devices[device.get("name")]
+            address = next((value for attribute in ("ipaddr", "ip", "hostname") for element in (device, definition)
                             if (value := element.get(attribute))), "")
-            plug = "" if unit.get("agent") in BMC_AGENTS else next(filter(None, map(device.get, _OUTLET_ATTRIBUTES)), "")
-            if not address or (not plug and unit.get("agent") not in BMC_AGENTS):
+            plug = "" if definition.get("agent") in BMC_AGENTS else next(filter(None, map(device.get, _OUTLET_ATTRIBUTES)), "")
+            if not address or (not plug and definition.get("agent") not in BMC_AGENTS):
                 continue
-            first_node, first, first_unit = seen.setdefault((address, plug), (node.get("name"), device, unit))
+            first_node, first, first_definition = seen.setdefault((address, plug), (node.get("name"), device, definition))
             if first_node != node.get("name") and (first_node, node.get("name"), plug) not in reported:
                 reported.add((first_node, node.get("name"), plug))
                 # Either one fence device is used twice, or two fence devices have the same address.
-                culprits = (device, first) if unit is first_unit else (unit, first_unit)
+                culprits = (device, first) if definition is first_definition else (definition, first_definition)
                 switch = f"outlet {plug} of {device.get('name')}" if plug else f"BMC ({address})"
                 yield diagnostic_at(*(source.at(element.line) for element in culprits),
                          message=f"{node.get('name')} and {first_node} are fenced by the same {switch}: fencing one of them powers off the other")
@@ -131,13 +131,13 @@ def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         for device in (device for device in node.walk() if device.tag == "device"):
             if device.get("name") not in known:
                 yield diagnostic_at(source.at(device.line), message=f"{node.get('name')}: there is no fence device {device.get('name')} (defined: {', '.join(sorted(known)) or 'none'}): this method always fails")
-            agent = next((unit.get("agent") for unit in root.walk() if unit.tag == "fencedevice"
-                          and unit.get("name") == device.get("name")), "")
+            agent = next((definition.get("agent") for definition in root.walk() if definition.tag == "fencedevice"
+                          and definition.get("name") == device.get("name")), "")
             if is_pdu(agent) and not any(device.get(attribute) for attribute in ("port", "plug", "nodename", "outlet")):
                 yield diagnostic_at(source.at(device.line), message=f"{node.get('name')}: {device.get('name')} ({agent}) has no outlet (port): this method always fails")
-    for unit in (element for element in root.walk() if element.tag == "fencedevice"):
-        if not unit.get("agent"):
-            yield diagnostic_at(source.at(unit.line), message=f"{unit.get('name')} has no agent: it cannot fence any node")
+    for definition in (element for element in root.walk() if element.tag == "fencedevice"):
+        if not definition.get("agent"):
+            yield diagnostic_at(source.at(definition.line), message=f"{definition.get('name')} has no agent: it cannot fence any node")
     linked = [element for element in nodes if any(True for _ in element.all("altname"))]
     for device in nodes if linked else ():
         if device not in linked:

@@ -13,7 +13,7 @@ from fenceline.config.lint.heartbeat.haresources import misspelled_nodes
 from fenceline.config.source.line_files import LineFile
 from fenceline.config.source.source_config import SourceConfig
 
-_BY_PAUSE = "the active node stands still for a moment, or is overloaded"
+_SHOWN_BY_PAUSE = "the active node stands still for a moment, or is overloaded"
 #: Directives of ha.cf that may differ between nodes.
 _PER_NODE_DIRECTIVES = ("ucast", "bcast", "mcast", "serial", "stonith", "stonith_host")
 _IMPLAUSIBLE_DEADTIME_S = 600.0  # a value this large was meant as milliseconds
@@ -75,7 +75,7 @@ def _first_difference(first: LineFile, other: LineFile) -> tuple[str, str]:
     return first.at(numbers[0]), other.at(numbers[1])
 
 
-@rule("deadtime", "ha.cf(5): warntime is less than deadtime", _BY_PAUSE)
+@rule("deadtime", "ha.cf(5): warntime is less than deadtime", _SHOWN_BY_PAUSE)
 def deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """deadtime is not longer than warntime, is shorter than three heartbeats, or lacks its unit."""
     locations, text = [], ""
@@ -111,7 +111,7 @@ def deadping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                  message=f"deadping {too_short[0][0][0]:g} s is not longer than two beats of {too_short[0][1][0]:g} s: Heartbeat does not start")
 
 
-@rule("deadtime-short", "ha.cf(5), deadtime: choose it from the warntime messages logged under load", _BY_PAUSE)
+@rule("deadtime-short", "ha.cf(5), deadtime: choose it from the warntime messages logged under load", _SHOWN_BY_PAUSE)
 def deadtime_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """deadtime is below one second, so a briefly overloaded node is declared dead."""
     too_short = [dead for file in config.ha_cf if (dead := _time_setting(file, "deadtime")) and dead[0] < 1]
@@ -173,7 +173,7 @@ def _fence_targets(config: SourceConfig, name: str) -> set[str] | None:
 
 
 @rule("heartbeat-deaf", "ha.cf(5): ucast names the other node's address", SHOWN_BY_LINK_LOSS)
-def heartbeat_deaf(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_heartbeat_links(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """ha.cf defines no heartbeat link, or both nodes send their unicast heartbeats to the same address."""
     for file in config.ha_cf:
         if not any(file.all(medium) for medium in ("ucast", "bcast", "mcast", "udp", "serial", "ucast6", "mcast6")):
@@ -202,7 +202,7 @@ def heartbeat_other_group(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @rule("heartbeat-toy", "the plugin's own description: for tests only", "no scenario: here it is external/ipmi")
-def heartbeat_toy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_test_only_stonith(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The STONITH plugin is meant for tests, or needs a person to confirm."""
     for file in config.ha_cf:
         for directive, plugin_index in (("stonith_host", 1), ("stonith", 0)):

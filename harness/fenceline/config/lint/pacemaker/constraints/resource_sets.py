@@ -10,7 +10,7 @@ from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("set-binds-nobody", "Pacemaker Explained, resource sets: sequential", SHOWN_BY_MOVE)
-def set_binds_nobody(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_ineffective_set(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint has a single non-sequential resource set, so it constrains nothing.
 
     Such a set only relates to other sets of the same constraint. Example: ``colocation c inf: ( a b )``.
