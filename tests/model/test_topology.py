@@ -352,7 +352,7 @@ INCONSISTENT = {
         KEEPALIVED, "services.web.group.0: keepalived moves only addresses, not a filesystem"),
     "keepalived restricted": (
         {**KEEPALIVED, "services__web__domain": {"nodes": ["rs-01"], "restricted": True}},
-        "services.web.domain.restricted: every keepalived here is a candidate for every service"),
+        "services.web.domain.restricted: is not supported, because every keepalived node can hold every service"),
     "a stranger as real server": (
         {**KEEPALIVED, GROUP + "2": {"kind": "virtual-server", "real_servers": ["moon"]}},
         "services.web.group.2.real_servers: there is no machine 'moon' with the role real-server; there are none"),

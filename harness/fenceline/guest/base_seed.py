@@ -1,4 +1,7 @@
-"""The part of the seed that every node gets, whatever its role: host name, addresses, SSH keys and the guest agent."""
+"""The part of the seed that every node gets, whatever its role: host name, addresses, SSH keys and the guest agent.
+
+A seed is the set of files and setup commands that a node receives at boot. It is unrelated to a random seed.
+"""
 
 from __future__ import annotations
 

@@ -108,7 +108,7 @@ class MachineBase:
         why = shutdown_reason(console, "sysrq" if status == RESET_STATUS else default_reason)
         self._record_power_off(why, self.context.clock.now_ns())
         if status == RESET_STATUS or why == "watchdog":  # the kernel may panic during a watchdog reset
-            with contextlib.suppress(FencelineError):  # the machine stays off, which has been reported
+            with contextlib.suppress(FencelineError):  # if the start fails, the log already shows the machine as off
                 self.start()
 
     def reset(self, why: str = "reset") -> None:
@@ -140,7 +140,7 @@ class MachineBase:
             return
         with self.lock:
             if self._watchdog_cancelled is cancelled:
-                # the machine stays off, and a waiting caller reports that
+                # If the restart fails, the machine stays off. The caller that waits for it reports the failure.
                 with contextlib.suppress(HostError, MachineError):
                     self.reset("watchdog")
 

@@ -46,7 +46,7 @@ class BootDelay:
             if self._cancelled is not cancelled:
                 return
             self._cancelled = None
-            # the machine stays off, and a waiting caller reports that
+            # If the start fails, the machine stays off. The caller that waits for it reports the failure.
             with contextlib.suppress(HostError, MachineError):
                 start()
 

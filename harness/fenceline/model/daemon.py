@@ -13,7 +13,7 @@ from typing import Any, ClassVar
 from fenceline.core.registry import Registry
 from fenceline.model.topology_view import TopologyView
 
-#: The database user, which needs no password because the fabric is closed, and the table of the append workload.
+#: The database user, which needs no password because the test networks are isolated, and the table of the append workload.
 DATABASE_USER, RECORDS_TABLE = "fenceline", "fenceline.ledger"
 
 
@@ -43,8 +43,7 @@ class DaemonKind:
     kill_command: ClassVar[str] = ""
 
     def restarts(self, agent: str) -> bool:
-        """Return whether the application is restarted in place when ``agent`` started it and nothing else restarts it.
-        """
+        """Return whether the application, if ``agent`` started it, is restarted on its node without the stack's help."""
         return False
 
     def problems(self, topology: TopologyView) -> list[str]:
@@ -52,7 +51,10 @@ class DaemonKind:
         return []
 
     def seed(self, seed: Any, name: str, service: Any) -> None:
-        """Add to ``seed`` (``fenceline.guest.seed.Seed``) what its node needs to run the service ``name``."""
+        """Add what a node needs to run the service ``name`` to ``seed``: its setup files and commands.
+
+        ``seed`` is a ``fenceline.guest.seed.Seed``.
+        """
 
     def seed_helper(self, topology: TopologyView, node: str, seed: Any) -> None:
         """Add to ``seed`` what the services need on ``node``, which is a real server or a client and not a member."""

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 #: corosync's defaults: TOKEN_RETRANSMITS_BEFORE_LOSS_CONST, KNET_PONG_COUNT.
 RETRANSMITS, PONG_COUNT = 4, 2
-#: Seconds of the token timeout that are reserved for the token's holder waiting for a host CPU. Retransmissions must
+#: Seconds of the token timeout that are reserved in case the token's holder waits for a host CPU. Retransmissions must
 #: fit into the rest.
 HOST_MARGIN_S = 0.3
 

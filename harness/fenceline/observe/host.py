@@ -1,7 +1,7 @@
 """Observe host overload: how long runnable machines waited for a CPU of the host.
 
 A failover budget assumes that the machines get to run. On an overloaded host even a healthy node is late. The kernel
-counts this time for every task, in field 2 of /proc/PID/schedstat (see the kernel's
+counts the waiting time for every task, in field 2 of /proc/PID/schedstat (see the kernel's
 Documentation/scheduler/sched-stats.rst).
 """
 
@@ -24,8 +24,8 @@ Tasks = Callable[[], dict[str, Iterable[int]]]
 class HostObserver:
     """Samples the machines' CPU wait times once per second, in its own thread, and records ``host.waited`` events.
 
-    ``tasks`` returns the pids of each machine, by name. Without schedstats in the kernel nothing is recorded, so host
-    load earns no exemption.
+    ``tasks`` returns the pids of each machine, by name. Without schedstats in the kernel nothing is recorded, so the
+    judge cannot attribute a late failover to host load.
     """
 
     def __init__(self, tasks: Tasks, log: EventLog) -> None:

@@ -27,6 +27,8 @@ class Comparison:
     """The comparison of one scenario in two sets of runs.
 
     Attributes:
+        delta: Cliff's delta, from -1 to 1. It is positive if the second set is slower.
+        p_slower: The p-value of the rank test for "the second set is slower".
         answer: "slower", "faster", "same" or "too few".
         changed: The packages whose versions differ.
         left_out: For each set, the number of runs that were ignored because they had older versions.

@@ -27,7 +27,7 @@ FAMILY = ("Network service", "from outside, in the fabric", "the foreign host is
 #: A locally administered address that the harness never gives to a machine.
 FOREIGN_MAC = "02:fe:0b:ad:ca:fe"
 _ANNOUNCE_INTERVAL_S = 1.0  # time between two gratuitous ARPs of the foreign host
-_RECEIVE_TIMEOUT_S = 0.1  # time that it waits for an ARP request in each iteration
+_RECEIVE_TIMEOUT_S = 0.1  # time that the foreign host waits for an ARP request in each iteration
 _GARP_WINDOW_S = 2.5  # time for counting gratuitous ARPs; an owner sends three, one second apart
 _ARP_REFRESH_S = 2.0  # time after which a client's host sends a new ARP request (see machines/network/fabric.py)
 

@@ -312,7 +312,7 @@ class LibvirtMachine(MachineBase):
                 return
             why = shutdown_reason(boot.console, "sysrq")
             self._record_power_off(why, self._cut_power())
-            with contextlib.suppress(HostError, MachineError):  # the machine stays off, which has been reported
+            with contextlib.suppress(HostError, MachineError):  # if the start fails, the log already shows the machine as off
                 self.start()
 
     def close(self) -> None:

@@ -117,7 +117,7 @@ class VirtualMachine(MachineBase):
     def _reset_hung(self, boot: int) -> None:
         with self.lock:
             if boot == self._boots and self._has_power():
-                with contextlib.suppress(FencelineError):  # the machine stays off, which has been reported
+                with contextlib.suppress(FencelineError):  # if the start fails, the log already shows the machine as off
                     self.reset("watchdog")
 
     def _on_kernel_exit(self, boot: int) -> None:

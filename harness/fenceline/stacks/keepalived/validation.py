@@ -28,7 +28,7 @@ def problems(topology: Topology) -> list[str]:
         messages += [f"services.{name}.group.{index}: keepalived moves only addresses, not a {resource.kind}"
                   for index, resource in enumerate(service.group) if resource.kind == "filesystem"]
         if service.domain.restricted and len(service.domain.nodes) < len(topology.cluster_nodes):
-            messages.append(f"services.{name}.domain.restricted: every keepalived here is a candidate for every service")
+            messages.append(f"services.{name}.domain.restricted: is not supported, because every keepalived node can hold every service")
     return messages
 
 

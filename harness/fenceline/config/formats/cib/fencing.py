@@ -6,7 +6,7 @@ import re
 
 from fenceline.config.formats.xml_tree import Element
 
-#: Agents that use IPMI, as the topology's does.
+#: Agents that use IPMI, as Fenceline's own fence devices do.
 IPMI_AGENTS = ("fence_ipmilan", "external/ipmi", "fence_idrac", "fence_ilo3", "fence_ilo4", "fence_ilo5", "fence_imm")
 #: Agents that report a node as off without switching it off.
 DUMMY_AGENTS = ("null", "fence_dummy", "external/nothing")

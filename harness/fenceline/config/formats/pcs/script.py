@@ -150,7 +150,7 @@ class _PcsHandler:
         """Handle one call of pcs."""
         self.state.line = line
         words = _without_options(words)[1:]
-        if words[:1] == ["?"]:
+        if words[:1] == ["?"]:  # the interpreter's form of `pcs ... | grep NAME`
             return self._exists(words[1])
         words = self._name_unknown_variables([_fill_credential(word) for word in words])
         needs_all_arguments = words[1:2] not in (["create"], ["update"], ["set"], ["setup"]) or words[0] not in _WITH_PAIRS

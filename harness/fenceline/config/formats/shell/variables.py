@@ -46,7 +46,7 @@ def is_known(text: str) -> bool:
 
 
 class Status(Enum):
-    """The exit status of a command: success, failure, assumed success, or unknown."""
+    """The exit status of a command. ``ASSUMED_SUCCESS`` is for a command that was not evaluated but normally succeeds."""
 
     SUCCESS, FAILURE, ASSUMED_SUCCESS, UNKNOWN = range(4)
 

@@ -201,7 +201,7 @@ def heartbeat_other_group(config: SourceConfig, _budget: float) -> Iterator[Diag
                  message=f"mcast is {' '.join(unmatched[1][1])} here but {' '.join(unmatched[0][1])} on the other node: the nodes cannot hear each other on this link")
 
 
-@rule("heartbeat-toy", "the plugin's own description: for tests only", "no scenario: here it is external/ipmi")
+@rule("heartbeat-toy", "the plugin's own description: for tests only", "no scenario: the test cluster uses external/ipmi")
 def check_test_only_stonith(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The STONITH plugin is meant for tests, or needs a person to confirm."""
     for file in config.ha_cf:

@@ -80,7 +80,7 @@ def monitor_gives_up(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     for resource in config.cib.resources:
         for op in resource.ops("monitor"):
             if op.has_explicit_timeout and 0 < op.timeout <= _MIN_MONITOR_TIMEOUT_S and (resource.kind == "systemd" or not minimum_timeout_s(
-                    config, resource, "monitor")):  # short-timeout checks agents that advise a timeout
+                    config, resource, "monitor")):  # the rule short-timeout checks agents that advise a timeout
                 yield diagnostic_at(op.location, message=f"{resource.id}: the monitor timeout is {op.timeout:g} s: on a briefly busy node, a healthy service counts as failed")
 
 
