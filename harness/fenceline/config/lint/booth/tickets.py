@@ -53,7 +53,7 @@ def ticket_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("ticket-of-a-part", "Pacemaker Explained, rsc_ticket: rsc; groups", _BY_TICKET_MOVE)
-def ticket_of_a_part(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_partial_ticket_coverage(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ticket constraint covers only a later member of a group, so the earlier members run at both sites."""
     cib = config.cib
     ticketed = {name for constraint in cib.constraints("rsc_ticket") for name in cib.location_targets(constraint)}
@@ -145,7 +145,7 @@ def booth_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("booth-by-its-ticket", "boothd(8): the booth resource needs no ticket and uses the site's address", _BY_TICKET_MOVE)
-def booth_by_its_ticket(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The booth resource depends on its own ticket, or does not match booth.conf."""
     cib = config.cib
     booths = {resource.top_level_id for resource in cib.resources if resource.type == "booth-site"}

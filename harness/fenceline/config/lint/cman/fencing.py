@@ -56,7 +56,7 @@ def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 @rule("cman-supplies-apart", "Red Hat, Cluster Administration (RHEL 6), dual power supplies: all outlets off, then all "
       "on", SHOWN_BY_NOTHING)
-def cman_supplies_apart(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_redundant_power_supplies(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The redundant power supplies of a node are switched one after the other, so the node never loses power."""
     if config.cluster_conf is None:
         return

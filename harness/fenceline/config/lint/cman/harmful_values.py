@@ -19,7 +19,7 @@ _CMAN_ATTRIBUTES = {
 
 
 @rule("cman-value-voids", "the fencing agent's manual: action; cluster.conf(5): totem; ip.sh: monitor_link", SHOWN_BY_POWER_LOSS)
-def cman_value_voids(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_cman_harmful_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An attribute in cluster.conf has a value that defeats fencing or failure detection."""
     if config.cluster_conf is None:
         return

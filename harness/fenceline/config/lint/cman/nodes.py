@@ -12,7 +12,7 @@ _MAX_NAME_LENGTH = 15  # of a cluster name
 
 
 @rule("cman-refuses", "cluster.conf(5): name, nodeid", SHOWN_BY_NOTHING)
-def cman_refuses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_cman_node_list(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """cman rejects cluster.conf: a node name or nodeid is duplicated or missing, or the cluster name is too long."""
     if config.cluster_conf is None:
         return

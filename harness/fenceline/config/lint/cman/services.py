@@ -46,7 +46,7 @@ def cman_unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diag
 
 
 @rule("cman-left-down", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, autostart", SHOWN_BY_KILL)
-def cman_left_down(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_cman_service_recovery(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An rgmanager service is not recovered after a failure, or is not started with the cluster."""
     if config.cluster_conf is None:
         return
@@ -61,7 +61,7 @@ def cman_left_down(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
 
 @rule("cman-listens-elsewhere", "Red Hat, Cluster Administration (RHEL 6), HA resource parameters: listen_address",
       SHOWN_BY_POWER_LOSS)
-def cman_listens_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_cman_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An rgmanager resource listens on an address that does not belong to its service."""
     if config.cluster_conf is None:
         return

@@ -26,7 +26,7 @@ def _value(link: Directive, name: str) -> str:
 
 
 @rule("multicast-heard-by-none", "corosync.conf(5), interface: mcastaddr, ttl", SHOWN_BY_PARTITION)
-def multicast_heard_by_none(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_multicast_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The multicast address is not a multicast group, or the TTL keeps messages on the node."""
     if config.corosync is None:
         return
@@ -55,7 +55,7 @@ def multicast_in_a_cloud(config: CibConfig, _budget: float) -> Iterator[Diagnost
 
 
 @rule("rings-as-one", "corosync.conf(5), interface: bindnetaddr, mcastaddr, mcastport; rrp_mode", SHOWN_BY_LINK_LOSS)
-def rings_as_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_independent_rings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two rings share a network or a multicast group, or rrp_mode is missing."""
     corosync, links = config.corosync, _links(config)
     if corosync is None or nodes_of(corosync):  # other rules check the addresses of a nodelist
@@ -75,7 +75,7 @@ def rings_as_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("votes-of-nobody", "votequorum(5): expected_votes, or a nodelist", SHOWN_BY_POWER_LOSS)
-def votes_of_nobody(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_missing_vote_count(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """corosync.conf has neither a nodelist nor expected_votes."""
     corosync = config.corosync
     if corosync and _links(config) and not nodes_of(corosync) and not corosync.last("quorum", "expected_votes"):

@@ -30,7 +30,7 @@ def _devices(config: SourceConfig) -> Iterator[Directive]:
 
 
 @rule("quorum-device-refuses", f"{_MANUAL}: model, host, tls", SHOWN_BY_PARTITION)
-def quorum_device_refuses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_quorum_device_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """corosync-qdevice rejects its configuration, so its vote is missing."""
     corosync = config.corosync
     if corosync is None:
@@ -63,7 +63,7 @@ def quorum_device_uneven(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @rule("heuristics-say-nothing", f"{_MANUAL}, quorum.device.heuristics: mode, exec_NAME, timeout", SHOWN_BY_PARTITION)
-def heuristics_say_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_ineffective_heuristics(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The heuristics of the quorum device never run, always give the same result, or have an invalid timeout."""
     corosync = config.corosync
     if corosync is None:

@@ -11,7 +11,7 @@ from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("listener-of-another", "ocf_heartbeat_oralsnr(7): sid, home, listener; Oracle Net: listener.ora", SHOWN_BY_POWER_LOSS)
-def listener_of_another(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_oracle_listener(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The Oracle listener's SID, home or name does not match the database or listener.ora."""
     cib = config.cib
     databases = [resource for resource in cib.resources if resource.type == "oracle"]

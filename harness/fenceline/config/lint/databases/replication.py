@@ -22,7 +22,7 @@ _SINGLE_PRIMARY = ("pgsql", "pgsqlms", "mysql", "mariadb", "redis", "db2", "SAPH
 
 
 @cib_rule("replicas-not-told", "the agent's metadata: notify=true, node_list", SHOWN_BY_POWER_LOSS)
-def replicas_not_told(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_promotable_database_settings(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A promotable database lacks notify=true, a replication mode, or a correct node_list."""
     cib = config.cib
     for resource in cib.resources:
@@ -55,7 +55,7 @@ def promoted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("galera-not-whole", "ocf_heartbeat_galera(7): wsrep_cluster_address; all instances are promoted", SHOWN_BY_POWER_LOSS)
-def galera_not_whole(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_galera_membership(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Galera is not promoted on enough nodes, or wsrep_cluster_address does not list the cluster's nodes."""
     cib = config.cib
     for resource in cib.resources:
@@ -79,7 +79,7 @@ def galera_not_whole(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("galera-of-two", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", SHOWN_BY_POWER_LOSS)
-def galera_of_two(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_two_node_galera(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A two-node Galera cluster has no arbitrator, so the surviving node has no majority."""
     has_tie_breaker = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", file.source.text) for file in config.files)
     for resource in config.cib.resources if len(config.members) == 2 and not has_tie_breaker else ():
@@ -100,7 +100,7 @@ def _primary_conninfo(line: str) -> dict[str, str]:
 
 
 @cib_rule("replica-follows-nobody", "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF", SHOWN_BY_POWER_LOSS)
-def replica_follows_nobody(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_replication_source(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A PostgreSQL replica follows a fixed address or the wrong port, or replication is disabled."""
     databases, vips = promotable_postgresql(config), address_resources(config.cib)
     fixed_addresses = node_addresses(config)
@@ -122,7 +122,7 @@ def replica_follows_nobody(config: CibConfig, _budget: float) -> Iterator[Diagno
 
 
 @cib_rule("replica-called-otherwise", "PAF, Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
-def replica_called_otherwise(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_replica_application_name(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A replica's application_name is not its node name, so PAF cannot give it a promotion score."""
     if not any(resource.type == "pgsqlms" for resource in promotable_postgresql(config)):
         return
@@ -142,7 +142,7 @@ def replica_called_otherwise(config: CibConfig, _budget: float) -> Iterator[Diag
 
 
 @cib_rule("replica-allows-less", "PostgreSQL, Hot Standby, Administrator's Overview", SHOWN_BY_POWER_LOSS)
-def replica_allows_less(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_replica_limits(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A PostgreSQL limit such as max_connections differs between nodes, so one node cannot start as a replica."""
     seen: dict[str, dict[int, str]] = {}
     for source, number, line in numbered_lines(file for file in config.service_files if file.node and promotable_postgresql(config)):
@@ -157,7 +157,7 @@ def replica_allows_less(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @rule("galera-not-one", "MariaDB, Galera Cluster: wsrep_cluster_name", SHOWN_BY_REAL_SERVER_LOSS)
-def galera_not_one(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_galera_cluster_name(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The nodes have different values of wsrep_cluster_name."""
     cluster_names = {match[1]: source.at(number) for source, number, line in numbered_lines(config.service_files)
             if (match := re.match(r"""\s*wsrep[-_]cluster[-_]name\s*=\s*["']?([^"'\s#]+)""", line))}
@@ -191,7 +191,7 @@ def _has_shared_datadir(config: SourceConfig) -> bool:
 
 
 @rule("replicas-alike", "MySQL, Replication: server_id, auto_increment_offset", SHOWN_BY_POWER_LOSS)
-def replicas_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_mysql_replica_identity(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two replicating MySQL servers have the same server_id or auto_increment_offset, or one lacks log_bin."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
     if _has_shared_datadir(config):
@@ -232,7 +232,7 @@ def _mysql_settings(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]
 
 
 @rule("replicas-number-alike", "MySQL, Replication: auto_increment_increment, auto_increment_offset", SHOWN_BY_POWER_LOSS)
-def replicas_number_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_auto_increment_collision(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several MySQL servers accept writes and generate the same auto-increment values."""
     servers = _mysql_settings(config)
     keys = {key for settings in servers.values() for key in settings}

@@ -23,7 +23,7 @@ def _check_paths(section: Section) -> list[tuple[str, str]]:
 
 
 @rule("proxy-check-of-no-http", "HAProxy, Configuration Manual: option httpchk; server, port", SHOWN_BY_REAL_SERVER_LOSS)
-def proxy_check_of_no_http(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_http_check_on_database_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """HAProxy sends an HTTP check to a database port, so it marks all servers as down."""
     for section in (section for file in sections(config) for section in file):
         server_defaults = {token for _, arguments in section.inherits("default-server") for token in arguments}

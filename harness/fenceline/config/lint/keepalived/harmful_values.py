@@ -29,7 +29,7 @@ def not_announced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 @rule("director-value-voids", "keepalived.conf(5): interface, accept, advert_int, script, enable_script_security",
       SHOWN_BY_POWER_LOSS)
-def director_value_voids(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_keepalived_harmful_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A keepalived setting stops adverts or client traffic, slows the failover, or runs a script from /tmp."""
     for file in config.keepalived:
         for block in file.root.all("vrrp_instance"):

@@ -10,7 +10,7 @@ from fenceline.config.source.source_config import SourceConfig
 
 
 @rule("nopreempt-of-the-lower", "keepalived.conf(5): nopreempt belongs on the node with the higher priority", SHOWN_BY_REJOIN)
-def nopreempt_of_the_lower(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_ineffective_nopreempt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """nopreempt is set only on directors of lower priority, where it has no effect."""
     for name, copies in instances(config).items():
         highest = max(copies, key=lambda instance: instance.priority)

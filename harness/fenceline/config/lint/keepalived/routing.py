@@ -19,7 +19,7 @@ _ROUTER_MARKER = re.compile(r"^\s*(?:Sync\s*\{|.*\b(?:MASQUERADE|SNAT|masquerade
 
 
 @rule("router-forwards-nothing", "ip(7): ip_forward", SHOWN_BY_POWER_LOSS)
-def router_forwards_nothing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_ip_forwarding(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """IP forwarding is off on a router."""
     if config.keepalived and any(_ROUTER_MARKER.search(file.source.text) for file in config.service_files):
         for source, number, line in numbered_lines(config.service_files):
@@ -28,7 +28,7 @@ def router_forwards_nothing(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 @rule("connections-not-copied", "conntrackd.conf(5), UDP: IPv4_address, IPv4_Destination_Address", SHOWN_BY_POWER_LOSS)
-def connections_not_copied(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_conntrackd_peer(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """conntrackd sends its connection table to its own address, or to an address that is not the peer's."""
     all_settings: list[dict[str, tuple[str, str]]] = []
     for file in config.service_files:
@@ -49,7 +49,7 @@ def connections_not_copied(config: SourceConfig, _budget: float) -> Iterator[Dia
 
 
 @rule("route-leads-nowhere", "keepalived.conf(5): virtual_routes; ip-route(8): via", SHOWN_BY_POWER_LOSS)
-def route_leads_nowhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_virtual_route_gateway(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The gateway of a virtual route is a VIP of the cluster, or is outside the director's networks."""
     vips = floating_addresses(config)
     for file in config.keepalived:
@@ -90,7 +90,7 @@ def _destination(route: Directive) -> str:
 
 
 @rule("answers-go-past", "LVS-HOWTO, LVS-NAT: the real servers' default gateway is the director", SHOWN_BY_POWER_LOSS)
-def answers_go_past(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_nat_default_gateway(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server behind LVS-NAT does not use the VIP as its default gateway."""
     real_addresses = {real.words[1] for keepalived_conf in config.keepalived for server in keepalived_conf.root.all("virtual_server")
              if (kind := server.last("lb_kind", "lvs_method")) and kind.value.upper() == "NAT"

@@ -38,7 +38,7 @@ def _are_swapped(commands: dict[str, Directive]) -> bool:
 
 
 @rule("roles-exchanged", "keepalived.conf(5): notify_master, notify_backup", SHOWN_BY_POWER_LOSS)
-def roles_exchanged(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_swapped_notify_scripts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The notify_master and notify_backup commands are swapped."""
     for file in config.keepalived:
         for block in file.root.all("vrrp_instance", "vrrp_sync_group"):

@@ -37,7 +37,7 @@ def pool_never_up(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("asked-by-tcp", "keepalived.conf(5), virtual_server: protocol", SHOWN_BY_POWER_LOSS)
-def asked_by_tcp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_virtual_server_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server for HTTP or SMTP uses UDP.
 
     UDP is accepted if the same port is also served over TCP, as it is for HTTP/3.
@@ -53,7 +53,7 @@ def asked_by_tcp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("server-left-out", "keepalived.conf(5), real_server: weight", SHOWN_BY_REAL_SERVER_LOSS)
-def server_left_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_zero_weight(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server has weight 0 and gets no clients."""
     for file, server in _virtual_servers(config):
         reals = list(server.all("real_server"))
@@ -63,7 +63,7 @@ def server_left_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @rule("checked-elsewhere", "keepalived.conf(5), real_server: connect_port", SHOWN_BY_REAL_SERVER_LOSS)
-def checked_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One real server is checked on a different port than all the others."""
     for file, server in _virtual_servers(config):
         check_ports = {id(real): (port.value if (port := next((connect_port for check in real.body or () if (
@@ -77,7 +77,7 @@ def checked_elsewhere(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @rule("checks-another", "keepalived.conf(5), MISC_CHECK: misc_path; connect_ip", SHOWN_BY_REAL_SERVER_LOSS)
-def checks_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_health_check_target(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The health check of a real server tests a different real server."""
     for file, server in _virtual_servers(config):
         reals = {real.words[1] for real in server.all("real_server") if len(real.words) > 1}
@@ -90,7 +90,7 @@ def checks_another(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @rule("group-of-servers-unknown", "keepalived.conf(5), virtual_server_group", SHOWN_BY_POWER_LOSS)
-def group_of_servers_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_unknown_virtual_server_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server names a virtual_server_group that does not exist."""
     known = {group.value for file in config.keepalived for group in file.root.all("virtual_server_group")}
     for file, server in _virtual_servers(config):

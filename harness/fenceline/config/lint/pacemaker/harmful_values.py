@@ -41,7 +41,7 @@ _MIN_MONITOR_TIMEOUT_S = 1.0  # a busy node takes longer to start a process
 
 
 @cib_rule("value-voids", "Pacemaker Explained, cluster options; the agent's metadata", SHOWN_BY_POWER_LOSS)
-def value_voids(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_harmful_values(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A cluster property, parameter, meta attribute or timeout has a value that defeats recovery."""
     for name, (harmful, consequence) in _PROPERTIES.items():
         setting = config.option(name)
@@ -66,7 +66,7 @@ def value_voids(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("shutdown-cut-short", "Pacemaker Explained, cluster options: shutdown-escalation", SHOWN_BY_MOVE)
-def shutdown_cut_short(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_shutdown_escalation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """shutdown-escalation is shorter than a stop timeout, so Pacemaker may exit while a resource still runs."""
     setting = config.option("shutdown-escalation")
     slowest = max(((op.timeout, resource.id) for resource in config.cib.resources for op in resource.ops("stop")), default=(0.0, ""))
@@ -75,7 +75,7 @@ def shutdown_cut_short(config: CibConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @cib_rule("monitor-gives-up", "Pacemaker Explained, resource operations: timeout", SHOWN_BY_KILL)
-def monitor_gives_up(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_short_monitor_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A monitor's timeout is one second or less, so it fails on a briefly busy node."""
     for resource in config.cib.resources:
         for op in resource.ops("monitor"):
@@ -85,7 +85,7 @@ def monitor_gives_up(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("route-by-itself", "ocf_heartbeat_Route(7): gateway", SHOWN_BY_POWER_LOSS)
-def route_by_itself(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_route_gateway(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The gateway of a Route resource is an address of the cluster itself."""
     cluster_addresses = node_addresses(config) | floating_addresses(config)
     for resource in config.cib.resources:
@@ -94,7 +94,7 @@ def route_by_itself(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("migration-void", "Pacemaker Explained, migrating resources: a migratable resource may depend only on clones", SHOWN_BY_MOVE)
-def migration_void(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_live_migration_storage(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual machine allows live migration, but its storage is active on only one node at a time."""
     for resource in config.cib.resources:
         if resource.type not in GUEST_AGENTS or not is_true(resource.meta, "allow-migrate", False):

@@ -117,7 +117,7 @@ def misspelled_options(config: CibConfig) -> dict[str, str]:
 
 @cib_rule("word-unknown", "Pacemaker Explained: cluster options, meta attributes; the agent's metadata",
           "no scenario: what is misspelt is ignored")
-def word_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_misspelled_options(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An option or its value is misspelled, or the option is in the wrong section, so the default applies."""
     for owner, settings, known in _option_sets(config.cib):
         prefix = f"{owner}: " if owner else ""

@@ -76,7 +76,7 @@ def samba_not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagno
 
 
 @rule("samba-shut-in", "smb.conf(5): interfaces, bind interfaces only", SHOWN_BY_POWER_LOSS)
-def samba_shut_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_samba_interfaces(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Samba binds only to interfaces that do not include the VIP."""
     vips = floating_addresses(config)
     for smb_conf in _smb_confs(config) if vips else ():

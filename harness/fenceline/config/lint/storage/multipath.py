@@ -42,7 +42,7 @@ def paths_queue_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagn
 
 
 @rule("disk-of-two-names", "multipath.conf(5): multipaths, wwid, alias", SHOWN_BY_POWER_LOSS)
-def disk_of_two_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_duplicate_multipath_entry(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two multipath entries have the same wwid or the same alias."""
     for file in _multipath_files(config):
         seen: dict[tuple[str, str], str] = {}
@@ -54,7 +54,7 @@ def disk_of_two_names(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 
 
 @rule("disk-left-out", "multipath.conf(5): blacklist, blacklist_exceptions", _BY_STORAGE_LOSS)
-def disk_left_out(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_blacklisted_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A disk that has a multipath entry is on the blacklist."""
     for file in _multipath_files(config):
         disks_by_wwid = {entry.value: disk for disk in _disk_sections(file) for entry in disk.all("wwid")}
@@ -94,7 +94,7 @@ def alias_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("alias-on-some-only", "multipath.conf(5): alias, the same on all nodes", SHOWN_BY_POWER_LOSS)
-def alias_on_some_only(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_alias_on_all_nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The alias by which a disk is mounted is defined on only some nodes."""
     files = [file for file in _multipath_files(config) if file.node]
     aliases_by_file = [{alias.value: alias for disk in _disk_sections(file) for alias in disk.all("alias")} for file in files]

@@ -59,7 +59,7 @@ def volume_group_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnost
 
 
 @rule("clvmd-locks-alone", "Red Hat, LVM Administration (RHEL 6), clvmd: locking_type", SHOWN_BY_POWER_LOSS)
-def clvmd_locks_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_lvm_locking_type(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """All nodes use a shared volume group, but LVM uses local locking instead of clvmd."""
     if config.cluster_conf is None:
         return
@@ -86,7 +86,7 @@ def array_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 @rule("gfs2-made-otherwise", "mkfs.gfs2(8): -t CLUSTER:NAME, -j JOURNALS; mkfs.ocfs2(8): --cluster-name, -N SLOTS",
       SHOWN_BY_POWER_LOSS)
-def gfs2_made_otherwise(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_cluster_filesystem_creation(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A GFS2 or OCFS2 file system is created for another cluster name, or with fewer journals than nodes."""
     cluster_name = config.corosync.last("totem", "cluster_name") if config.corosync else None
     for source, number, line in numbered_lines(config.files):

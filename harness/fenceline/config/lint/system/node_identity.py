@@ -25,7 +25,7 @@ _UNIQUE_SETTINGS = (
 
 
 @rule("nodes-alike", "iscsid(8): InitiatorName; fence_mpath(8); lvmsystemid(7)", _BY_START)
-def nodes_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_duplicate_node_identity(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two nodes have the same initiator name, reservation key, LVM system ID or Galera address.
 
     This usually happens when one node is cloned from another.
@@ -41,7 +41,7 @@ def nodes_alike(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
 
 @rule("name-of-another-address", "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike",
       _BY_START)
-def name_of_another_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_hosts_file(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """/etc/hosts maps a node name to the loopback address or to the address of another node."""
     node_names = {name for name in node_addresses(config) if re.search("[A-Za-z]", name) and ":" not in name}
     if config.cluster_conf is not None:

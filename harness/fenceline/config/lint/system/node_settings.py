@@ -83,7 +83,7 @@ _HARMFUL_SETTINGS = (
 
 
 @rule("node-file-wrong", "logind.conf(5), dlm.conf(5), iscsid.conf, global.ini, sbd(8)", SHOWN_BY_POWER_LOSS)
-def node_file_wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_node_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A setting on the nodes keeps fencing, storage or a database from working as the cluster expects."""
     for source, number, line in numbered_lines(config.files):
         for pattern, applies, consequence in _HARMFUL_SETTINGS:

@@ -52,7 +52,7 @@ def port_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("nobody-let-in", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", SHOWN_BY_MOVE)
-def nobody_let_in(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_unusable_listener(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A port range is empty, or vsftpd is configured for an inetd that does not exist."""
     for file in config.service_files:
         settings = read_ini(file).options

@@ -49,7 +49,7 @@ def proxied_to_one_node(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule("proxied-to-nobody", "nginx: proxy_pass; Apache HTTP Server: ProxyPass", SHOWN_BY_KILL)
-def proxied_to_nobody(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_proxy_backend_port(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A proxy points to a local port on which its backend does not listen."""
     proxied_ports: dict[int, str] = {}
     listening: dict[int, tuple[str, str]] = {}
@@ -78,7 +78,7 @@ def proxied_to_nobody(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @rule("proxied-to-unknown", "nginx: upstream, proxy_pass: host not found in upstream", SHOWN_BY_POWER_LOSS)
-def proxied_to_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_misspelled_upstream(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An nginx proxy_pass directive misspells the name of an upstream, so nginx does not start."""
     upstreams = {match[1] for _, _, line in numbered_lines(config.service_files) if (match := re.match(r"\s*upstream\s+([\w.-]+)", line))}
     for source, number, line in numbered_lines(config.service_files if upstreams else ()):

@@ -24,7 +24,7 @@ def _unit_dependencies(config: CibConfig) -> set[tuple[str, str]]:
 
 
 @cib_rule("apart-from-its-disk", "Pacemaker Explained, colocation: a negative score keeps apart", SHOWN_BY_TAKEOVER)
-def apart_from_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_negative_storage_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A negative colocation keeps a resource away from the storage that it needs."""
     cib = config.cib
     needed = _unit_dependencies(config)
@@ -37,7 +37,7 @@ def apart_from_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule("colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
-def colocation_other_way(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_reversed_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The promoted role is colocated with its service instead of the reverse, so stale data may be promoted."""
     cib = config.cib
     pairs = {pair for colocation in cib.constraints("rsc_colocation") for pair in cib.dependencies(colocation)}
@@ -51,7 +51,7 @@ def colocation_other_way(config: CibConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("clone-follows-one", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
-def clone_follows_one(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_clone_colocated_with_primitive(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A clone is colocated with a single resource, so only one instance of the clone runs."""
     cib = config.cib
     for colocation in cib.constraints("rsc_colocation"):
@@ -63,7 +63,7 @@ def clone_follows_one(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @cib_rule("order-one-way", "Pacemaker Explained, order: symmetrical", SHOWN_BY_MOVE)
-def order_one_way(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_asymmetrical_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An order after storage is not symmetrical, so the storage may stop before the resources that use it."""
     cib = config.cib
     orders = cib.constraints("rsc_order")
@@ -80,7 +80,7 @@ def order_one_way(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("order-of-no-action", "Pacemaker Explained, order: then-action is first-action by default", SHOWN_BY_TAKEOVER)
-def order_of_no_action(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_missing_then_action(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An order after a promotion has no then-action, so it does not delay the start of the dependent resource.
 
     In ``order o ms:promote fs`` the then-action defaults to promote, and ``fs`` is never promoted.

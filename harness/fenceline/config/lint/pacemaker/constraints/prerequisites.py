@@ -184,7 +184,7 @@ def misspelled_groups(cib: Cib) -> dict[str, str]:
 
 
 @cib_rule("group-torn", "Pacemaker Explained, groups; pcs(8), resource create --group", SHOWN_BY_TAKEOVER)
-def group_torn(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_misspelled_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A typo in a group name separates a resource from the rest of its group."""
     cib = config.cib
     for name, intended in misspelled_groups(cib).items():
@@ -193,7 +193,7 @@ def group_torn(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("disk-not-bound", _CONSTRAINTS_REFERENCE, SHOWN_BY_TAKEOVER)
-def disk_not_bound(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource has no constraint on the storage that it needs, or the order is reversed.
 
     Other rules report an order without a colocation, and a colocation without an order.

@@ -63,7 +63,7 @@ def agent_and_file_differ(config: CibConfig, _budget: float) -> Iterator[Diagnos
 
 
 @cib_rule("config-of-another", "the agent's metadata: the daemon's configuration file", SHOWN_BY_POWER_LOSS)
-def config_of_another(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_config_file_parameter(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent's configuration file parameter does not name the file that exists on the nodes."""
     references = [(resource, parameter) for resource in config.cib.resources for parameter in _CONFIG_PARAMETERS
             if resource.kind == "ocf" and resource.type != "VirtualDomain" and resource.value(parameter).startswith("/")]
@@ -192,7 +192,7 @@ def _monitored_urls(resource: Primitive) -> Iterator[tuple[str, str, int, str]]:
 
 
 @cib_rule("page-not-there", "ocf_heartbeat_apache(7), nginx, tomcat: statusurl, port", SHOWN_BY_KILL)
-def page_not_there(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The monitor requests a URL that the web server does not serve to it, so a healthy server counts as failed."""
     for resource in config.cib.resources:
         if resource.type not in _WEB_SERVERS or resource.kind != "ocf":
@@ -223,7 +223,7 @@ def page_not_there(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @rule("host-without-port", "Apache HTTP Server, mod_core: Listen, VirtualHost", SHOWN_BY_MOVE)
-def host_without_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_virtual_host_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An Apache virtual host uses a port on which the server does not listen."""
     server = _read_apache(config)
     for port, location in server.virtual_hosts if server.has_main_file and server.ports else ():

@@ -21,7 +21,7 @@ _ERROR_IF_NOT_RUNNING = re.compile(rf"(?:OCF_NOT_RUNNING|-eq\s+7)\b.*(?:&&|;\s*t
 
 
 @cib_rule("agent-told-otherwise", "the agent's own metadata: its parameters", SHOWN_BY_POWER_LOSS)
-def agent_told_otherwise(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_custom_agent_parameters(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource sets a parameter that its custom agent does not know, or omits a required one."""
     for script in custom_agents(config):
         for resource in (resource for resource in config.cib.resources if script.runs(resource)):
@@ -37,7 +37,7 @@ def agent_told_otherwise(config: CibConfig, _budget: float) -> Iterator[Diagnost
 
 
 @cib_rule("agent-answers-wrong", _OCF_REFERENCE, SHOWN_BY_REJOIN)
-def agent_answers_wrong(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_custom_agent_exit_codes(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A custom agent returns an error from monitor or stop when the service is merely stopped."""
     for script in custom_agents(config):
         users = [resource.id for resource in config.cib.resources if script.runs(resource)]
@@ -55,7 +55,7 @@ def agent_answers_wrong(config: CibConfig, _budget: float) -> Iterator[Diagnosti
 
 
 @cib_rule("unit-not-there", "systemd.timer(5): Unit; Pacemaker Explained, systemd resources", SHOWN_BY_POWER_LOSS)
-def unit_not_there(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_misspelled_unit(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource or timer misspells the name of a systemd unit whose file is in the input."""
     files = {file.basename: file for file in config.service_files
              if re.search(r"^\[(Service|Timer|Unit)\]", file.source.text, re.MULTILINE)}
@@ -77,7 +77,7 @@ def unit_not_there(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("agent-not-there", "Pacemaker Explained, resource classes: ocf:PROVIDER:TYPE is a file", SHOWN_BY_POWER_LOSS)
-def agent_not_there(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_misspelled_agent(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource misspells the name of a custom agent that is in the input."""
     cib = config.cib
     agents = {f"{script.provider}:{script.type}": script for script in custom_agents(config) if script.provider}

@@ -70,7 +70,7 @@ def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, s
 
 @cib_rule("not-on-its-disk", "the agent's metadata; the database's manual: data must be on the disk that moves",
           SHOWN_BY_POWER_LOSS)
-def not_on_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_data_on_local_disk(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A data directory is on the node's local disk, not on the shared file system of its service."""
     for resource, key, directory, location in data_directories(config):
         mounts = _colocated_mount_points(config.cib, resource)
@@ -126,7 +126,7 @@ def starts_before_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagno
 
 
 @cib_rule("pages-elsewhere", "the web server's manual: DocumentRoot, root", SHOWN_BY_POWER_LOSS)
-def pages_elsewhere(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_document_root(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A web server has its own shared disk, but serves nothing from it."""
     for resource in config.cib.resources:
         mounts = _colocated_mount_points(config.cib, resource) if _WEB_AGENT.fullmatch(resource.type.removesuffix(".service")) else []
@@ -144,11 +144,11 @@ def pages_elsewhere(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
-def listens_at_another(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_listen_address_of_other_service(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An application keeps its files on the disk of one service, but listens on the VIP of another."""
     cib, vips = config.cib, address_resources(config.cib)
     mounts = [resource for resource in cib.resources if resource.type == "Filesystem" and len(resource.value("directory")) > 1]
-    reported_files = {location.rpartition(":")[0] for rule in (pages_elsewhere, not_on_its_disk) for diagnostic in rule(config, _budget)
+    reported_files = {location.rpartition(":")[0] for rule in (check_document_root, check_data_on_local_disk) for diagnostic in rule(config, _budget)
                for location in diagnostic.locations}
     for file in (candidate for candidate in config.service_files if len(vips) > 1 and candidate.name not in reported_files):
         text = file.source.text
@@ -182,7 +182,7 @@ def lock_not_shared(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("folder-twice", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", SHOWN_BY_POWER_LOSS)
-def folder_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_duplicate_mount_point(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two file systems have the same mount point, or two exports have the same fsid."""
     for agent, parameter, problem in (("Filesystem", "directory", "are mounted on"), ("exportfs", "fsid", "have the fsid")):
         seen: dict[str, Primitive] = {}
@@ -229,7 +229,7 @@ def volume_not_active(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
 
 
 @cib_rule("disk-by-its-turn", "udev(7), persistent names: /dev/disk/by-path, by-id", SHOWN_BY_POWER_LOSS)
-def disk_by_its_turn(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_unstable_device_name(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An iSCSI disk is used by its /dev/sdX name, which depends on the order of discovery."""
     for resource in config.cib.resources:
         device, members = resource.value("device"), config.cib.primitives_in[resource.top_level_id]
@@ -239,7 +239,7 @@ def disk_by_its_turn(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("volume-group-other", "ocf_heartbeat_LVM-activate(7): vgname", SHOWN_BY_POWER_LOSS)
-def volume_group_other(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_wrong_volume_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster activates an unused volume group, while a colocated resource needs one that is never activated."""
     cib = config.cib
     groups = {resource.value("vgname") or resource.value("volgrpname"): resource for resource in cib.resources

@@ -82,7 +82,7 @@ def _starts_after(config: CibConfig, earlier: Primitive, later: Primitive) -> bo
 
 
 @cib_rule("probe-elsewhere", "ocf_heartbeat_azure-lb(7): the probe listener must run with the address", SHOWN_BY_POWER_LOSS)
-def probe_elsewhere(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_probe_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The health probe resource of a cloud load balancer is not colocated with any service."""
     cib = config.cib
     for resource in cib.resources:
@@ -93,7 +93,7 @@ def probe_elsewhere(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("address-not-led-to", "ocf_heartbeat_azure-lb(7); ocf_heartbeat_aws-vpc-move-ip(7): ip", SHOWN_BY_POWER_LOSS)
-def address_not_led_to(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_cloud_vip_routing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cloud network cannot route to a VIP: it has no azure-lb probe, or it is inside the VPC's address range."""
     cib = config.cib
     probed = {unit for resource in cib.resources if resource.type == "azure-lb" for unit in colocated_units(cib, resource)}
@@ -108,7 +108,7 @@ def address_not_led_to(config: CibConfig, _budget: float) -> Iterator[Diagnostic
 
 
 @cib_rule("number-twice", "the agents' metadata: lun, port", SHOWN_BY_POWER_LOSS)
-def number_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_duplicate_lun_or_probe_port(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two LUNs of one iSCSI target have the same number, or two azure-lb probes have the same port."""
     seen: dict[tuple[str, ...], Primitive] = {}
     for resource in config.cib.resources:
@@ -124,7 +124,7 @@ def number_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
 
 
 @cib_rule("ers-beside-ascs", "SAP, enqueue replication: the replication server must run on another node", SHOWN_BY_POWER_LOSS)
-def ers_beside_ascs(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
+def check_ers_placement(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """SAP's enqueue replication server is colocated with the central services, or lacks IS_ERS."""
     cib = config.cib
     instances = [resource for resource in cib.resources if resource.type == "SAPInstance"]
