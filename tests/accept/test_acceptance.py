@@ -176,4 +176,4 @@ def test_a_pdf_needs_a_browser_that_prints(project, monkeypatch, tmp_path):
 
 def test_masking_leaves_generated_text_intact(project):
     text = (project / "adoption.md").read_text()
-    assert "with the fabric's user and password" in text
+    assert "with the test cluster's user and password" in text

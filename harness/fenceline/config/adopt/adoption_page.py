@@ -88,7 +88,7 @@ def _dispositions(project: Project) -> list[str]:
     for kind, heading in _HEADINGS.items():
         if entries := project.dispositions.all(kind):
             lines += [f"## {heading}", "", *(f"- `{location}`: {text}" for location, text in entries), ""]
-    return [*lines, "The fabric uses its own passwords and keys. Those of the input are only in `config/`.", ""]
+    return [*lines, "The test cluster uses its own passwords and keys. Those of the input are only in `config/`.", ""]
 
 
 def _questions(project: Project) -> list[str]:

@@ -58,7 +58,7 @@ def _configured_port(config: SourceConfig, keyword: str, default: int) -> int:
 
 
 def runs_unchanged(resource: Primitive) -> bool:
-    """Return whether the agent runs unchanged, on a disk or an address of the fabric."""
+    """Return whether the agent runs unchanged, on a disk or an address of the test cluster."""
     return resource.agent in UNCHANGED_AGENTS
 
 

@@ -1,4 +1,4 @@
-"""The CIB that Pacemaker runs: the source CIB, with substitutes for what the fabric cannot provide."""
+"""The CIB that Pacemaker runs: the source CIB, with substitutes for what the test cluster cannot provide."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _NODE_NAME_ATTRIBUTES = {"uname", "node", "target", "value"}
 
 
 class CibWriter:
-    """Adapts the source CIB to the fabric.
+    """Adapts the source CIB to the test cluster.
 
     Attributes:
         text: The XML document.
@@ -175,7 +175,7 @@ class CibWriter:
             elif pair.get("name") in ("passwd_script", "password_script"):
                 pair.attributes["name"] = pair.get("name").removesuffix("_script")  # The script is not available.
         replaced = "user and password" if keeps_address else "address, user and password"
-        self._dispositions.record(device.location, "kept", f"{device.id}: {device.type} uses the virtual BMC of {machine}, with the fabric's {replaced}")
+        self._dispositions.record(device.location, "kept", f"{device.id}: {device.type} uses the virtual BMC of {machine}, with the test cluster's {replaced}")
 
     def _use_virtual_pdu(self, element: Element, device: Primitive) -> None:
         """Point a PDU device at the same outlets of a virtual PDU, which supports only one agent."""
@@ -272,7 +272,7 @@ class CibWriter:
                     element.attributes[attribute] = pattern.sub(lambda match: names[match[1]], value)
 
     def _set_device_passwords(self, root: Element) -> None:
-        """Give fence devices the fabric's password. Other secrets keep their substitutes, as in service files."""
+        """Give fence devices the test cluster's password. Other secrets keep their substitutes, as in service files."""
         devices = [element for element in root.walk() if element.get("class") == "stonith"]
         # Their class may come from a template.
         devices += [_find_primitive(root, device.id) for device in self._cib.devices]

@@ -1,4 +1,4 @@
-"""The corosync.conf that the members run: the source file, with the fabric's addresses where necessary."""
+"""The corosync.conf that the members run: the source file, with the test cluster's addresses where necessary."""
 
 from __future__ import annotations
 
@@ -82,13 +82,13 @@ def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology
             dispositions.record(corosync.at(directive), "stood in", f"the quorum device {value} runs on the machine {QUORUM_HOST}")
             value = f"@management {QUORUM_HOST}@"
         elif block.name == "net" and key == "tls":
-            dispositions.record(corosync.at(directive), "stood in", "tls is off: the input has no certificates, and the fabric is isolated")
+            dispositions.record(corosync.at(directive), "stood in", "tls is off: the input has no certificates, and the test cluster is isolated")
             value = "off"
         elif key in ("key", "keyfile", "cluster_uuid"):
-            dispositions.record(corosync.at(directive), "left out", f"{key}: the fabric has its own key")
+            dispositions.record(corosync.at(directive), "left out", f"{key}: the test cluster has its own key")
             continue
         elif key == "ip_version" or (key in ("transport", "rrp_mode", "threads") and not has_nodelist):
-            dispositions.record(corosync.at(directive), "left out", f"{key}: the fabric's links use knet over IPv4")
+            dispositions.record(corosync.at(directive), "left out", f"{key}: the test cluster's links use knet over IPv4")
             continue
         elif key == "bindnetaddr":
             dispositions.record(corosync.at(directive), "left out", "bindnetaddr: the nodelist has the addresses")

@@ -1,4 +1,4 @@
-"""Machine names, networks and addresses of an adopted cluster. They stay as in the input wherever the fabric allows."""
+"""Machine names, networks and addresses of an adopted cluster. They stay as in the input wherever the test cluster allows."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from fenceline.config.formats.names import identifier
 from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.model.units import format_duration
 
-#: The dummy interface for IPv6 addresses. The fabric's networks are IPv4 only.
+#: The dummy interface for IPv6 addresses. The test cluster's networks are IPv4 only.
 _IPV6_INTERFACE = "six0"
 #: The first host number for machines whose usual address is taken by an address from the input.
 _FIRST_SPARE_HOST = 200
@@ -34,7 +34,7 @@ class Layout:
         service: The clients' network, once a floating address has chosen it.
         device: The name of the members' interface in the clients' network, if the input sets one.
         moved: The new address of each IPaddr2 resource whose address had to change, by resource id.
-        rings: (network, address by member) for each Corosync link. The network is None if the fabric cannot have it.
+        rings: (network, address by member) for each Corosync link. The network is None if the test cluster cannot have it.
     """
 
     def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
@@ -95,7 +95,7 @@ class Layout:
         return next((name for name, element in cib.nodes.items() if element.get("id") == number), "") if cib else ""
 
     def _rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
-        """Return the network and the members' addresses of each link. The network is None if the fabric cannot have it.
+        """Return the network and the members' addresses of each link. The network is None if the test cluster cannot have it.
         """
         if not self._nodes and (interface_rings := self._interface_rings()):
             return interface_rings
@@ -144,7 +144,7 @@ class Layout:
         if network != self.service and not network.is_private:
             moved = self.service.network_address + (int(address) % 256 or 254)
             self.moved[resource.id] = moved
-            self._dispositions.record(location, "stood in", f"{address} becomes {moved}, because the fabric's clients have no public network")
+            self._dispositions.record(location, "stood in", f"{address} becomes {moved}, because the test cluster's clients have no public network")
             address = moved
         elif network != self.service:
             self._use_second_interface(resource, location)
@@ -190,7 +190,7 @@ class Layout:
             self._dispositions.record(location, "stood in", f"{resource.id}: it fails over with its service but is not probed; clients are only in {self.service}")
 
     def addresses(self, member: str) -> dict[str, str]:
-        """Return the member's addresses that differ from the fabric's defaults, by network. See also ``management``."""
+        """Return the member's addresses that differ from the test cluster's defaults, by network. See also ``management``."""
         addresses = {self._link_name(index): str(by_member[member]) for index, (network, by_member) in enumerate(self._effective_rings())
                  if network is not None}
         members = range(11, 11 + len(self.names))
@@ -282,7 +282,7 @@ def _spare_address(occupied: Collection[ipaddress.IPv4Address], usual: range, in
 
 
 def _network(address: ipaddress.IPv4Address) -> ipaddress.IPv4Network:
-    """Return the /24 network of ``address``. The fabric has no other prefix length."""
+    """Return the /24 network of ``address``. The test cluster has no other prefix length."""
     return ipaddress.IPv4Network(f"{address}/24", strict=False)
 
 
