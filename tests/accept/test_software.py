@@ -1,4 +1,7 @@
-"""Clusters of certain software, each without a mistake, and with one planted: a line with ``§`` is to blame."""
+"""Lint tests for clusters of specific software, each as a control and with seeded defects.
+
+``§`` marks the line that the diagnostic must point to.
+"""
 
 import pytest
 
@@ -202,7 +205,7 @@ DEVICE = """\
         }
     }
 """
-#: {name: the files of a cluster without a mistake}
+#: {name: the files of a cluster without defects}
 SOFTWARE = {
     "own": {"crm.txt": OWN, "tariffd": AGENT, "queue.service": UNIT},
     "paf": {"paf.sh": PAF, **{f"{name}/postgresql.conf": CONF % name for name in "abc"}},
@@ -219,7 +222,7 @@ SOFTWARE = {
     "qdevice": {"crm.txt": CRM, "corosync.conf": COROSYNC.replace("    two_node: 1\n", DEVICE).replace(
         "votes: 2", "votes: 3")},
 }
-#: (the rule, the cluster, {file: [(text, what takes its place)]})
+#: (rule, cluster name, {file: [(old text, new text)]})
 WRONG = [
     ("short-timeout", "own", {"crm.txt": [("start timeout=180s", "start timeout=60s§")]}),
     ("short-timeout", "own", {"crm.txt": [("stop timeout=300s", "stop timeout=100s§")]}),
@@ -310,7 +313,7 @@ WRONG = [
     ("galera-not-whole", "ctdb", {"setup.sh": [("gcomm://a,b,c", "gcomm://a,b§")]}),
     ("disk-of-two-names", "ctdb", {"multipath.conf": [("36000002", "36000001§")]}),
     ("group-torn", "oracle", {"ora.sh": [("10.1.4.80 --group oracl", "10.1.4.80 --group orcal§")]}),
-    # a name that is wrong in one place is told once
+    # a name that is misspelled in one place is reported once
     ("constraint-unknown", "guests", {"crm.txt": [("after Mandatory: cl-store", "after Mandatory: cl-stoer§")]}),
     ("constraint-unknown", "guests", {"crm.txt": [("clone cl-store", "clone cl-stoer§")]}),
     ("constraint-unknown", "qdevice", {"crm.txt": [("not-one fence-one", "not-one fence-oen§")]}),
@@ -321,36 +324,36 @@ WRONG = [
 ]
 
 
-def test_what_pcs_says_where_there_is_nothing_is_no_name():
+def test_pcs_placeholder_for_an_empty_section_is_not_parsed_as_a_name():
     config = "Cluster Name: c\nPacemaker Nodes:\n a b\nResources:\n Resource: ip (class=ocf provider=heartbeat " \
         "type=IPaddr2)\n  Attributes: ip=10.1.4.80\nTags:\n No tags defined\nAlerts:\n No alerts defined\n"
     assert parse_config({"c.txt": config}).cib.tags == {}
 
 
-def test_half_a_text_is_refused():
+def test_truncated_file_is_refused():
     with pytest.raises(FencelineError, match="crm.txt:4: .*the file is truncated"):
         parse_config({"crm.txt": "".join(CRM.splitlines(keepends=True)[:4])})
 
 
 @pytest.mark.parametrize("end", ["resource-stick", "resource-stickiness=", "", "x:", 'a="b'])
-def test_a_text_that_ends_within_a_word_is_refused(end):
+def test_file_that_ends_inside_a_token_is_refused(end):
     with pytest.raises(FencelineError, match="the file is truncated"):
         parse_config({"crm.txt": CRM.replace("rsc-options: resource-stickiness=100\n", end)})
 
 
 @pytest.mark.parametrize("name", SOFTWARE)
-def test_a_cluster_without_a_mistake_has_no_finding(name):
-    assert [one for one in diagnose(SOFTWARE[name]) if not one.is_note] == []
+def test_correct_cluster_has_no_diagnostics(name):
+    assert [diagnostic for diagnostic in diagnose(SOFTWARE[name]) if not diagnostic.is_note] == []
 
 
-@pytest.mark.parametrize(("rule", "name", "changes"), WRONG, ids=[f"{one[0]}-{index}" for index, one
+@pytest.mark.parametrize(("rule", "name", "changes"), WRONG, ids=[f"{defect[0]}-{index}" for index, defect
                                                                  in enumerate(WRONG)])
-def test_its_mistake_is_told_at_its_line_and_nothing_else_is(rule, name, changes):
+def test_seeded_defect_is_reported_at_its_line_by_only_its_rule(rule, name, changes):
     files, wanted, _ = apply_marked_changes(SOFTWARE[name], changes)
-    told = [one for one in diagnose(files) if not one.is_note]
-    assert {one.rule for one in told} == {rule}, told
-    assert wanted <= {place for one in told for place in one.locations}
+    diagnostics = [diagnostic for diagnostic in diagnose(files) if not diagnostic.is_note]
+    assert {diagnostic.rule for diagnostic in diagnostics} == {rule}, diagnostics
+    assert wanted <= {location for diagnostic in diagnostics for location in diagnostic.locations}
 
 
-def test_every_rule_has_a_red_test():
-    assert {one[0] for one in (*DEFECTS, *SEEDED_DEFECTS, *WRONG, *FIELD_DEFECTS)} == set(RULES)
+def test_every_rule_has_a_seeded_defect():
+    assert {defect[0] for defect in (*DEFECTS, *SEEDED_DEFECTS, *WRONG, *FIELD_DEFECTS)} == set(RULES)

@@ -30,7 +30,7 @@ class Episode(Log):
         self.runs = {node: [(0.0, True)] for node in about.service_nodes}
         self.faults = 0
         self.add(0, "scenario", None, "scenario.begin", name="a test", feature="x", tags=[], seed=1)
-        self.add(0.005, "wire", None, "wire.watch", addresses=[str(one.vip.address) for one in about.services.values()])
+        self.add(0.005, "wire", None, "wire.watch", addresses=[str(service.vip.address) for service in about.services.values()])
         for node in about.nodes:
             self.power(0, node, "on", baseline=True)
         self.sees(0.01, *about.cluster_nodes)
@@ -134,4 +134,4 @@ class Episode(Log):
 
     def broken(self) -> set[str]:
         """Return the names of all checks that did not pass."""
-        return {one.check for one in judge(self.events, self.topology).results if one.verdict is not Verdict.PASS}
+        return {result.check for result in judge(self.events, self.topology).results if result.verdict is not Verdict.PASS}

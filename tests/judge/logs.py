@@ -143,8 +143,8 @@ class Log:
         """Without ``cost``, the impact is that of the real fault (see ``impact_of``). ``ending`` holds the event data
         that says how the fault ends if it is not healed."""
         impact = impact_of(self.topology, name, targets, params) if cost is None else cost
-        told = dict(ending or {}) | {"cost": impact.as_dict()}
-        self.add(t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params=params, **told)
+        ending_data = dict(ending or {}) | {"cost": impact.as_dict()}
+        self.add(t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params=params, **ending_data)
         self.add(t + 0.02, "fault", None, "fault.injected", id=id)
         if confirmed:
             self.add(t + 0.4, "fault", None, "fault.confirmed", id=id, evidence={})
@@ -209,7 +209,10 @@ class Log:
 
 
 def green(about: Topology | None = None) -> Log:
-    """Heartbeat of rs-01 cut at 5 s -> it is fenced at 7.1 s -> web answers on rs-02 from 10.2 s on; rs-01 returns."""
+    """Return a passing run in which the heartbeat link of rs-01 is cut at 5 s.
+
+    rs-01 is fenced at 7.1 s and rejoins later. ``web`` answers on rs-02 from 10.2 s on.
+    """
     log = Log(about).baseline().ready(2.0)
     log.ticks(0.1, 7.1, A).ticks(0.1, 25, B).good(0.1, 7.1, A)
     for second in range(1, 7):

@@ -15,7 +15,7 @@ SLOW = Impact(slower_s=3)
 
 
 def base() -> Log:
-    """The address goes from rs-01 to rs-02 at 10 s, cleanly; both guests have the CPU."""
+    """Return a log in which the address moves cleanly from rs-01 to rs-02 at 10 s, and neither guest is starved."""
     log = Log().watched(0.05).baseline().ready(2)
     return log.ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
 
@@ -47,12 +47,12 @@ def base() -> Log:
     ("the observer was stalled before", lambda log: log.add(9, "client", None, "observer.stall", seconds=0.9), FAIL),
     ("a stalled BMC sees no wire anyway", lambda log: log.add(11.5, "bmc", None, "observer.stall", seconds=0.9), FAIL),
 ])
-def test_a_takeover(what, build, verdict):
+def test_a_takeover_requires_an_announcement(what, build, verdict):
     result = build(base()).end(40).check(CHECK)
     assert result.verdict is verdict, result.reason
 
 
-def test_the_reason_names_who_took_what_from_whom():
+def test_the_reason_names_the_address_and_both_owners():
     result = base().end(40).check(CHECK)
     for word in (A, B, VIP, "10.000 s", "to nobody", "2 s"):
         assert word in result.reason
@@ -90,13 +90,13 @@ def test_only_takeovers_are_judged():
     assert forming.end(40).check(CHECK).verdict is PASS
 
 
-def test_each_takeover_counts():
+def test_every_takeover_is_checked():
     log = base().sent(10.1, B).vip(20, B, False).vip(20.5, A).end(40)
     result = log.check(CHECK)
     assert result.verdict is FAIL and f"{A} took {VIP}" in result.reason
 
 
-def test_emulated_machines_have_longer():
+def test_emulated_machines_get_a_longer_deadline():
     log = Log().watched(0.05).baseline().ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B).sent(14, B)
     log.add(2, "scenario", None, "ready", service="web", slowdown=3.0)
     assert log.end(40).check(CHECK).verdict is PASS
@@ -112,5 +112,5 @@ def test_host_delay_makes_a_late_announcement_unknown_only_if_it_explains_it():
         return log.add(13, "host", None, "host.waited", over=3.0, seconds={B: seconds})
     assert waited(base().sent(13.5, B), 2.5).end(40).check(CHECK).verdict is UNKNOWN
     assert waited(base().sent(13.5, B), 0.5).end(40).check(CHECK).verdict is FAIL
-    assert waited(base(), 2.5).end(40).check(CHECK).verdict is FAIL  # never, in 30 s
+    assert waited(base(), 2.5).end(40).check(CHECK).verdict is FAIL  # no announcement in 30 s
     assert waited(base().sent(10.5, B), 2.5).end(40).check(CHECK).verdict is PASS

@@ -19,37 +19,38 @@ GAP, LATE = CLEAN_GAP_NS, TRUSTED_LATE_NS
     ((3, 5), (2, 4), None),
     ((3, 5), (3, 3), None),              # it may have been the same instant
     ((3, 5), (5, 9), True),
-    ((0, 0), (-1, GAP), True),           # clean, and known well enough
+    ((0, 0), (-1, GAP), True),  # no overlap, and the error bounds are small enough
     ((0, 0), (-1, GAP - 1), None),       # too close
     ((0, 0), (GAP - LATE, GAP), True),
     ((0, 0), (GAP - LATE - 1, GAP), None),  # too uncertain
 ])
-def test_after(end, start, expected):
+def test_order_respects_error_bounds(end, start, expected):
     assert is_after(Edge(*end), Edge(*start)) is expected
 
 
-def held(start: tuple[int, int], end: tuple[int, int] | None = None) -> Interval:
+def mount_interval(start: tuple[int, int], end: tuple[int, int] | None = None) -> Interval:
     if end is None:
         return Interval("n", ("mount", "/"), Edge(*start))
     return Interval("n", ("mount", "/"), Edge(*start), Edge(*end), Ended.RELEASED)
 
 
 @pytest.mark.parametrize(("one", "other", "expected", "at"), [
-    (held((0, 0)), held((7, 9)), FAIL, 9),                          # both to the end
-    (held((0, 0), (10, 10)), held((5, 6), (20, 20)), FAIL, 6),
-    (held((0, 0), (10, 10)), held((9, 10), (20, 20)), UNKNOWN, 10),
-    (held((0, 0), (8, 10)), held((7, 8), (20, 20)), UNKNOWN, 8),     # perhaps no time at all
-    (held((0, 0), (10, 10)), held((10, 12), (20, 20)), PASS, 12),
-    (held((0, 0), (10, 10)), held((10, 10)), PASS, 10),
-    (held((0, 0), (4, 4)), held((1, 5)), UNKNOWN, 5),
-    (held((1, 5)), held((0, 0), (4, 4)), UNKNOWN, 5),                # whichever is named first
-    (held((0, 0), (4, 5)), held((10, 10), (20, 20)), PASS, 10),
-    (held((0, 0), (4, 20)), held((10, 10), (15, 15)), UNKNOWN, 10),
-    (held((0, 0), (GAP, GAP)), held((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), PASS, 2 * GAP),
-    (held((0, 0), (GAP, GAP)), held((GAP - 5, 2 * GAP - 1), (3 * GAP, 3 * GAP)), UNKNOWN, 2 * GAP - 1),
-    (held((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), held((0, 0), (GAP, GAP)), PASS, 2 * GAP),
+    (mount_interval((0, 0)), mount_interval((7, 9)), FAIL, 9),  # both last until the end of the log
+    (mount_interval((0, 0), (10, 10)), mount_interval((5, 6), (20, 20)), FAIL, 6),
+    (mount_interval((0, 0), (10, 10)), mount_interval((9, 10), (20, 20)), UNKNOWN, 10),
+    # the interval may have zero length
+    (mount_interval((0, 0), (8, 10)), mount_interval((7, 8), (20, 20)), UNKNOWN, 8),
+    (mount_interval((0, 0), (10, 10)), mount_interval((10, 12), (20, 20)), PASS, 12),
+    (mount_interval((0, 0), (10, 10)), mount_interval((10, 10)), PASS, 10),
+    (mount_interval((0, 0), (4, 4)), mount_interval((1, 5)), UNKNOWN, 5),
+    (mount_interval((1, 5)), mount_interval((0, 0), (4, 4)), UNKNOWN, 5),  # the order of the arguments does not matter
+    (mount_interval((0, 0), (4, 5)), mount_interval((10, 10), (20, 20)), PASS, 10),
+    (mount_interval((0, 0), (4, 20)), mount_interval((10, 10), (15, 15)), UNKNOWN, 10),
+    (mount_interval((0, 0), (GAP, GAP)), mount_interval((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), PASS, 2 * GAP),
+    (mount_interval((0, 0), (GAP, GAP)), mount_interval((GAP - 5, 2 * GAP - 1), (3 * GAP, 3 * GAP)), UNKNOWN, 2 * GAP - 1),
+    (mount_interval((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), mount_interval((0, 0), (GAP, GAP)), PASS, 2 * GAP),
 ])
-def test_overlap(one, other, expected, at):
+def test_overlap_respects_error_bounds(one, other, expected, at):
     assert check_overlap(one, other) == (expected, at)
 
 
@@ -70,7 +71,7 @@ def test_many_reasons_are_counted(count, reason):
     assert tally.result("fine").reason == reason
 
 
-def test_evidence_is_each_event_once_and_a_dozen_at_most():
+def test_evidence_is_deduplicated_and_limited_to_twelve_events():
     tally = Tally("x")
     for number in range(20):
         event = Event(number, "guest", "n", "mount")

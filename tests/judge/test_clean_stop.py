@@ -12,7 +12,7 @@ from tests.judge.logs import A, B, Log
 WAITED = "waited 90.0 s in vain for the cluster software of rs-01 to stop"
 
 
-def told_to_stop(undone: bool = True, **more: object) -> Log:
+def stop_requested(undone: bool = True, **more: object) -> Log:
     """The cluster stack on rs-01 is told to stop at 20 s, and the harness waits until 110 s."""
     log = Log().baseline().ready(1).good(0.1, 125, A, every=0.2).ticks(0, 125, A, B)
     log.add(20, "fault", None, "fault.begin", id=1, fault="software-stop", targets=[A], params={},
@@ -21,16 +21,16 @@ def told_to_stop(undone: bool = True, **more: object) -> Log:
 
 
 @pytest.mark.parametrize(("what", "log", "verdict"), [
-    ("it goes on", lambda: told_to_stop(), Verdict.FAIL),
-    ("nobody knows whether it did", lambda: told_to_stop(undone=False), Verdict.INVALID),
-    ("another fault may have kept it", lambda: told_to_stop().fault(30, "disk-delay", id=2, cost=Impact(slower_s=30)),
+    ("it goes on", lambda: stop_requested(), Verdict.FAIL),
+    ("nobody knows whether it did", lambda: stop_requested(undone=False), Verdict.INVALID),
+    ("another fault may have kept it", lambda: stop_requested().fault(30, "disk-delay", id=2, cost=Impact(slower_s=30)),
      Verdict.INVALID),
-    ("one that costs nothing did not", lambda: told_to_stop().fault(15, "clock-step", A, id=2, cost=Impact()),
+    ("one that costs nothing did not", lambda: stop_requested().fault(15, "clock-step", A, id=2, cost=Impact()),
      Verdict.FAIL),
-    ("the host ran nothing", lambda: told_to_stop().add(100, "host", None, "host.waited", over=70, seconds={A: 60}),
+    ("the host ran nothing", lambda: stop_requested().add(100, "host", None, "host.waited", over=70, seconds={A: 60}),
      Verdict.UNKNOWN),
 ], ids=lambda value: value if isinstance(value, str) else "")
-def test_a_cluster_that_does_not_stop(what, log, verdict):
+def test_a_stack_that_does_not_stop_is_a_violation(what, log, verdict):
     built = log().end(125)
     judgement = judge(built.events, built.topology)
     assert judgement.verdict is verdict, judgement.reason

@@ -16,7 +16,7 @@ FREEZE, SAME = "cluster file system freezes", "same on every node"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
 
 
-def both(fencing: str = "ipmi") -> Log:
+def two_writers(fencing: str = "ipmi") -> Log:
     """Both nodes mount at 0.5 s and write every 100 ms until 10 s; rs-02 leaves the membership at 12 s."""
     log = Log(farm(fencing=fencing)).ready(1).ticks(0.1, 60, A)
     for node in (A, B):
@@ -27,8 +27,8 @@ def both(fencing: str = "ipmi") -> Log:
 
 
 def lost() -> Log:
-    """... as its power was cut at 10.6 s; it is fenced at 16 s and rs-01 goes on at 17 s."""
-    log = both().off(10.6, B, "power_off")
+    """Return a log in which rs-02 loses power at 10.6 s and leaves the membership."""
+    log = two_writers().off(10.6, B, "power_off")
     return log.append(10.6, 201, None, ok=False, took=2, to=A).append(12.7, 202, None, ok=False, took=2, to=A)
 
 
@@ -36,13 +36,13 @@ def fenced(log: Log) -> Log:
     return log.bmc(15.9, B).append(17, 300, A, to=A).append(17.1, 301, A, to=A).end(30)
 
 
-def test_a_survivor_that_waits_for_the_fencing():
+def test_a_survivor_that_waits_for_the_fencing_passes():
     result = fenced(lost()).check(FREEZE)
     assert result.verdict is PASS
     assert result.reason == "rs-01 froze for 6.500 s when it lost rs-02"
 
 
-def test_a_survivor_that_does_not():
+def test_a_survivor_that_writes_before_the_fencing_fails():
     result = fenced(lost().append(14, 250, A, to=A)).check(FREEZE)
     assert result.verdict is FAIL and result.evidence
     for word in (A, B, "acknowledged 1 records of web", "14.000 s", "11.990 s", "before it was fenced"):
@@ -60,13 +60,13 @@ def test_an_unfenced_node_stays_lost():
 
 
 @pytest.mark.parametrize("action", ["off", "reset", "cycle", "status"])
-def test_a_device_that_lies_has_fenced_nobody(action):
-    """rs-02 was not off: nobody cut its power, whatever the device says."""
-    log = both().bmc(13, B, action).append(17, 250, A, to=A).end(30)
+def test_a_false_success_of_the_device_is_not_a_fencing(action):
+    """The power of rs-02 was never cut, although the device reports success."""
+    log = two_writers().bmc(13, B, action).append(17, 250, A, to=A).end(30)
     assert log.check(FREEZE).verdict is FAIL
 
 
-def test_a_device_that_fails_has_fenced_nobody():
+def test_a_failed_device_request_is_not_a_fencing():
     assert lost().bmc(13, B, ok=False).append(17, 250, A, to=A).end(30).check(FREEZE).verdict is FAIL
 
 
@@ -79,15 +79,15 @@ def test_manual_fencing_counts_only_if_the_node_was_off():
         log.fault(13, "manual-fencing", B, node=B, by=A).append(17, 250, A, to=A).end(30)
         return log.check(FREEZE).verdict
     assert told(lost()) is PASS
-    assert told(both()) is FAIL
+    assert told(two_writers()) is FAIL
     other = lost().fault(13, "manual-fencing", A, node=A, by=B).append(17, 250, A, to=A).end(30)
     assert other.check(FREEZE).verdict is FAIL
 
 
 def test_the_impact_names_the_node_that_was_declared_off():
-    """Whatever it is called."""
-    said = lost().fault(13, "told-by-a-script", cost=Impact(said_off=frozenset({B}))).append(17, 250, A, to=A).end(30)
-    assert said.check(FREEZE).verdict is PASS
+    """The name of the fault does not matter."""
+    log = lost().fault(13, "told-by-a-script", cost=Impact(said_off=frozenset({B}))).append(17, 250, A, to=A).end(30)
+    assert log.check(FREEZE).verdict is PASS
     silent = lost().fault(13, "told-by-a-script", B, cost=Impact()).append(17, 250, A, to=A).end(30)
     assert silent.check(FREEZE).verdict is FAIL
 
@@ -97,36 +97,36 @@ def test_a_rebooted_node_holds_no_locks():
 
 
 def test_a_fencing_may_precede_the_membership_change():
-    """Its Pacemaker died, not its corosync: rs-01 goes on as soon as the lock manager has heard of the fencing."""
-    log = both().bmc(10.9, B).off(10.95, B).power(11.2, B, "on").append(13.5, 250, A, to=A)
+    """Only Pacemaker died on rs-02, not Corosync. rs-01 resumes as soon as the lock manager learns of the fencing."""
+    log = two_writers().bmc(10.9, B).off(10.95, B).power(11.2, B, "on").append(13.5, 250, A, to=A)
     assert log.quorum(20, B, True, A, B).quorum(20, A, True, A, B).end(30).check(FREEZE).verdict is PASS
 
 
-def test_a_fencing_of_long_ago_does_not_count():
-    """It was fenced at 1 s, came back and was a member; nobody fenced it when it was lost at 12 s."""
-    log = both().bmc(1, B).off(1.05, B).power(1.2, B, "on").mount(3, B, fstype="gfs2").quorum(3, B, True, A, B)
+def test_an_old_fencing_does_not_count():
+    """The node was fenced at 1 s and rejoined. It was not fenced when it was lost at 12 s."""
+    log = two_writers().bmc(1, B).off(1.05, B).power(1.2, B, "on").mount(3, B, fstype="gfs2").quorum(3, B, True, A, B)
     result = log.append(17, 250, A, to=A).end(30).check(FREEZE)
     assert result.verdict is FAIL and "never fenced" in result.reason
 
 
 def test_a_node_that_rejoined_is_no_longer_lost():
-    assert both().quorum(20, A, True, A, B).append(25, 250, A, to=A).end(30).check(FREEZE).verdict is PASS
+    assert two_writers().quorum(20, A, True, A, B).append(25, 250, A, to=A).end(30).check(FREEZE).verdict is PASS
 
 
 def test_a_node_that_unmounted_has_left_cleanly():
-    log = both().mount(11, B, False, fstype="gfs2").append(17, 250, A, to=A).end(30)
+    log = two_writers().mount(11, B, False, fstype="gfs2").append(17, 250, A, to=A).end(30)
     assert log.check(FREEZE).verdict is PASS
     assert "no node was lost" in log.check(FREEZE).reason
 
 
 def test_both_sides_of_a_split_must_freeze():
-    log = both().quorum(12, B, True, B).append(14, 250, B, to=B).off(16, B).bmc(15.95, B).end(30)
+    log = two_writers().quorum(12, B, True, B).append(14, 250, B, to=B).off(16, B).bmc(15.95, B).end(30)
     result = log.check(FREEZE)
     assert result.verdict is FAIL and "rs-02 acknowledged 1 records" in result.reason
 
 
-def test_a_member_that_leaves_has_lost_nobody():
-    log = both().quorum(12.5, B, False).end(30)
+def test_a_leaving_member_does_not_count_its_peers_as_lost():
+    log = two_writers().quorum(12.5, B, False).end(30)
     assert {loss.survivor for _, loss in cluster_fs_losses(build_history(log.events, log.topology))} == {A}
 
 
@@ -135,8 +135,8 @@ def test_without_a_cluster_file_system_nothing_is_judged():
     assert "not judged" in green().check(SAME).reason
 
 
-def test_the_same_on_every_node():
-    log = both().end(30)
+def test_identical_reads_on_every_node_pass():
+    log = two_writers().end(30)
     log.read_back(20, [1, A, 1], [2, B, 1], node=A).read_back(21, [1, A, 1], [2, B, 1], [3, A, 2], node=B)
     result = log.check(SAME)
     assert result.verdict is PASS and "read 2 times through rs-01, rs-02" in result.reason
@@ -144,8 +144,8 @@ def test_the_same_on_every_node():
 
 @pytest.mark.parametrize("other", [
     [[1, A, 1]], [[2, B, 1], [1, A, 1]], [[1, A, 1], [None, "\x00", None], [2, B, 1]], []])
-def test_a_node_that_reads_something_else(other):
-    log = both().end(30)
+def test_differing_reads_are_a_violation(other):
+    log = two_writers().end(30)
     log.read_back(20, [1, A, 1], [2, B, 1], node=A).read_back(21, *other, node=B)
     result = log.check(SAME)
     assert result.verdict is FAIL and "differs" in result.reason and A in result.reason and B in result.reason
@@ -158,25 +158,27 @@ def test_a_missing_freeze_decides_the_verdict():
 
 
 def test_single_node_invariants_do_not_apply_to_a_service_on_all_nodes():
-    """One node has only the mount for a while, the other only the daemon; and the first gets its own back."""
+    """For a while, one node has only the mount and the other only the application. The first then restarts its
+    application.
+    """
     log = Log(farm()).ready(1).mount(1, A, fstype="gfs2").listen(1.1, B).mount(9, A, False, fstype="gfs2")
     log.mount(12, B, fstype="gfs2").mount(20, B, False, fstype="gfs2").mount(21, A, fstype="gfs2").end(30)
     assert log.check("group together").verdict is PASS
 
 
-# -- what the clients of a service that is active on all nodes lost ----------------------------------------------------
+# -- outages of a service that is active on all nodes --
 
 
-def test_its_outage_is_the_time_in_which_nobody_could_write():
+def test_an_outage_lasts_while_no_node_accepts_writes():
     log = fenced(lost())
-    found, = outages(build_history(log.events, log.topology))
-    assert 6.3 < found.seconds < 6.6
-    assert {phase.name: round(phase.seconds, 1) for phase in found.phases if phase.seconds}["detect"] == 1.5
-    assert "fence" in {phase.name for phase in found.phases if phase.seconds}
+    outage, = outages(build_history(log.events, log.topology))
+    assert 6.3 < outage.seconds < 6.6
+    assert {phase.name: round(phase.seconds, 1) for phase in outage.phases if phase.seconds}["detect"] == 1.5
+    assert "fence" in {phase.name for phase in outage.phases if phase.seconds}
 
 
-def test_while_another_node_is_written_to_there_is_no_outage():
-    log = both()
+def test_there_is_no_outage_while_another_node_accepts_writes():
+    log = two_writers()
     for number in range(150):
         log.append(10.6 + number / 10, 1000 + number, A, to=A)
     log.append(11, 2000, None, ok=False, took=2, to=B).append(14, 2001, None, ok=False, took=0.001, to=B).end(25)

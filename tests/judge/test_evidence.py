@@ -77,19 +77,19 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
     ("what it expects does not exist", base().expect_break("two mounts"), INVALID, "'two mounts'"),
     ("an outage of what does not exist", base().add(1, "scenario", None, "expect", outage="db"), INVALID, "'db'"),
 ])
-def test_evidence(what, log, verdict, word):
+def test_log_must_support_a_verdict(what, log, verdict, word):
     result = log.end(30).check("evidence")
     assert result.verdict is verdict, result.reason
     assert word in result.reason
 
 
 @pytest.mark.parametrize(("end", "verdict"), [(13.12, PASS), (14.3, BROKEN)])
-def test_requests_in_flight_at_the_end_are_no_stall(end, verdict):
+def test_requests_in_flight_at_the_end_are_not_a_stall(end, verdict):
     log = Log().baseline().ready(0.05).ticks(0, 13, A, B).good(0.1, 10, A).good(13.05, 13.1, A)
     assert log.end(end).check("evidence").verdict is verdict
 
 
-def test_what_the_tear_down_does_is_not_held_against_the_run():
+def test_teardown_events_are_ignored():
     log = base().end(30).off(31, A, "crash").good(45, 46, A)
     assert log.check("evidence").verdict is PASS
 
@@ -100,7 +100,10 @@ def test_what_the_tear_down_does_is_not_held_against_the_run():
     ("again and again, and the harness failed", (3, 9), False, BROKEN),
 ])
 def test_a_fencing_loop_at_start_is_not_a_harness_failure(what, shots, awaited, verdict):
-    """Seen: a watchdog shorter than the quorum device takes: both reset themselves every ten seconds, and BROKEN."""
+    """Regression: the run was BROKEN when both nodes reset themselves every ten seconds.
+
+    Their watchdog timeout was shorter than the response time of the quorum device.
+    """
     log = Log().baseline().bad(0.1, 15).ticks(0, 2.9, A, B)
     for at in shots:
         log.off(at, A, "watchdog").power(at + 4, A, "on").ticks(at + 4.5, min(at + 5.9, 15), A)

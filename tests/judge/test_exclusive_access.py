@@ -18,7 +18,7 @@ def base() -> Log:
     return Log().baseline()
 
 
-def judged(log: Log, check: str):
+def end_and_check(log: Log, check: str):
     return log.end(60).check(check)
 
 
@@ -45,11 +45,11 @@ def judged(log: Log, check: str):
     ("the last event of the log", lambda log: log.end(60).mount(61, B), FAIL),
 ])
 def test_single_mount(what, build, verdict):
-    result = judged(build(base()), MOUNTED)
+    result = end_and_check(build(base()), MOUNTED)
     assert result.verdict is verdict, result.reason
 
 
-def test_a_cluster_file_system_may_be_mounted_everywhere_and_the_topology_says_what_is_one():
+def test_a_declared_cluster_file_system_may_be_mounted_everywhere():
     log = Log(logs.farm()).mount(1, A, fstype="gfs2").mount(2, B, fstype="gfs2").end(9)
     assert log.check(MOUNTED).verdict is PASS
     assert log.check(FENCE).verdict is PASS
@@ -57,7 +57,7 @@ def test_a_cluster_file_system_may_be_mounted_everywhere_and_the_topology_says_w
 
 def test_the_reason_names_nodes_and_times_and_the_evidence_is_the_events():
     log = base().mount(10.5, B)
-    result = judged(log, MOUNTED)
+    result = end_and_check(log, MOUNTED)
     for word in (A, B, "/srv/www", "10.500 s", "0.010 s", "the end of the log"):
         assert word in result.reason
     assert [(e["kind"], e["node"]) for e in result.evidence] == [("mount", A), ("mount", B)]
@@ -91,7 +91,7 @@ def test_the_reason_names_nodes_and_times_and_the_evidence_is_the_events():
                                                            how="reply"), PASS),
 ])
 def test_single_vip_owner(what, build, verdict):
-    result = judged(build(base()), OWNER)
+    result = end_and_check(build(base()), OWNER)
     assert result.verdict is verdict, result.reason
 
 
@@ -103,10 +103,10 @@ def machine_claims(log: Log, *claims: tuple[float, str]) -> Log:
 
 
 def test_two_nodes_that_run_the_same_vm_are_distinguished_by_their_links():
-    assert judged(machine_claims(base(), (5, A), (6, A)), OWNER).verdict is PASS
+    assert end_and_check(machine_claims(base(), (5, A), (6, A)), OWNER).verdict is PASS
     moved = base().vip(10, A, False).vip(10.1, B)
-    assert judged(machine_claims(moved, (5, A), (11, B), (12, B)), OWNER).verdict is PASS
-    assert judged(machine_claims(base(), (5, A), (6, B), (7, A)), OWNER).verdict is FAIL
+    assert end_and_check(machine_claims(moved, (5, A), (11, B), (12, B)), OWNER).verdict is PASS
+    assert end_and_check(machine_claims(base(), (5, A), (6, B), (7, A)), OWNER).verdict is FAIL
 
 
 def vrrp() -> Log:
@@ -132,12 +132,12 @@ def vrrp() -> Log:
 ])
 def test_a_vrrp_handover_may_overlap_for_one_advert_interval(what, build, verdict):
     for check in (OWNER, FENCE):
-        result = judged(build(vrrp()), check)
+        result = end_and_check(build(vrrp()), check)
         assert result.verdict is verdict, (check, result.reason)
-    # no other stack has that excuse
-    assert judged(vrrp().arp(10, B).vip(10.1, A, False).vip(10.1, B).arp(10.5, A), OWNER).verdict is FAIL
+    # only VRRP has this exemption
+    assert end_and_check(vrrp().arp(10, B).vip(10.1, A, False).vip(10.1, B).arp(10.5, A), OWNER).verdict is FAIL
     log = base()
-    assert judged(log.vip(10, B).vip(10.1, A, False), OWNER).verdict is FAIL
+    assert end_and_check(log.vip(10, B).vip(10.1, A, False), OWNER).verdict is FAIL
 
 
 def test_a_log_that_ends_during_a_vrrp_handover_is_unknown():
@@ -164,7 +164,7 @@ def elected() -> Log:
     ("the second is switched off with it", lambda log: log.off(1.1, B, "power_off"), FAIL),
 ])
 def test_a_simultaneous_vrrp_takeover_is_resolved_within_one_advert_interval(what, build, verdict):
-    worst = {judged(build(elected()), check).verdict for check in (OWNER, FENCE)}
+    worst = {end_and_check(build(elected()), check).verdict for check in (OWNER, FENCE)}
     assert worst == {PASS} if verdict is PASS else FAIL in worst
 
 
@@ -184,17 +184,17 @@ def test_a_simultaneous_vrrp_takeover_is_resolved_within_one_advert_interval(wha
         .vip(12.1, A, late=2).vip(12.2, A, False).vip(13, B), PASS),
 ])
 def test_the_bounds_of_power_and_address_add_up(what, build, verdict):
-    result = judged(build(base()), OWNER)
+    result = end_and_check(build(base()), OWNER)
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("start", "late", "verdict"), [
     (16.9, 0, PASS), (17.02, .02, PASS), (17.2, .02, FAIL), (17.2, .3, PASS),  # up to 1 s after the claim at 16 s
-    (11.1, .02, PASS), (11.05, .02, FAIL),                                     # not before the rival's, at 11.1 s
+    (11.1, .02, PASS), (11.05, .02, FAIL),  # not before the competing claim at 11.1 s
 ])
-def test_how_far_a_guests_report_may_be_from_the_wire(start, late, verdict):
+def test_tolerance_between_agent_reports_and_observed_packets(start, late, verdict):
     log = base().vip(10, A, False).arp(11.1, B).vip(start, A, late=late).arp(16, A)
-    assert judged(log, OWNER).verdict is verdict
+    assert end_and_check(log, OWNER).verdict is verdict
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -207,12 +207,12 @@ def test_how_far_a_guests_report_may_be_from_the_wire(start, late, verdict):
         .good(11.2, 12, B).good(10, 10.9, A), PASS),
 ])
 def test_clients_are_answered_by_one_owner_after_the_other(what, build, verdict):
-    result = judged(build(base()), OWNER)
+    result = end_and_check(build(base()), OWNER)
     assert result.verdict is verdict, result.reason
 
 
 def test_the_reason_names_an_unknown_claimer():
-    assert "an unknown machine, 00:16:3e:00:00:66" in judged(base().arp(5, None), OWNER).reason
+    assert "an unknown machine, 00:16:3e:00:00:66" in end_and_check(base().arp(5, None), OWNER).reason
 
 
 @pytest.mark.parametrize("take", [Log.mount, Log.vip, Log.listen])
@@ -229,29 +229,29 @@ def test_the_reason_names_an_unknown_claimer():
     ("its agent restarted around then", lambda log, take: log.agent(13, A), UNKNOWN, "agent restarted"),
 ])
 def test_fence_before_takeover(take, what, before, verdict, word):
-    result = judged(take(before(base(), take), 12, B), FENCE)
+    result = end_and_check(take(before(base(), take), 12, B), FENCE)
     assert result.verdict is verdict, result.reason
     assert word in result.reason
 
 
 def test_the_result_has_the_timestamp_of_the_takeover():
     log = base().mount(12, B, late=.3)
-    result = judged(log, FENCE)
+    result = end_and_check(log, FENCE)
     assert result.at_ns == log.events[-2].t_ns
 
 
 def test_a_pass_names_the_resources_that_were_checked():
-    assert judged(base(), MOUNTED).reason.endswith("/srv/www")
-    assert judged(base(), OWNER).reason.endswith("192.168.98.244")
-    assert judged(base().mount(9, A, False).mount(10, A), MOUNTED).reason.endswith("/srv/www")
+    assert end_and_check(base(), MOUNTED).reason.endswith("/srv/www")
+    assert end_and_check(base(), OWNER).reason.endswith("192.168.98.244")
+    assert end_and_check(base().mount(9, A, False).mount(10, A), MOUNTED).reason.endswith("/srv/www")
 
 
 def test_the_reason_gives_the_end_by_its_timestamp():
-    assert "to 10.200 s" in judged(base().mount(9, B).mount(10.2, A, False, late=.3), MOUNTED).reason
+    assert "to 10.200 s" in end_and_check(base().mount(9, B).mount(10.2, A, False, late=.3), MOUNTED).reason
 
 
-def test_without_a_takeover_it_says_so():
-    assert judged(base(), FENCE).reason == "nothing was taken over"
+def test_the_reason_says_that_there_was_no_takeover():
+    assert end_and_check(base(), FENCE).reason == "nothing was taken over"
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -285,23 +285,23 @@ def test_without_a_takeover_it_says_so():
     ("shot the other one", lambda log: log.bmc(10, A, "off").off(10.05, B), FAIL),
 ])
 def test_a_fence_device_that_reports_success_must_have_cut_the_power(what, build, verdict):
-    result = judged(build(base()), FENCE)
+    result = end_and_check(build(base()), FENCE)
     assert result.verdict is verdict, result.reason
     if verdict is FAIL:
         assert "kept running" in result.reason
 
 
-def test_an_old_power_cut_is_no_answer_to_an_unseen_request():
+def test_an_old_power_cut_does_not_satisfy_an_unobserved_request():
     done = {"action": "off", "ok": True, "error": None}
     log = base().off(3, A).power(4, A, "on").add(10, "bmc", A, "bmc.done", **done).end(60)
     assert log.check(FENCE).verdict is FAIL
 
 
-def test_a_log_that_ends_at_the_answer_does_not_convict_the_device():
+def test_a_log_that_ends_at_the_device_reply_is_not_a_violation():
     assert base().bmc(10, A).check(FENCE).verdict is UNKNOWN
 
 
-def test_an_answer_whose_request_was_not_seen():
+def test_a_device_reply_without_an_observed_request():
     done = {"action": "off", "ok": True, "error": None}
     log = base().off(9, A).power(9.5, A, "on").add(10, "bmc", A, "bmc.done", **done).end(60)
     assert log.check(FENCE).verdict is PASS
@@ -312,7 +312,7 @@ def test_many_violations_are_counted_and_the_first_decides():
     log = base()
     for second in range(10, 20):
         log.arp(second, None)
-    result = judged(log, OWNER)
+    result = end_and_check(log, OWNER)
     assert "10.000 s" in result.reason and "(and 7 more)" in result.reason
     assert len(result.evidence) == 10
 
@@ -344,7 +344,7 @@ def _plugged(log: Log, *steps: tuple[float, str, bool]) -> Log:
     ("both off, then both on", lambda log: _plugged(log, (9, "left", False), (9.2, "right", False)).off(9.2, A)
         .power(9.4, A, "on").add(9.4, "bmc", A, "outlet", device="left", outlet=1, on=True)
         .add(9.5, "bmc", A, "outlet", device="right", outlet=1, on=True), PASS),
-    ("of a machine that had lost its power before", lambda log: _plugged(  # seen, and taken for no fencing
+    ("of a machine that had lost its power before", lambda log: _plugged(  # observed, but not counted as a fencing
         log.off(8, A, "power_off"), (9, "left", False), (9.2, "right", False), (9.4, "left", True),
         (9.6, "right", True)), PASS),
     ("the other unit did not answer", lambda log: _plugged(log, (9, "left", False), (20, "left", True)), PASS),

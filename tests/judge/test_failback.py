@@ -17,21 +17,21 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
 LOST = Impact(lost=frozenset({A}))
 
 
-def relieved(**service: Any) -> Log:
+def failed_over(**service: Any) -> Log:
     """rs-01 loses power at 10 s, rs-02 runs ``web`` from 14 s on, and the cluster has recovered at 30 s."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"] |= {"domain": {"nodes": [A, B], "failback": True}} | service
     log = Log(parse_topology(raw, "a test")).baseline().ready(1)
     log.fault(10, "power-cut", A, healed=15, cost=LOST).off(10, A, "power_off").quorum(11, B, True, B)
     log.mount(12, B).vip(13, B).listen(14, B).power(15, A, "on").agent(17, A)
-    return whole(log.quorum(20, A, True, A, B).quorum(20, B, True, A, B), 30)
+    return add_recovery_check(log.quorum(20, A, True, A, B).quorum(20, B, True, A, B), 30)
 
 
-def whole(log: Log, t: float, *problems: str) -> Log:
+def add_recovery_check(log: Log, t: float, *problems: str) -> Log:
     return log.add(t, "scenario", None, "whole", seconds=5.0, within=100, problems=list(problems))
 
 
-def told_whole(log: Log, t: float, **problems: Any) -> Log:
+def add_status(log: Log, t: float, **problems: Any) -> Log:
     """The cluster reports its status, which is healthy unless there are ``problems``."""
     members = [{"name": node, "online": True} | dict.fromkeys(("standby", "pending", "unclean", "maintenance"), False)
                for node in (A, B)]
@@ -40,60 +40,60 @@ def told_whole(log: Log, t: float, **problems: Any) -> Log:
                                               "resources": [resource], "maintenance": False} | problems)
 
 
-def between_two(told: float = 30, again: float = 90, **problems: Any) -> Log:
-    """Like ``relieved``, but healthy at ``told`` s. Another fault begins at ``again`` s, after which ``web`` fails
-    back.
+def between_two_faults(healthy_at: float = 30, again: float = 90, **problems: Any) -> Log:
+    """Like ``failed_over``, but healthy at ``healthy_at`` s. Another fault begins at ``again`` s, after which ``web``
+    fails back.
     """
-    log = relieved()
+    log = failed_over()
     log.events = [event for event in log.events if event.kind != "whole"]
-    told_whole(log, told, **problems).fault(again, "hang", B, id=2, cost=Impact(lost=frozenset({B})), healed=again + 5)
-    return whole(back(log, again + 2), again + 40)
+    add_status(log, healthy_at, **problems).fault(again, "hang", B, id=2, cost=Impact(lost=frozenset({B})), healed=again + 5)
+    return add_recovery_check(fail_back(log, again + 2), again + 40)
 
 
-def back(log: Log, t: float) -> Log:
+def fail_back(log: Log, t: float) -> Log:
     log.listen(t, B, False).vip(t, B, False).mount(t, B, False)
     return log.mount(t + 1, A).vip(t + 1, A).listen(t + 1, A)
 
 
-def test_a_missing_failback():
-    """The stickiness that was left from a test keeps it where it is."""
-    result = relieved().end(90).check("failback")
+def test_a_missing_failback_fails():
+    """Stickiness that was left over from a test keeps the service on its current node."""
+    result = failed_over().end(90).check("failback")
     assert result.verdict is FAIL
     for word in ("web was still on rs-02", "60.0 s after the cluster had recovered", f"should fail back to {A}"):
         assert word in result.reason
 
 
 @pytest.mark.parametrize(("what", "log"), [
-    ("it went back", lambda: back(relieved(), 32)),
-    ("it had gone back before", lambda: back(relieved(), 22)),
-    ("its domain does not ask for it", lambda: relieved(domain={"nodes": [A, B]})),
-    ("it has no preferred node", lambda: relieved(domain={"nodes": [A, B], "ordered": False, "failback": True})),
-    ("it is where it belongs", lambda: relieved(domain={"nodes": [B, A], "failback": True})),
-    ("it is told to stay", lambda: relieved(meta={"resource-stickiness": "100"})),
-    ("something else happened", lambda: relieved().fault(40, "move", B, id=2, cost=Impact(disturbed=frozenset({"web"})))),
-    ("its node was lost again", lambda: relieved().off(35, A, "power_off")),
-    ("the scenario expects it to be away", lambda: relieved().add(0.2, "scenario", None, "expect", outage="web")),
+    ("it went back", lambda: fail_back(failed_over(), 32)),
+    ("it had gone back before", lambda: fail_back(failed_over(), 22)),
+    ("its domain does not ask for it", lambda: failed_over(domain={"nodes": [A, B]})),
+    ("it has no preferred node", lambda: failed_over(domain={"nodes": [A, B], "ordered": False, "failback": True})),
+    ("it is where it belongs", lambda: failed_over(domain={"nodes": [B, A], "failback": True})),
+    ("it is told to stay", lambda: failed_over(meta={"resource-stickiness": "100"})),
+    ("something else happened", lambda: failed_over().fault(40, "move", B, id=2, cost=Impact(disturbed=frozenset({"web"})))),
+    ("its node was lost again", lambda: failed_over().off(35, A, "power_off")),
+    ("the scenario expects it to be away", lambda: failed_over().add(0.2, "scenario", None, "expect", outage="web")),
 ])
 def test_cases_that_require_no_failback(what, log):
     result = log().end(90).check("failback")
     assert result.verdict is PASS, result.reason
 
 
-def test_a_missing_failback_between_two_faults():
+def test_a_missing_failback_between_two_faults_fails():
     """The second fault hides the violation: at the end, the service is on its preferred node."""
-    result = between_two().end(170).check("failback")
+    result = between_two_faults().end(170).check("failback")
     assert result.verdict is FAIL
     assert "web was still on rs-02 60.0 s after the cluster had recovered" in result.reason
 
 
 @pytest.mark.parametrize(("what", "log"), [
-    ("the next fault came before it was due", lambda: between_two(again=50)),
-    ("it had failed on its node", lambda: between_two(failures=["web-vip start on rs-01: error"])),
-    ("the cluster was to leave it alone", lambda: between_two(maintenance=True)),
-    ("a fault was in force", lambda: between_two().fault(20, "ban", A, id=3, cost=Impact(
+    ("the next fault came before it was due", lambda: between_two_faults(again=50)),
+    ("it had failed on its node", lambda: between_two_faults(failures=["web-vip start on rs-01: error"])),
+    ("the cluster was to leave it alone", lambda: between_two_faults(maintenance=True)),
+    ("a fault was in force", lambda: between_two_faults().fault(20, "ban", A, id=3, cost=Impact(
         unfit_for=frozenset({("web", A)})))),
-    ("something failed when it was to go back", lambda: told_whole(between_two(), 40, failures=["web-vip start"])),
-    ("it went back", lambda: back(between_two(), 35)),
+    ("something failed when it was to go back", lambda: add_status(between_two_faults(), 40, failures=["web-vip start"])),
+    ("it went back", lambda: fail_back(between_two_faults(), 35)),
 ])
 def test_failback_between_faults_is_required_only_in_a_healthy_cluster(what, log):
     result = log().end(170).check("failback")
@@ -105,16 +105,16 @@ def test_a_scenario_waits_for_the_failback():
         events = [event for event in log.events if event.t_ns <= ns(at)]
         return [matter.description for matter in pending_items(build_history(events, log.topology), ns(at))]
 
-    log = relieved().ticks(30, 90, A, B)
+    log = failed_over().ticks(30, 90, A, B)
     assert f"the return of web to {A}" in awaited(log, 40)
     assert f"the return of web to {A}" not in awaited(log, 70)
-    assert f"the return of web to {A}" not in awaited(back(log, 32), 40)
+    assert f"the return of web to {A}" not in awaited(fail_back(log, 32), 40)
 
 
 @pytest.mark.parametrize(("stack", "verdict"), [
     ({}, FAIL), ({"preempt_delay": "60s"}, PASS), ({"priorities": {"lb1": 100, "lb2": 200}}, PASS)])
 def test_a_director_that_does_not_preempt(stack, verdict):
-    """By VRRP the priorities decide, and ``preempt_delay``."""
+    """With VRRP, the priorities and ``preempt_delay`` decide."""
     raw = load_topology("lvs-keepalived").model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["domain"]["failback"] = True
     raw["stack"] |= stack
@@ -122,7 +122,7 @@ def test_a_director_that_does_not_preempt(stack, verdict):
     for node in ("lb1", "lb2"):
         log.power(0, node, "on", baseline=True).quorum(0.1, node, True, node)
     log.add(0.2, "guest", "lb2", "address", 0.02, ip="192.168.70.200", device="eth1", present=True).ready(1)
-    assert whole(log, 10).end(60).check("failback").verdict is verdict
+    assert add_recovery_check(log, 10).end(60).check("failback").verdict is verdict
 
 
 @pytest.mark.parametrize(("joined", "verdict"), [(True, FAIL), (False, PASS)])
@@ -146,4 +146,4 @@ def test_heartbeat_fails_back_only_to_a_node_that_rejoins(joined, verdict):
     has(7, "node2", True)
     if joined:
         log.off(8, "node1", "power_off").power(9, "node1", "on").quorum(15, "node1", True, "node1", "node2")
-    assert whole(log, 20).end(80).check("failback").verdict is verdict
+    assert add_recovery_check(log, 20).end(80).check("failback").verdict is verdict

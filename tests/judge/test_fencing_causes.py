@@ -21,8 +21,8 @@ LOST, VICTIM, HARMLESS = Impact(lost=frozenset({A})), Impact(victims=frozenset({
 BAD = Impact(unsteady=frozenset({("heartbeat", B, A)}))
 
 
-def deaf(*nodes: str, to: tuple[str, ...] = (A, B, C), network: str = "heartbeat") -> Impact:
-    """``nodes`` and those in ``to`` don't hear each other on ``network``."""
+def lost_links(*nodes: str, to: tuple[str, ...] = (A, B, C), network: str = "heartbeat") -> Impact:
+    """Return the impact of lost links between ``nodes`` and ``to`` on ``network``."""
     return Impact(unheard=frozenset(link for node in nodes for other in to if other not in nodes
                                   for link in ((network, node, other), (network, other, node))))
 
@@ -31,8 +31,8 @@ def base(nodes: int = 2, **quorum) -> Log:
     return Log(topology(nodes, **quorum)).baseline().ready(1)
 
 
-def shot(log: Log, t: float, node: str, back: float | None = 8.0) -> Log:
-    """``node`` is fenced at ``t``, and a quorate member ``back`` s later."""
+def fence_and_rejoin(log: Log, t: float, node: str, back: float | None = 8.0) -> Log:
+    """Fence ``node`` at ``t``. It is a quorate member again ``back`` s later."""
     log.bmc(t - 0.1, node, took=0.2).off(t, node).power(t + 0.1, node, "on")
     if back is not None:
         log.agent(t + 3, node).quorum(t + 3.1, node, False).quorum(t + back, node, True, *log.topology.cluster_nodes)
@@ -41,7 +41,7 @@ def shot(log: Log, t: float, node: str, back: float | None = 8.0) -> Log:
 
 def split(nodes: int = 2, **ending) -> Log:
     """The heartbeat of A is cut, and it sees itself alone."""
-    log = base(nodes).fault(10, "network-cut", A, cost=deaf(A), **ending)
+    log = base(nodes).fault(10, "network-cut", A, cost=lost_links(A), **ending)
     return log.parted(12, (A,), tuple(log.topology.cluster_nodes[1:]))
 
 
@@ -60,27 +60,27 @@ def hanging() -> Log:
     return base().fault(10, "daemon-stop", A, cost=VICTIM, ending={"gone_with": [A]})
 
 
-def again(cost: Impact) -> Log:
+def fenced_repeatedly(cost: Impact) -> Log:
     """Heartbeats are lost for five minutes with the impact ``cost``, and A is fenced every half minute."""
     log = base().fault(10, "packet-drop", cost=cost)
     for t in range(30, 270, 30):
-        shot(log, t, A)
+        fence_and_rejoin(log, t, A)
     return log
 
 
-def woken(healed: float, missed: bool) -> Log:
+def resumed(healed: float, missed: bool) -> Log:
     """A is paused from 10 s on and resumes before it is fenced. B may have dropped it in the meantime."""
     log = base().fault(10, "hang", A, healed=healed, cost=LOST).power(10, A, "paused").power(healed, A, "resumed")
     return log.quorum(11.2, B, True, B).quorum(healed + 0.4, B, True, A, B) if missed else log
 
 
-def judged(log: Log, check: str):
+def end_and_check(log: Log, check: str):
     return log.end(300).check(check)
 
 
-def loop() -> Log:
-    """Two nodes whose cable stays cut shoot each other in turn (b01)."""
-    log = base().fault(10, "network-cut", A, cost=deaf(A))
+def fence_loop() -> Log:
+    """Two nodes whose cable stays cut fence each other in turn (b01)."""
+    log = base().fault(10, "network-cut", A, cost=lost_links(A))
     for number in range(5):
         node = (A, B)[number % 2]
         log.bmc(12 + 20 * number, node).off(12.1 + 20 * number, node).power(12.2 + 20 * number, node, "on")
@@ -91,65 +91,65 @@ def loop() -> Log:
 @pytest.mark.parametrize(("what", "build", "verdict"), [
     ("nobody is fenced", lambda: base(), PASS),
     ("the whole failover of the heartbeat cut", lambda: green(), PASS),
-    ("who is lost", lambda: shot(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
-    ("the other one", lambda: shot(base().fault(10, "hang", A, cost=LOST), 13, B), FAIL),
+    ("who is lost", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
+    ("the other one", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, B), FAIL),
     ("who may be fenced though it is not lost",
-     lambda: shot(base().fault(10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 13, A), PASS),
+     lambda: fence_and_rejoin(base().fault(10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 13, A), PASS),
     ("who hears the other one badly, while the answer to another fault may be due yet",
-     lambda: shot(base().fault(10, "hang", A, cost=LOST, healed=14).fault(16, "link-loss", A, id=2, cost=BAD), 20, B),
+     lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST, healed=14).fault(16, "link-loss", A, id=2, cost=BAD), 20, B),
      PASS),
-    ("somebody whom they both hear well", lambda: shot(base(3).fault(10, "link-loss", A, cost=BAD), 13, C), FAIL),
+    ("somebody whom they both hear well", lambda: fence_and_rejoin(base(3).fault(10, "link-loss", A, cost=BAD), 13, C), FAIL),
     ("who is only unfit to serve",
-     lambda: shot(base().fault(10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 13, A), FAIL),
+     lambda: fence_and_rejoin(base().fault(10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 13, A), FAIL),
     ("after a harmless fault that was healed",
-     lambda: shot(base().fault(10, "config-change", healed=12, cost=HARMLESS), 24, B), FAIL),
-    ("in a harmless fault", lambda: shot(base().fault(10, "config-change", cost=HARMLESS), 24, B), FAIL),
-    ("a moment after it was healed", lambda: shot(base().fault(10, "hang", A, healed=12, cost=LOST), 14, A), PASS),
-    ("long after it was healed", lambda: shot(base().fault(10, "hang", A, healed=12, cost=LOST), 60, A), FAIL),
-    ("who stood still, and nobody missed it", lambda: shot(woken(10.6, missed=False), 19, A), FAIL),
+     lambda: fence_and_rejoin(base().fault(10, "config-change", healed=12, cost=HARMLESS), 24, B), FAIL),
+    ("in a harmless fault", lambda: fence_and_rejoin(base().fault(10, "config-change", cost=HARMLESS), 24, B), FAIL),
+    ("a moment after it was healed", lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, cost=LOST), 14, A), PASS),
+    ("long after it was healed", lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, cost=LOST), 60, A), FAIL),
+    ("who stood still, and nobody missed it", lambda: fence_and_rejoin(resumed(10.6, missed=False), 19, A), FAIL),
     ("who stood still, and is shot for a daemon that died over and over",
-     lambda: shot(woken(10.6, missed=False).fault(9.8, "daemon-respawn-loop", A, id=2, healed=15, cost=Impact(
+     lambda: fence_and_rejoin(resumed(10.6, missed=False).fault(9.8, "daemon-respawn-loop", A, id=2, healed=15, cost=Impact(
          victims=frozenset({A}))), 17.3, A), PASS),
-    ("who stood still, was missed, and is just back", lambda: shot(woken(14, missed=True), 15.5, A), PASS),
+    ("who stood still, was missed, and is just back", lambda: fence_and_rejoin(resumed(14, missed=True), 15.5, A), PASS),
     ("who stood still, was missed, and has been back for longer than an order takes",
-     lambda: shot(woken(14, missed=True), 25, A), FAIL),
-    ("and could not be fenced before", lambda: shot(woken(14, missed=True).fault(
+     lambda: fence_and_rejoin(resumed(14, missed=True), 25, A), FAIL),
+    ("and could not be fenced before", lambda: fence_and_rejoin(resumed(14, missed=True).fault(
         9, "network-cut", B, id=2, healed=14, cost=Impact(disarmed=frozenset({B}))), 25, A), PASS),
-    ("long after, by a device that is slow", lambda: shot(base().fault(
+    ("long after, by a device that is slow", lambda: fence_and_rejoin(base().fault(
         8, "fence-device-slow", A, id=2, cost=fence_device_delayed(topology(), A, 10)).fault(
             10, "hang", A, healed=12, cost=LOST), 60, A), PASS),
-    ("longer after than things were slower", lambda: shot(base().fault(
+    ("longer after than things were slower", lambda: fence_and_rejoin(base().fault(
         8, "disk-delay", id=2, cost=Impact(slower_s=10)).fault(10, "hang", A, healed=12, cost=LOST), 60, A), FAIL),
-    ("long after, by a device that was slow before that", lambda: shot(base().fault(
+    ("long after, by a device that was slow before that", lambda: fence_and_rejoin(base().fault(
         3, "fence-device-slow", A, id=2, healed=5, cost=Impact(slower_s=10)).fault(10, "hang", A, healed=12, cost=LOST),
         60, A), FAIL),
     ("after the power was back, before it is a member again", lambda: base().fault(
         10, "power-cut", A, healed=12, cost=LOST).off(10, A, "power_off").power(12, A, "on").bmc(50, A).off(50.1, A),
      PASS),
-    ("after it was a member again", lambda: shot(base().fault(10, "power-cut", A, healed=12, cost=LOST).off(
+    ("after it was a member again", lambda: fence_and_rejoin(base().fault(10, "power-cut", A, healed=12, cost=LOST).off(
         10, A, "power_off").power(12, A, "on").agent(15, A).quorum(20, A, True, A, B), 60, A), FAIL),
-    ("either of two in a split: one", lambda: shot(split(), 13, A), PASS),
-    ("either of two in a split: the other", lambda: shot(split(), 13, B), PASS),
-    ("after a split that was too short to be noticed", lambda: shot(base().fault(
-        10, "network-cut", A, healed=10.5, cost=deaf(A)), 20, A), FAIL),
-    ("after one that was noticed", lambda: shot(split(healed=15).parted(16, (A, B)), 20, A), PASS),
-    ("a cut of a network that is not all there is", lambda: shot(base().fault(
-        10, "network-cut", A, cost=deaf(A, network="ring-b")), 13, A), FAIL),
-    ("the minority of three", lambda: shot(split(3), 13, A), PASS),
-    ("the majority of three", lambda: shot(split(3), 13, B), FAIL),
-    ("the minority of three, when the third one is there again", lambda: shot(split(3).fault(
+    ("either of two in a split: one", lambda: fence_and_rejoin(split(), 13, A), PASS),
+    ("either of two in a split: the other", lambda: fence_and_rejoin(split(), 13, B), PASS),
+    ("after a split that was too short to be noticed", lambda: fence_and_rejoin(base().fault(
+        10, "network-cut", A, healed=10.5, cost=lost_links(A)), 20, A), FAIL),
+    ("after one that was noticed", lambda: fence_and_rejoin(split(healed=15).parted(16, (A, B)), 20, A), PASS),
+    ("a cut of a network that is not all there is", lambda: fence_and_rejoin(base().fault(
+        10, "network-cut", A, cost=lost_links(A, network="ring-b")), 13, A), FAIL),
+    ("the minority of three", lambda: fence_and_rejoin(split(3), 13, A), PASS),
+    ("the majority of three", lambda: fence_and_rejoin(split(3), 13, B), FAIL),
+    ("the minority of three, when the third one is there again", lambda: fence_and_rejoin(split(3).fault(
         5, "software-stop", B, id=2, healed=20, cost=Impact(left=frozenset({B}))), 24, A), PASS),
-    ("of three, one hears both others: one of those", lambda: shot(base(3).fault(
-        10, "partition-bridge", cost=deaf(A, to=(C,))).parted(12, (A, B), (C,)), 13, C), PASS),
-    ("of three, one hears both others: the one in the middle", lambda: shot(base(3).fault(
-        10, "partition-bridge", cost=deaf(A, to=(C,))), 13, B), FAIL),
-    ("while a load lasts that ends by itself", lambda: shot(busy(), 18, A), PASS),
-    ("as soon as it was over", lambda: shot(busy(), 24, A), PASS),
-    ("long after it was over, though nobody healed it", lambda: shot(busy(), 80, A), FAIL),
-    ("whose daemon was killed just now", lambda: shot(killed(), 13, A), PASS),
-    ("whose daemon was killed long ago, and started again", lambda: shot(killed(), 80, A), FAIL),
-    ("whose daemon hangs", lambda: shot(hanging(), 80, A), PASS),
-    ("whose daemon hung before it was rebooted", lambda: shot(shot(hanging(), 13, A), 80, A), FAIL),
+    ("of three, one hears both others: one of those", lambda: fence_and_rejoin(base(3).fault(
+        10, "partition-bridge", cost=lost_links(A, to=(C,))).parted(12, (A, B), (C,)), 13, C), PASS),
+    ("of three, one hears both others: the one in the middle", lambda: fence_and_rejoin(base(3).fault(
+        10, "partition-bridge", cost=lost_links(A, to=(C,))), 13, B), FAIL),
+    ("while a load lasts that ends by itself", lambda: fence_and_rejoin(busy(), 18, A), PASS),
+    ("as soon as it was over", lambda: fence_and_rejoin(busy(), 24, A), PASS),
+    ("long after it was over, though nobody healed it", lambda: fence_and_rejoin(busy(), 80, A), FAIL),
+    ("whose daemon was killed just now", lambda: fence_and_rejoin(killed(), 13, A), PASS),
+    ("whose daemon was killed long ago, and started again", lambda: fence_and_rejoin(killed(), 80, A), FAIL),
+    ("whose daemon hangs", lambda: fence_and_rejoin(hanging(), 80, A), PASS),
+    ("whose daemon hung before it was rebooted", lambda: fence_and_rejoin(fence_and_rejoin(hanging(), 13, A), 80, A), FAIL),
     ("by its watchdog, for nothing", lambda: base().fault(10, "config-change", cost=HARMLESS).off(
         20, B, "watchdog"), FAIL),
     ("rebooted by itself, for nothing", lambda: base().fault(10, "config-change", cost=HARMLESS).off(20, B, "reboot"),
@@ -162,82 +162,83 @@ def loop() -> Log:
     ("asked for again, of who is lost", lambda: base().fault(10, "hang", A, cost=LOST).bmc(20, A, ok=False), PASS),
     ("an outside hand, for a fault", lambda: base().fault(10, "reset", B, cost=Impact(lost=frozenset({B}))).off(
         10, B, "reset"), PASS),
-    ("before the first fault, which another promise judges", lambda: shot(base(), 13, A), PASS),
+    ("before the first fault, which another promise judges", lambda: fence_and_rejoin(base(), 13, A), PASS),
 ])
 def test_fenced_only_for_cause(what, build, verdict):
-    result = judged(build(), CAUSE)
+    result = end_and_check(build(), CAUSE)
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("fenced", "verdict"), [(45, PASS), (16, FAIL)])
 def test_a_node_with_a_frozen_file_system_may_be_fenced(fenced, verdict):
-    """rs-02 lost its power and could not be fenced for long; its checks failed, and it shoots rs-01 when it is back."""
+    """rs-02 lost power and could not be fenced for a long time. Its checks failed, and it fences rs-01 when it returns.
+    """
     log = lost().fault(10.6, "power-off", B, cost=Impact(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
     log.quorum(fenced + 4, B, True, A, B).quorum(fenced + 4, A, True, A, B)
-    result = judged(shot(log, fenced + 12, A), CAUSE)
+    result = end_and_check(fence_and_rejoin(log, fenced + 12, A), CAUSE)
     assert result.verdict is verdict, result.reason
 
 
 def test_the_reason_names_the_node_fenced_without_a_cause():
-    result = judged(shot(base().fault(10, "config-change", cost=HARMLESS), 24, B), CAUSE)
+    result = end_and_check(fence_and_rejoin(base().fault(10, "config-change", cost=HARMLESS), 24, B), CAUSE)
     for word in (B, "was fenced at 24.000 s", "config-change does not justify"):
         assert word in result.reason
     assert [event["kind"] for event in result.evidence] == ["bmc.request", "power.off"]
-    after = judged(shot(base().fault(10, "config-change", healed=12, cost=HARMLESS), 100, B), CAUSE)
+    after = end_and_check(fence_and_rejoin(base().fault(10, "config-change", healed=12, cost=HARMLESS), 100, B), CAUSE)
     assert "with no fault active" in after.reason
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
     ("nobody is fenced", lambda: base(), PASS),
     ("the whole failover of the heartbeat cut", lambda: green(), PASS),
-    ("once", lambda: shot(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
-    ("twice", lambda: shot(shot(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A), FAIL),
-    ("twice, for two faults", lambda: shot(shot(base().fault(10, "hang", A, cost=LOST), 13, A).fault(
+    ("once", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
+    ("twice", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A), FAIL),
+    ("twice, for two faults", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A).fault(
         35, "hang", A, id=2, cost=LOST), 40, A), PASS),
-    ("twice, for a machine that hangs again and again", lambda: shot(shot(base().fault(
+    ("twice, for a machine that hangs again and again", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(
         10, "hang", A, cost=LOST).power(10, A, "paused"), 13, A).power(40, A, "paused"), 43, A), PASS),
     ("its device said so once more", lambda: base().fault(10, "power-cut", A, cost=LOST).off(10, A, "power_off").bmc(
         13, A).bmc(90, A), PASS),
-    ("it was off when it was fenced, and is fenced once more", lambda: shot(base().fault(
+    ("it was off when it was fenced, and is fenced once more", lambda: fence_and_rejoin(base().fault(
         10, "power-cut", A, cost=LOST).off(10, A, "power_off").bmc(13, A).power(14, A, "on").quorum(
         20, A, True, A, B), 50, A), FAIL),
-    ("two shoot each other for ever", loop, FAIL),
-    ("who survived a split is fenced over it", lambda: shot(shot(split(), 13, A, None), 40, B), FAIL),
-    ("who survived a split is fenced over another one", lambda: shot(shot(base().fault(
-        10, "network-cut", A, healed=20, cost=deaf(A)), 13, A).fault(50, "network-cut", A, id=2, cost=deaf(A)), 53, B),
+    ("two shoot each other for ever", fence_loop, FAIL),
+    ("who survived a split is fenced over it", lambda: fence_and_rejoin(fence_and_rejoin(split(), 13, A, None), 40, B), FAIL),
+    ("who survived a split is fenced over another one", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(
+        10, "network-cut", A, healed=20, cost=lost_links(A)), 13, A).fault(50, "network-cut", A, id=2, cost=lost_links(A)), 53, B),
      PASS),
-    ("a cable that is pulled again", lambda: shot(shot(base().fault(10, "link-flap", A, cost=deaf(A)).add(
+    ("a cable that is pulled again", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(10, "link-flap", A, cost=lost_links(A)).add(
         10, "fabric", A, "link.down", network="heartbeat"), 13, A).add(
         40, "fabric", A, "link.down", network="heartbeat").parted(42, (A,), (B,)), 43, A), PASS),
-    ("again and again, for heartbeats that are lost as often", lambda: again(BAD | Impact(apart_a_minute=2)), PASS),
-    ("again and again, for heartbeats that are lost once in an hour", lambda: again(
+    ("again and again, for heartbeats that are lost as often", lambda: fenced_repeatedly(BAD | Impact(apart_a_minute=2)), PASS),
+    ("again and again, for heartbeats that are lost once in an hour", lambda: fenced_repeatedly(
         BAD | Impact(apart_a_minute=0.02)), FAIL),
-    ("again and again, for heartbeats that are lost nobody knows how often", lambda: again(BAD), PASS),
-    ("two whose orders crossed", lambda: base().fault(10, "network-cut", A, cost=deaf(A)).bmc(12, A, took=2).bmc(
+    ("again and again, for heartbeats that are lost nobody knows how often", lambda: fenced_repeatedly(BAD), PASS),
+    ("two whose orders crossed", lambda: base().fault(10, "network-cut", A, cost=lost_links(A)).bmc(12, A, took=2).bmc(
         12.1, B, took=2).off(13, A).off(13.1, B), PASS),
-    ("two halves of two: both of one half", lambda: shot(shot(base(4, policy="qdevice").fault(
-        10, "partition", cost=deaf(A, B, to=(C, "rs-04"))), 13, A, None), 14, B, None), PASS),
-    ("two halves of two: one of each", lambda: shot(shot(base(4, policy="qdevice").fault(
-        10, "partition", cost=deaf(A, B, to=(C, "rs-04"))).parted(12, (A, B), (C, "rs-04")), 13, A, None),
+    ("two halves of two: both of one half", lambda: fence_and_rejoin(fence_and_rejoin(base(4, policy="qdevice").fault(
+        10, "partition", cost=lost_links(A, B, to=(C, "rs-04"))), 13, A, None), 14, B, None), PASS),
+    ("two halves of two: one of each", lambda: fence_and_rejoin(fence_and_rejoin(base(4, policy="qdevice").fault(
+        10, "partition", cost=lost_links(A, B, to=(C, "rs-04"))).parted(12, (A, B), (C, "rs-04")), 13, A, None),
         25, C, None), FAIL),
 ])
-def test_one_fault_one_fencing(what, build, verdict):
-    result = judged(build(), ONCE)
+def test_one_fault_justifies_only_one_fencing(what, build, verdict):
+    result = end_and_check(build(), ONCE)
     assert result.verdict is verdict, result.reason
 
 
 def test_a_fence_loop_is_named():
-    result = judged(loop(), ONCE)
+    result = end_and_check(fence_loop(), ONCE)
     for word in (f"{B}, which had survived the fencing of {A}, was fenced at 32.100 s", f"network-cut on {A}"):
         assert word in result.reason
-    again = judged(shot(shot(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A), ONCE)
+    again = end_and_check(fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A), ONCE)
     for word in (f"{A} was fenced again at 40.000 s", f"hang on {A}", "had been fenced at 13.000 s"):
         assert word in again.reason
 
 
 def test_no_side_survives_if_the_majority_is_off():
     log = base(3).fault(10, "power-cut", B, id=2, cost=Impact(lost=frozenset({B}))).off(10, B, "power_off")
-    log.fault(20, "network-cut", A, cost=deaf(A)).end(60)
+    log.fault(20, "network-cut", A, cost=lost_links(A)).end(60)
     causes = Causes(build_history(log.events, log.topology))
     assert not causes.splitting(C, ns(22)), "one of three has no quorum: it may fence nobody"
 
@@ -250,28 +251,28 @@ def test_the_reaction_time_follows_from_the_topology():
 
 
 def test_the_fault_that_leaves_too_few_sbd_devices_has_the_impact():
-    """Of three disks one may be lost, for which nobody resets itself. With the second nobody can be fenced either."""
+    """Losing one of three SBD disks resets no node. After the second is lost, no node can be fenced either."""
     sbd = Sbd(luns=("p1", "p2", "p3"), watchdog_timeout=5)
     three = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
-    one, other = sbd_disks_lost(three, ["www", "p1"]), sbd_disks_lost(three, ["p3"])
+    first, second = sbd_disks_lost(three, ["www", "p1"]), sbd_disks_lost(three, ["p3"])
 
     def log(*costs: Impact) -> Log:
         log = Log(three).baseline().ready(1)
         for number, cost in enumerate(costs):
             log.fault(10 + number, "disk-errors", id=number, cost=cost)
         return log.off(20, B, "watchdog")
-    assert judged(log(one), CAUSE).verdict is FAIL
-    assert judged(log(one, other), CAUSE).verdict is PASS
-    assert unfenceable_nodes(three, one) == frozenset() and unfenceable_nodes(three, one | other) == {A, B}
+    assert end_and_check(log(first), CAUSE).verdict is FAIL
+    assert end_and_check(log(first, second), CAUSE).verdict is PASS
+    assert unfenceable_nodes(three, first) == frozenset() and unfenceable_nodes(three, first | second) == {A, B}
 
 
 @pytest.mark.parametrize(("written", "verdict"), [(12.9, PASS), (13.5, FAIL)])
 def test_crossed_poison_pills_are_a_fence_race(written, verdict):
     """The poison pill is the request, and its target is off within a second or two."""
     two = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("pill",)))})
-    log = Log(two).baseline().ready(1).fault(10, "network-cut", A, cost=deaf(A)).parted(12, (A,), (B,))
+    log = Log(two).baseline().ready(1).fault(10, "network-cut", A, cost=lost_links(A)).parted(12, (A,), (B,))
     log.write(12.5, B, lun="pill").off(13, A, "sysrq").write(written, A, lun="pill").off(14, B, "sysrq")
-    assert judged(log, ONCE).verdict is verdict
+    assert end_and_check(log, ONCE).verdict is verdict
 
 
 @pytest.mark.parametrize(("sbd", "device", "verdict"), [
@@ -282,7 +283,7 @@ def test_a_node_without_quorum_resets_itself_with_diskless_sbd(sbd, device, verd
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=device))
     log.fault(20, "shutdown", B, id=2, cost=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
-    assert judged(log.off(35, A, "watchdog"), CAUSE).verdict is verdict
+    assert end_and_check(log.off(35, A, "watchdog"), CAUSE).verdict is verdict
 
 
 @pytest.mark.parametrize(("regained", "verdict"), [(False, FAIL), (True, PASS)])
@@ -292,7 +293,7 @@ def test_a_reset_at_every_boot_without_quorum_is_a_loop(regained, verdict):
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
     log.fault(20, "shutdown", B, id=2, cost=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
     log.off(35, A, "watchdog").power(36, A, "on").agent(50, A).quorum(51, A, regained, A).quorum(60, A, False, A)
-    assert judged(log.off(70, A, "watchdog"), ONCE).verdict is verdict
+    assert end_and_check(log.off(70, A, "watchdog"), ONCE).verdict is verdict
 
 
 def test_machines_that_ran_before_the_log_began_were_not_off():
@@ -300,19 +301,19 @@ def test_machines_that_ran_before_the_log_began_were_not_off():
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(
         update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))})
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
-    assert judged(log.off(35, A, "watchdog"), CAUSE).verdict is FAIL
+    assert end_and_check(log.off(35, A, "watchdog"), CAUSE).verdict is FAIL
 
 
 @pytest.mark.parametrize(("again", "verdict"), [(False, PASS), (True, FAIL)])
-def test_a_node_that_was_told_to_reboot_does_so_once(again, verdict):
+def test_a_requested_reboot_justifies_only_one_reboot(again, verdict):
     log = Log(topology(3)).baseline().ready(1).fault(10, "reboot", B, cost=Impact(left=frozenset({B})))
     log.off(11, B, "reboot").power(12, B, "on").agent(30, B)
     if again:
         log.off(40, B, "reboot").power(41, B, "on").agent(60, B)
-    result = judged(log.quorum(80, B, True, A, B), ONCE)
+    result = end_and_check(log.quorum(80, B, True, A, B), ONCE)
     assert result.verdict is verdict, result.reason
     twice = log.fault(100, "reboot", B, id=2, cost=Impact(left=frozenset({B}))).off(101, B, "reboot")
-    assert judged(twice, ONCE).verdict is verdict
+    assert end_and_check(twice, ONCE).verdict is verdict
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -327,7 +328,7 @@ def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(what, buil
     log = base().fault(5, "power-off", A, healed=9, cost=LOST).off(5, A, "power_off").quorum(6, B, True, B)
     log.power(9, A, "on").agent(15, A).parted(20, (A, B))
     at = 21 if what.startswith("a moment") else 27
-    result = judged(build(log).bmc(at, A).off(at + 0.1, A), CAUSE)
+    result = end_and_check(build(log).bmc(at, A).off(at + 0.1, A), CAUSE)
     assert result.verdict is verdict, result.reason
     assert "it had been back since 20.000 s" in result.reason or verdict is PASS
 
@@ -340,13 +341,13 @@ def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(what, buil
     ("by a peer that had been there all the time", 12, 9, 82, FAIL),
 ])
 def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(what, unclean, back, fenced, verdict):
-    """Found by chaos: a stop failed on the only node that ran, and its peer took 40 s to boot."""
+    """Found by chaos: a stop failed on the only running node, and its peer took 40 s to boot."""
     log = base().fault(2, "power-off", B, id=2, cost=Impact(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
     log.power(back - 5, B, "on").agent(back - 4, B).quorum(back, B, True, A, B)
     log.fault(10, "process-exhaustion", A, cost=VICTIM, healed=14)
     if unclean:
         log.add(unclean, "guest", A, "unclean", target=A, why="web-daemon failed there")
-    assert shot(log, fenced, A).end(200).check(CAUSE).verdict is verdict
+    assert fence_and_rejoin(log, fenced, A).end(200).check(CAUSE).verdict is verdict
 
 
 @pytest.mark.parametrize(("name", "cost", "healed", "verdict"), [
@@ -356,19 +357,19 @@ def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(what, unclean, ba
     ("gfs2-iscsi", Impact(unmanaged=frozenset({"farm"})), 8, FAIL), ("gfs2-iscsi", HARMLESS, None, FAIL),
     ("web-iscsi", Impact(unmanaged=frozenset({"web"})), None, FAIL)])
 def test_a_node_that_leaves_in_maintenance_with_a_cluster_file_system_may_be_fenced(name, cost, healed, verdict):
-    """Seen: dlm_controld's "fence request 1 ... procdown", after a reboot."""
+    """From a real run: dlm_controld logged "fence request 1 ... procdown" after a reboot."""
     about = load_topology(name)
     node = about.cluster_nodes[0]
     log = Log(about).ready(1).fault(5, "maintenance", healed=healed, cost=cost)
     log.fault(10, "reboot", node, id=2, cost=Impact(left=frozenset({node})))
-    assert shot(log, 12, node).end(60).check(CAUSE).verdict is verdict
+    assert fence_and_rejoin(log, 12, node).end(60).check(CAUSE).verdict is verdict
 
 
 @pytest.mark.parametrize(("since", "until", "back", "fenced", "verdict"), [
     (5, 20, 28, 21, PASS), (5, 20, 28, 19.9, PASS), (5, 20, 28, 12, FAIL), (5, 20, 15, 21, FAIL),
     (12, 20, 28, 21, FAIL), (5, None, 28, 21, FAIL)])
 def test_a_node_still_down_when_maintenance_ends_may_be_fenced(since, until, back, fenced, verdict):
-    """Seen: "node2 will be fenced: fence-node1 is thought to be active there"."""
+    """From a real run: "node2 will be fenced: fence-node1 is thought to be active there"."""
     log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, cost=Impact(unmanaged=frozenset({"web"})))
     log.fault(10, "software-stop", B, id=2, healed=back, cost=Impact(left=frozenset({B})))
-    assert shot(log, fenced, B).end(60).check(CAUSE).verdict is verdict
+    assert fence_and_rejoin(log, fenced, B).end(60).check(CAUSE).verdict is verdict

@@ -19,7 +19,7 @@ def history(log: Log) -> History:
 
 
 def spans(intervals, log_start=0.0):
-    """(node, start, end, why it ended, value), in seconds."""
+    """Return (node, start, end, reason for the end, value) tuples, with times in seconds."""
     return [(i.node, round((i.start.latest_ns - ns(0)) / 1e9, 3),
              None if i.end is None else round((i.end.latest_ns - ns(0)) / 1e9, 3), str(i.ended), i.value)
             for i in intervals]
@@ -43,7 +43,7 @@ def test_a_repeated_report_starts_no_new_interval():
         assert spans(facts[key]) == [(A, 1, None, "open", True)]
 
 
-def test_an_address_with_its_prefix_length_is_the_address():
+def test_the_prefix_length_of_an_address_is_ignored():
     log = Log().add(1, "guest", A, "address", ip=f"{VIP}/24", device="eth1", present=True)
     assert history(log).holder(("address", VIP), ns(1)) == A
 
@@ -55,19 +55,19 @@ def test_other_mounts_addresses_and_ports_are_left_out():
     assert not any(history(log).facts.values())
 
 
-def test_power_off_ends_everything_at_its_stamp():
+def test_power_off_ends_all_intervals_at_its_timestamp():
     log = Log().mount(1, A).vip(1, A).quorum(1, A, True, A, B).off(4, A)
-    found = history(log)
-    assert spans(found.facts[KEY]) == [(A, 1, 4, "off", True)]
-    assert spans(found.facts["address", VIP]) == [(A, 1, 4, "off", True)]
-    assert spans(found.quorum[A]) == [(A, 1, 4, "off", True)]
+    result = history(log)
+    assert spans(result.facts[KEY]) == [(A, 1, 4, "off", True)]
+    assert spans(result.facts["address", VIP]) == [(A, 1, 4, "off", True)]
+    assert spans(result.quorum[A]) == [(A, 1, 4, "off", True)]
 
 
-def test_a_paused_node_keeps_what_it_has():
+def test_a_paused_node_keeps_its_resources():
     log = Log().mount(1, A).power(2, A, "paused").add(5, "scenario", None, "scenario.end")
-    found = history(log)
-    assert spans(found.facts[KEY]) == [(A, 1, None, "open", True)]
-    assert found.power_at(A, ns(3)) == "paused"
+    result = history(log)
+    assert spans(result.facts[KEY]) == [(A, 1, None, "open", True)]
+    assert result.power_at(A, ns(3)) == "paused"
 
 
 def test_power_intervals():
@@ -95,29 +95,29 @@ def test_pausing_or_resuming_a_machine_that_is_off_changes_nothing():
     assert history(log).power_at(A, ns(4)) == "off"
 
 
-def test_a_report_drained_from_a_dead_machines_pipe_does_not_live_on():
+def test_a_report_that_arrives_after_power_off_leaves_no_open_interval():
     log = Log().off(1, A).mount(1.01, A)
     assert history(log).facts[KEY] == ()
 
 
-def test_after_a_reboot_everything_is_new():
+def test_a_reboot_starts_new_intervals():
     log = Log().mount(1, A).off(2, A).power(3, A, "on").agent(4, A).mount(9, A)
     assert spans(history(log).facts[KEY]) == [(A, 1, 2, "off", True), (A, 9, None, "open", True)]
 
 
 def test_a_restarted_agent_that_reports_the_same_changes_nothing():
-    # it says "not there" of everything before it looks
+    # a starting agent first reports everything as absent
     log = Log().mount(1, A).quorum(1, A, True, A).agent(5, A).mount(5.05, A).quorum(5.1, A, True, A)
-    found = history(log)
-    assert spans(found.facts[KEY]) == [(A, 1, None, "open", True)]
-    assert spans(found.quorum[A]) == [(A, 1, None, "open", True)]
+    result = history(log)
+    assert spans(result.facts[KEY]) == [(A, 1, None, "open", True)]
+    assert spans(result.quorum[A]) == [(A, 1, None, "open", True)]
 
 
 def test_a_resource_that_a_restarted_agent_does_not_report_has_ended():
     log = Log().mount(1, A).ticks(2, 3, A).agent(5, A)
     interval = history(log).facts[KEY][0]
     assert interval.ended is Ended.VOID
-    # it may have ended at any time since the agent was last heard
+    # it may have ended at any time since the agent's last report
     assert (interval.end.earliest_ns, interval.end.latest_ns) == (ns(2.75), ns(5))
 
 
@@ -126,14 +126,14 @@ def test_a_report_long_after_an_agent_restart_is_a_new_start():
     assert spans(history(log).facts[KEY]) == [(A, 1, 5, "void", True), (A, 9, None, "open", True)]
 
 
-def test_an_agents_own_lateness_bounds_what_its_restart_voids():
+def test_agent_lateness_bounds_the_intervals_that_its_restart_ends():
     log = Log().mount(1, A).add(4.9, "guest", A, "tick").add(5, "guest", A, "agent.start", 3.0)
     assert history(log).facts[KEY][0].end.earliest_ns == ns(2)
 
 
-def test_a_holder_has_it_from_the_stamp_of_its_start_until_that_of_its_end():
-    found = history(Log().add(0, "scenario", None, "ready").mount(2, A, late=.5).mount(4, A, False, late=.5))
-    assert [found.holder(KEY, ns(t)) for t in (1.9, 2, 3.9, 4)] == [None, A, A, None]
+def test_a_resource_is_held_from_its_start_to_its_end_timestamp():
+    result = history(Log().add(0, "scenario", None, "ready").mount(2, A, late=.5).mount(4, A, False, late=.5))
+    assert [result.holder(KEY, ns(t)) for t in (1.9, 2, 3.9, 4)] == [None, A, A, None]
 
 
 def test_quorum_intervals():
@@ -147,19 +147,21 @@ def test_the_order_of_arrival_does_not_matter():
     assert spans(history(log).facts[KEY]) == [(A, 1, 2, "released", True), (B, 3, None, "open", True)]
 
 
-def test_the_scenarios_end_is_not_the_logs():
-    found = history(Log().mount(1, A).end(5).off(9, A))
-    assert (found.end_ns, found.log_end_ns) == (ns(5), ns(9))
+def test_scenario_end_and_log_end_are_distinct():
+    result = history(Log().mount(1, A).end(5).off(9, A))
+    assert (result.end_ns, result.log_end_ns) == (ns(5), ns(9))
 
 
 def test_an_empty_log():
-    found = history(Log())
-    assert (found.start_ns, found.events) == (0, ())
+    result = history(Log())
+    assert (result.start_ns, result.events) == (0, ())
 
 
-def test_a_reset_is_over_when_its_machine_is_back_though_it_was_off_for_no_time():
-    """In virtual time all of it has one stamp (seen: a client that was reset was lost for ever, and its answers were
-    none)."""
+def test_an_instant_reset_ends_when_the_machine_is_on_again():
+    """In virtual time, all events of a reset have the same timestamp.
+
+    Regression: a client that was reset counted as lost forever, and its replies were ignored.
+    """
     log = Log().fault(10, "reset", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
     log.off(10, A, "reset").power(10, A, "on").quorum(14, A, True, A, B)
     assert [record.ended_ns for record in fault_records(history(log))] == [ns(14)]
@@ -167,5 +169,5 @@ def test_a_reset_is_over_when_its_machine_is_back_though_it_was_off_for_no_time(
 
 
 def test_events_with_equal_timestamps_keep_their_order():
-    found = history(Log().off(10, A, "reset").power(10, A, "on"))
-    assert [event.kind for event in found.events_of("power.on", "power.off")] == ["power.off", "power.on"]
+    result = history(Log().off(10, A, "reset").power(10, A, "on"))
+    assert [event.kind for event in result.events_of("power.on", "power.off")] == ["power.off", "power.on"]

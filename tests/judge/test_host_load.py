@@ -30,15 +30,15 @@ def test_each_period_counts_with_its_longest_wait_capped_at_its_length():
 
     def took(begin, end):
         return round(host_delay_s(log.events, ns(begin), ns(end)), 6)
-    assert took(0, 10) == 5.0  # not the sum of them: a failover waits for one at a time
+    assert took(0, 10) == 5.0  # not their sum, because a failover waits for one machine at a time
     assert took(10, 20) == 10.0
     assert took(20, 30) == took(30, 40) == took(5, 5) == 0.0
     assert took(0, 40) == 15.0
-    assert took(9.75, 10) == 0.25  # a look that lies across counts in part
+    assert took(9.75, 10) == 0.25  # a sample that spans the boundary counts in part
     assert took(10.5, 11) == 0.5
 
 
-#: Away from 5 s on for 7 s more than the budget of 10 s.
+#: An outage from 5 s on that exceeds the budget of 10 s by 7 s.
 LATE = 22
 
 
@@ -67,12 +67,12 @@ def test_host_delay_counts_across_several_outages(share, verdict):
     assert "was down 2 times" in result.reason and ("the host caused" in result.reason) == (share is not None)
 
 
-def test_host_delay_at_other_times_is_no_exemption():
+def test_host_delay_at_other_times_grants_no_exemption():
     log = waited(waited(outage(cut(base()), LATE), 0, 5, 1.0, 1.0), 22, 40, 1.0, 1.0)
     assert log.check("liveness at the end").verdict is FAIL
 
 
-def test_a_service_that_does_not_come_back_has_failed_on_a_busy_host_too():
+def test_a_service_that_never_returns_fails_despite_host_delay():
     log = waited(outage(cut(base()), 300), 0, 320, 0.8, 0.9, 0.7)
     result = log.check("liveness at the end")
     assert result.verdict is FAIL and "the host caused" in result.reason
@@ -90,7 +90,7 @@ def test_host_delay_never_gives_a_pass_or_affects_safety():
     assert judge(two.events, two.topology).verdict is FAIL and with_host(two) is FAIL
 
 
-def fenced_for_nothing(log: Log) -> Log:
+def fenced_without_cause(log: Log) -> Log:
     return log.good(0, 12, A, every=.1).off(12, B).power(12.5, B, "on").good(12, 40, A, every=.1).end(40)
 
 
@@ -106,24 +106,24 @@ def fenced_for_nothing(log: Log) -> Log:
     ("the one that had it fenced", lambda log: waited(log, 8, 11, 0.9, 0.0), UNKNOWN),
 ])
 def test_a_member_starved_for_a_token_timeout_may_be_considered_lost(name, host, verdict):
-    result = host(fenced_for_nothing(base())).check("healthy cluster fences nobody")
+    result = host(fenced_without_cause(base())).check("healthy cluster fences nobody")
     assert result.verdict is verdict, result.reason
     assert ("the host had just kept" in result.reason) == (verdict is UNKNOWN)
 
 
 def test_a_member_that_kept_ticking_was_not_starved():
-    log = waited(fenced_for_nothing(base()), 8, 11, 0.0, 0.9)
+    log = waited(fenced_without_cause(base()), 8, 11, 0.0, 0.9)
     assert log.check("healthy cluster fences nobody").verdict is UNKNOWN
     log.ticks(0, 12, A, B)
     assert log.check("healthy cluster fences nobody").verdict is FAIL
-    silent = waited(fenced_for_nothing(base()), 8, 11, 0.0, 0.9).ticks(0, 10, A, B).ticks(11, 12, A, B)
+    silent = waited(fenced_without_cause(base()), 8, 11, 0.0, 0.9).ticks(0, 10, A, B).ticks(11, 12, A, B)
     assert silent.check("healthy cluster fences nobody").verdict is UNKNOWN
 
 
 def test_a_silence_without_a_simultaneous_wait_is_not_starvation():
     """A director waits for the host while it boots, and is frozen by a fault 2 s later."""
     def silent(begin_s: float, end_s: float) -> Log:
-        log = waited(waited(fenced_for_nothing(base()), 3, 6, 0.0, 0.9), 6, 12, 0.0, 0.1)
+        log = waited(waited(fenced_without_cause(base()), 3, 6, 0.0, 0.9), 6, 12, 0.0, 0.1)
         return log.ticks(0, 12, A).ticks(0, begin_s, B).ticks(end_s, 12, B)
     assert silent(3.5, 6).check("healthy cluster fences nobody").verdict is UNKNOWN
     assert silent(7.5, 11).check("healthy cluster fences nobody").verdict is FAIL
@@ -146,7 +146,7 @@ def test_a_node_that_is_off_or_booting_is_not_starved():
     (lambda log: waited(log, 20, 40, 0.9, 0.9), FAIL), (lambda log: waited(log, 0, 40, 0.0, 0.9), UNKNOWN)],
     ids=["idle", "with work for it", "afterwards", "starving"])
 def test_starvation_also_counts_after_a_fault(check, host, verdict):
-    """A fault that is no reason, and is over; then the other node is fenced, or the service goes to it."""
+    """A fault that justifies nothing has ended. Then the other node is fenced, or the service moves to it."""
     log = base().good(0, 40, A, every=.1).fault(3, "service-kill", A, healed=3.5)
     if check.startswith("fenced"):
         log.off(18, B).power(18.5, B, "on")

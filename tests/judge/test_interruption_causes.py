@@ -21,8 +21,8 @@ ALONE = Impact(unmanaged=frozenset({"web"}))
 LOST_A, LOST_B = Impact(lost=frozenset({A})), Impact(lost=frozenset({B}))
 
 
-def about(**service: Any) -> Log:
-    """A cluster whose service ``web`` is changed."""
+def with_service_settings(**service: Any) -> Log:
+    """Return a log of a cluster in which the settings of ``web`` are overridden."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"] |= service
     return Log(parse_topology(raw, "a test")).baseline().ready(1)
@@ -33,17 +33,17 @@ def base(nodes: int = 2, **quorum: Any) -> Log:
 
 
 def moved(log: Log, t: float, old: str, new: str) -> Log:
-    """The service moves from ``old`` to ``new`` from ``t`` on, in good order."""
+    """The service moves cleanly from ``old`` to ``new``, starting at ``t``."""
     log.listen(t, old, False).vip(t + 1, old, False).mount(t + 2, old, False)
     return log.mount(t + 3, new).vip(t + 4, new).listen(t + 5, new)
 
 
-def mended(log: Log, t: float, node: str) -> Log:
-    """The daemon dies on ``node`` and is started there again."""
+def restarted_in_place(log: Log, t: float, node: str) -> Log:
+    """The application dies on ``node`` and is restarted there."""
     return log.listen(t, node, False).listen(t + 2, node)
 
 
-def away(log: Log | None = None) -> Log:
+def failed_over(log: Log | None = None) -> Log:
     """rs-01 loses its power at 10 s, rs-02 takes over; rs-01 is a member again at 20 s."""
     log = (log or base()).fault(10, "power-cut", A, healed=15, cost=LOST_A).off(10, A, "power_off")
     log.quorum(11, B, True, B).mount(12, B).vip(13, B).listen(14, B).power(15, A, "on").agent(17, A)
@@ -57,8 +57,9 @@ def split() -> Log:
     return log.listen(13, B).power(13, A, "on").agent(15, A).quorum(20, A, True, A, B).quorum(20, B, True, A, B)
 
 
-def met() -> Log:
-    """Nobody is fenced over a cut heartbeat: both have ``web`` until they meet, and rs-01 alone from then on."""
+def partition_merged() -> Log:
+    """No node is fenced after a heartbeat cut. Both run ``web`` until the partition merges, and only rs-01 afterwards.
+    """
     log = base().fault(10, "network-cut", A, healed=30, cost=Impact(unheard=frozenset(
         {("heartbeat", A, B), ("heartbeat", B, A)}))).mount(13, B).vip(13, B).listen(13, B)
     log.quorum(11, A, True, A).quorum(11, B, True, B).quorum(31, A, True, A, B).quorum(31, B, True, A, B)
@@ -74,12 +75,12 @@ def flapping(times: int, log: Log | None = None) -> Log:
     return log
 
 
-def unpinged(healed: float) -> Log:
+def ping_node_down(healed: float) -> Log:
     """No node may run the service while a ping node is down, which is detected after 6 s."""
     return base().fault(10, "ping-lost", healed=healed, cost=Impact(stopped=frozenset({"web"})), ending={"borne_s": 6})
 
 
-def drawn_back() -> Log:
+def moved_by_leftover_constraint() -> Log:
     """An administrator moves ``web`` as soon as the cluster is healthy, and never lifts the move.
 
     The service returns when the other node is lost, and moves there again afterwards.
@@ -102,21 +103,21 @@ LOSSY = Impact(unsteady=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
 
 
 def stopped_slowly(begun: float, node: str = A, resource: str = "web-daemon") -> Log:
-    """rs-01 is unfit from 10 to 20 s; ``node`` begins a stop at ``begun``, and ``web`` shows that at 50 s."""
+    """rs-01 is ineligible from 10 to 20 s. ``node`` begins a stop at ``begun``, which affects ``web`` at 50 s."""
     log = base().fault(10, "interface-down", A, healed=20, cost=Impact(unfit=frozenset({A})))
-    return mended(log.add(begun, "guest", node, "stop.begin", 0.27, resource=resource), 50, A)
+    return restarted_in_place(log.add(begun, "guest", node, "stop.begin", 0.27, resource=resource), 50, A)
 
 
-def judged(log: Log, end: float = 120):
+def end_and_check(log: Log, end: float = 120):
     return log.end(end).check(MOVED)
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
     ("nothing moved", base, PASS),
     ("the whole failover of the heartbeat cut", green, PASS),
-    ("a failover", away, PASS),
+    ("a failover", failed_over, PASS),
     ("for nothing, before any fault", lambda: moved(base(), 20, A, B), FAIL),
-    ("mended for nothing, before any fault", lambda: mended(base(), 20, A), FAIL),
+    ("mended for nothing, before any fault", lambda: restarted_in_place(base(), 20, A), FAIL),
     ("for nothing, to the node that is less preferred", lambda: moved(
         base().fault(10, "config-change", healed=12, cost=HARMLESS), 40, A, B), FAIL),
     ("in a fault that is no reason", lambda: moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B), FAIL),
@@ -126,15 +127,15 @@ def judged(log: Log, end: float = 120):
     ("its node may be fenced", lambda: moved(base().fault(
         10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 20, A, B), PASS),
     ("an administrator moves it", lambda: moved(base().fault(10, "move", B, cost=WEB), 12, A, B), PASS),
-    ("an administrator had moved it, and that draws it back later", drawn_back, FAIL),
+    ("an administrator had moved it, and that draws it back later", moved_by_leftover_constraint, FAIL),
     ("an administrator moves another one", lambda: moved(base().fault(
         10, "move", B, cost=Impact(disturbed=frozenset({"other"}))), 12, A, B), FAIL),
     ("after a moment", lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 14, A, B), PASS),
     ("long after it was healed", lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 60, A, B), FAIL),
-    ("mended in place", lambda: mended(base().fault(10, "service-kill", A, cost=WEB), 11, A), PASS),
-    ("a check that was begun under a fault fails after it", lambda: mended(base().fault(
+    ("mended in place", lambda: restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), PASS),
+    ("a check that was begun under a fault fails after it", lambda: restarted_in_place(base().fault(
         10, "session-reset", A, cost=WEB, ending={"once": True}), 33, A), PASS),
-    ("a check that was begun under a fault fails when others have answered", lambda: mended(base().fault(
+    ("a check that was begun under a fault fails when others have answered", lambda: restarted_in_place(base().fault(
         10, "session-reset", A, cost=WEB, ending={"once": True}), 26, A), PASS),
     ("its node was missed, and has been back for long: no check hung", lambda: moved(base().fault(
         10, "hang", A, healed=14, cost=LOST_A).power(10, A, "paused").power(14, A, "resumed").quorum(
@@ -143,90 +144,90 @@ def judged(log: Log, end: float = 120):
         10, "network-cut", A, healed=15, cost=Impact(unfit=frozenset({A}))), 42, A, B), FAIL),
     ("its node stood still for a moment, and nobody missed it", lambda: moved(base().fault(
         10, "hang", A, healed=10.6, cost=LOST_A).power(10, A, "paused").power(10.6, A, "resumed"), 19, A, B), FAIL),
-    ("a check that was begun long after it", lambda: mended(base().fault(
+    ("a check that was begun long after it", lambda: restarted_in_place(base().fault(
         10, "session-reset", A, cost=WEB, ending={"once": True}), 60, A), FAIL),
-    ("mended in place twice", lambda: mended(mended(base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A),
+    ("mended in place twice", lambda: restarted_in_place(restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A),
      FAIL),
-    ("mended twice, for two faults", lambda: mended(mended(base().fault(10, "service-kill", A, cost=WEB), 11, A).fault(
+    ("mended twice, for two faults", lambda: restarted_in_place(restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A).fault(
         29, "service-kill", A, id=2, cost=WEB), 30, A), PASS),
-    ("mended in place, and moved for the same", lambda: moved(mended(
+    ("mended in place, and moved for the same", lambda: moved(restarted_in_place(
         base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A, B), FAIL),
-    ("mended in place where the fault goes on, and moved away from there", lambda: moved(mended(base().fault(
+    ("mended in place where the fault goes on, and moved away from there", lambda: moved(restarted_in_place(base().fault(
         10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A), 30, A, B), PASS),
-    ("mended without end where the fault goes on", lambda: mended(mended(base().fault(
+    ("mended without end where the fault goes on", lambda: restarted_in_place(restarted_in_place(base().fault(
         10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A), 30, A), FAIL),
     ("a start that takes two attempts", lambda: base().fault(10, "hang", A, cost=LOST_A).off(12, A).mount(14, B).vip(
         14.5, B).listen(15, B).listen(15.3, B, False).listen(17, B), PASS),
-    ("mended in place on the node that took over", lambda: mended(away(), 40, B), FAIL),
+    ("mended in place on the node that took over", lambda: restarted_in_place(failed_over(), 40, B), FAIL),
     ("ten moves in 100 s under one fault", lambda: flapping(10), FAIL),
     ("one move under one fault", lambda: flapping(1), PASS),
     ("there and back under one fault", lambda: flapping(2), FAIL),
     ("it stops for nothing, and stays down", lambda: base().listen(20, A, False), FAIL),
-    ("its storage host is gone", lambda: mended(base().fault(
+    ("its storage host is gone", lambda: restarted_in_place(base().fault(
         10, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN}))), 15, A), PASS),
     ("it stops for nothing, and then its storage host is gone", lambda: base().listen(10, A, False).fault(
         14, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN}))).listen(30, A), FAIL),
-    ("the other node is lost, and can't be fenced", lambda: mended(base().fault(10, "hang", B, cost=Impact(
+    ("the other node is lost, and can't be fenced", lambda: restarted_in_place(base().fault(10, "hang", B, cost=Impact(
         lost=frozenset({B}), unfenceable=frozenset({B}))), 40, A), FAIL),
-    ("in maintenance, which is no reason to touch it", lambda: mended(
+    ("in maintenance, which is no reason to touch it", lambda: restarted_in_place(
         base().fault(10, "maintenance", cost=ALONE), 20, A), FAIL),
-    ("on a node in maintenance", lambda: mended(base().fault(10, "node-maintenance", A, cost=Impact(
+    ("on a node in maintenance", lambda: restarted_in_place(base().fault(10, "node-maintenance", A, cost=Impact(
         unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)}))), 20, A), FAIL),
-    ("a fault came in maintenance, and is answered when that is over", lambda: mended(base().fault(
+    ("a fault came in maintenance, and is answered when that is over", lambda: restarted_in_place(base().fault(
         5, "maintenance", healed=80, cost=ALONE).fault(10, "session-reset", A, id=2, cost=WEB, ending={"once": True}),
         81, A), PASS),
-    ("its ping node is away for longer than the damping", lambda: mended(unpinged(18), 17, A), PASS),
-    ("its ping node is away for a moment, which the damping is for", lambda: mended(unpinged(13), 12, A), FAIL),
+    ("its ping node is away for longer than the damping", lambda: restarted_in_place(ping_node_down(18), 17, A), PASS),
+    ("its ping node is away for a moment, which the damping is for", lambda: restarted_in_place(ping_node_down(13), 12, A), FAIL),
     ("its disk was gone, and since it is back it goes to and fro", lambda: flapping(2, base().fault(
         10, "target-stop", SAN, healed=14, cost=Impact(stopped=frozenset({"web"})))), FAIL),
     ("its disk was back before it came there, and it leaves again", lambda: flapping(2, base().fault(
         5, "target-stop", SAN, healed=11, cost=Impact(stopped=frozenset({"web"}), victims=frozenset({A, B})))), FAIL),
-    ("without quorum nobody may run it", lambda: mended(base(3).fault(10, "power-off-several", B, C, cost=Impact(
+    ("without quorum nobody may run it", lambda: restarted_in_place(base(3).fault(10, "power-off-several", B, C, cost=Impact(
         lost=frozenset({B, C}))), 15, A), PASS),
     ("a lossy network has cost it the quorum", lambda: alone(LOSSY, A), PASS),
     ("Corosync was killed on the other one that was left", lambda: alone(Impact(victims=frozenset({B})), A), PASS),
     ("it misses one for whom there is no reason", lambda: alone(HARMLESS, A), FAIL),
     ("it has no quorum, though it sees enough", lambda: alone(LOSSY, A, B), FAIL),
     ("it has no quorum, and was to go on without", lambda: alone(LOSSY, A, without_quorum="freeze"), FAIL),
-    ("it has its quorum again, and is restarted once more", lambda: mended(alone(LOSSY, A), 45, A), FAIL),
+    ("it has its quorum again, and is restarted once more", lambda: restarted_in_place(alone(LOSSY, A), 45, A), FAIL),
     ("a stop that was begun under a fault takes long", lambda: stopped_slowly(12), PASS),
     ("a stop that was begun long after it", lambda: stopped_slowly(45), FAIL),
     ("a stop that another node had begun", lambda: stopped_slowly(12, B), FAIL),
     ("the stop of another service", lambda: stopped_slowly(12, resource="app-daemon"), FAIL),
     ("the stop of a fencing device", lambda: stopped_slowly(12, resource="fence-rs-02"), FAIL),
-    ("a split that may cost either", lambda: mended(base().fault(10, "network-cut", B, cost=Impact(unheard=frozenset(
+    ("a split that may cost either", lambda: restarted_in_place(base().fault(10, "network-cut", B, cost=Impact(unheard=frozenset(
         {("heartbeat", A, B), ("heartbeat", B, A)}))).parted(11, (A,), (B,)), 12, A), PASS),
     ("a split that moved it", split, PASS),
     ("and it goes back, from the side that went on", lambda: moved(split(), 25, B, A), FAIL),
-    ("a split for which the other one was fenced before", lambda: mended(base().fault(10, "network-cut", B, cost=Impact(
+    ("a split for which the other one was fenced before", lambda: restarted_in_place(base().fault(10, "network-cut", B, cost=Impact(
         unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))).parted(11, (A,), (B,)).off(13, B), 20, A),
      FAIL),
-    ("two that had it at once meet, and it goes on on one", lambda: met(), PASS),
-    ("on the side of the majority", lambda: mended(base(3).fault(10, "network-cut", C, cost=Impact(unheard=frozenset(
+    ("two that had it at once meet, and it goes on on one", lambda: partition_merged(), PASS),
+    ("on the side of the majority", lambda: restarted_in_place(base(3).fault(10, "network-cut", C, cost=Impact(unheard=frozenset(
         {("heartbeat", C, A), ("heartbeat", A, C), ("heartbeat", C, B), ("heartbeat", B, C)}))), 12, A), FAIL),
     ("the agent was started anew", lambda: base().agent(20, A).mount(23, A).vip(23, A).listen(23, A), PASS),
     ("its node stopped: other promises tell whether it had to", lambda: base().off(20, A).mount(22, B).vip(22, B)
         .listen(22, B), PASS),
-    # what a failover domain without failback forbids
-    ("it goes back", lambda: moved(away(), 22, B, A), FAIL),
-    ("after a fault on its node", lambda: moved(away().fault(21, "service-kill", B, id=2, cost=WEB), 22, B, A), PASS),
-    ("after a fault of the storage host", lambda: moved(away().fault(
+    # a failover domain without failback forbids this
+    ("it goes back", lambda: moved(failed_over(), 22, B, A), FAIL),
+    ("after a fault on its node", lambda: moved(failed_over().fault(21, "service-kill", B, id=2, cost=WEB), 22, B, A), PASS),
+    ("after a fault of the storage host", lambda: moved(failed_over().fault(
         21, "hang", SAN, id=2, cost=Impact(lost=frozenset({SAN}))), 22, B, A), PASS),
-    ("after a fault of the other node", lambda: moved(away().fault(
+    ("after a fault of the other node", lambda: moved(failed_over().fault(
         21, "daemon-kill", A, id=2, cost=Impact(victims=frozenset({A}))), 22, B, A), FAIL),
-    ("its node is fenced", lambda: away().fault(24, "hang", B, id=2, cost=LOST_B).off(25, B).mount(27, A).vip(28, A)
+    ("its node is fenced", lambda: failed_over().fault(24, "hang", B, id=2, cost=LOST_B).off(25, B).mount(27, A).vip(28, A)
         .listen(29, A), PASS),
     ("out of standby", lambda: moved(moved(base().fault(5, "standby", A, healed=20, cost=Impact(unfit=frozenset({A}))),
                                            6, A, B), 22, B, A), FAIL),
     ("before it was ready", lambda: moved(Log().baseline(B).power(2, A, "off", why="fault").power(3, A, "on"), 5, B, A)
         .ready(20), PASS),
-    ("where a move that was never cleared sends it", lambda: moved(moved(away(base()).fault(
+    ("where a move that was never cleared sends it", lambda: moved(moved(failed_over(base()).fault(
         30, "move", A, id=2, cost=WEB), 31, B, A).fault(50, "power-cut", A, id=3, healed=60, cost=LOST_A).off(
         50, A, "power_off").mount(52, B).vip(52, B).listen(52, B).power(60, A, "on").agent(62, A).quorum(
         65, A, True, A, B).quorum(65, B, True, A, B), 70, B, A), FAIL),
 ])
 def test_moved_only_for_cause(what, build, verdict):
-    result = judged(build())
+    result = end_and_check(build())
     assert result.verdict is verdict, result.reason
 
 
@@ -237,62 +238,62 @@ def test_moved_only_for_cause(what, build, verdict):
     ({"nodes": [A, B], "ordered": False}, FAIL),
 ])
 def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
-    result = judged(moved(away(about(domain=domain)), 22, B, A))
+    result = end_and_check(moved(failed_over(with_service_settings(domain=domain)), 22, B, A))
     assert result.verdict is verdict, result.reason
     if verdict is PASS:
-        again = moved(moved(moved(away(about(domain=domain)), 22, B, A).fault(40, "move", B, id=3, cost=WEB), 41, A, B),
+        again = moved(moved(moved(failed_over(with_service_settings(domain=domain)), 22, B, A).fault(40, "move", B, id=3, cost=WEB), 41, A, B),
                       60, B, A)
-        assert judged(again).verdict is FAIL, "nobody returned since it was moved"
+        assert end_and_check(again).verdict is FAIL, "nobody returned since it was moved"
 
 
 @pytest.mark.parametrize(("failback", "lost", "cost", "verdict"), [
     (True, 23, LOST_A, PASS), (True, 23, Impact(unheard=frozenset({("heartbeat", A, B)})), PASS),
     (True, 23, HARMLESS, FAIL), (False, 23, LOST_A, FAIL), (True, 40, LOST_A, FAIL)])
 def test_a_failback_may_be_diverted_if_its_target_is_lost(failback, lost, cost, verdict):
-    log = away(about(domain={"nodes": [A, B], "failback": failback})).fault(lost, "x", A, id=2, cost=cost)
-    result = judged(moved(log, 22, B, B))
+    log = failed_over(with_service_settings(domain={"nodes": [A, B], "failback": failback})).fault(lost, "x", A, id=2, cost=cost)
+    result = end_and_check(moved(log, 22, B, B))
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("failback", "verdict"), [(True, PASS), (False, FAIL)])
 def test_a_log_may_end_during_a_failback(failback, verdict):
     """A scenario checks its growing log, and stops at the first violation."""
-    log = away(about(domain={"nodes": [A, B], "failback": failback})).listen(22, B, False)
-    result = judged(log, 22.5)
+    log = failed_over(with_service_settings(domain={"nodes": [A, B], "failback": failback})).listen(22, B, False)
+    result = end_and_check(log, 22.5)
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("failback", "verdict"), [(True, PASS), (False, FAIL)])
 def test_a_node_that_returned_during_the_failover_may_get_the_service_back(failback, verdict):
-    """Seen: a node of ours boots in 3 s, and the other one takes 10 to start everything."""
-    log = about(domain={"nodes": [A, B], "failback": failback}).fault(5, "power-cut", A, healed=8, cost=LOST_A)
+    """From a real run: a node boots in 3 s, and the other one takes 10 s to start everything."""
+    log = with_service_settings(domain={"nodes": [A, B], "failback": failback}).fault(5, "power-cut", A, healed=8, cost=LOST_A)
     log.off(5, A, "power_off").power(8, A, "on").agent(10, A).quorum(11, A, True, A, B).quorum(11, B, True, A, B)
-    result = judged(moved(log.mount(9, B).vip(10, B).listen(14, B), 40, B, A))
+    result = end_and_check(moved(log.mount(9, B).vip(10, B).listen(14, B), 40, B, A))
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("failback", "healed", "verdict"), [(True, 30, PASS), (False, 30, FAIL), (True, None, FAIL)])
 def test_a_lifted_move_allows_a_failback(failback, healed, verdict):
-    log = about(domain={"nodes": [A, B], "failback": failback})
+    log = with_service_settings(domain={"nodes": [A, B], "failback": failback})
     moved(moved(log.fault(10, "move", B, healed=healed, cost=WEB), 11, A, B), 31, B, A)
-    result = judged(log)
+    result = end_and_check(log)
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("lost", "verdict"), [(("www1",), FAIL), (("www1", "www2"), PASS)])
-def test_a_real_server_that_is_lost_is_no_reason_to_move_while_another_one_is_left(lost, verdict):
+def test_a_lost_real_server_justifies_no_move_while_another_remains(lost, verdict):
     log = Log(load_topology("haproxy-keepalived")).baseline("lb1").ready(1)
     log.fault(10, "power-off-several", *lost, cost=Impact(lost=frozenset(lost)))
     for node, present in (("lb1", True), ("lb1", False), ("lb2", True)):
         log.add(5 if present and node == "lb1" else 20, "guest", node, "address", ip="192.168.71.200", present=present)
-    result = judged(log)
+    result = end_and_check(log)
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize("again", [False, True])
 @pytest.mark.parametrize(("pulled", "verdict"), [(("lb1", "lb2"), PASS), (("lb1",), FAIL)])
-def test_a_director_gives_the_address_up_when_its_own_cable_goes_too(pulled, verdict, again):
-    """Seen: FAIL, as the split had moved it once already."""
+def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, verdict, again):
+    """Regression: the verdict was FAIL, because the split had already moved the service once."""
     log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
     apart = Impact(unheard=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
     log.add(10, "fault", None, "fault.begin", id=1, fault="cut-one-by-one", targets=pulled, params={},
@@ -303,42 +304,43 @@ def test_a_director_gives_the_address_up_when_its_own_cable_goes_too(pulled, ver
         log.add(t, "guest", node, "address", ip="192.168.70.200", present=present)
     if again:
         log.add(23, "guest", "lb2", "address", ip="192.168.70.200", present=True)
-    result = judged(log)
+    result = end_and_check(log)
     assert result.verdict is verdict, result.reason
 
 
 def test_the_reason_names_an_interruption_without_a_cause():
-    back = judged(moved(away(), 22, B, A))
+    back = end_and_check(moved(failed_over(), 22, B, A))
     for word in (f"web was interrupted on {B} at 22.000 s and was on {A} from 27.000 s,", "had returned at 20.000 s",
                  "no failback"):
         assert word in back.reason
-    assert "before any fault" in judged(mended(base(), 20, A)).reason
-    assert "though hang on rs-01 had interrupted it already" in judged(flapping(3)).reason
-    assert "config-change does not affect this service" in judged(moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B)).reason
-    assert "never ran fully again" in judged(base().listen(20, A, False)).reason
+    assert "before any fault" in end_and_check(restarted_in_place(base(), 20, A)).reason
+    assert "though hang on rs-01 had interrupted it already" in end_and_check(flapping(3)).reason
+    assert "config-change does not affect this service" in end_and_check(moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B)).reason
+    assert "never ran fully again" in end_and_check(base().listen(20, A, False)).reason
 
 
 def test_an_outage_that_the_scenario_expects_is_not_judged():
     log = base().add(0.5, "scenario", None, "expect", outage="web", why="it is meant to")
-    result = judged(mended(log, 20, A))
+    result = end_and_check(restarted_in_place(log, 20, A))
     assert result.verdict is PASS and "the outage of web is expected" in result.reason
-    # it is expected of the fault
-    assert judged(mended(log.fault(40, "config-change", cost=HARMLESS), 20, A)).verdict is FAIL
+    # the fault is expected to cause this
+    assert end_and_check(restarted_in_place(log.fault(40, "config-change", cost=HARMLESS), 20, A)).verdict is FAIL
 
 
 @pytest.mark.parametrize(("service", "cost", "target", "times", "verdict"), [
     ({"meta": {"migration-threshold": 1, "failure-timeout": "30s"}}, WEB, A, 1, PASS),
     ({"recovery": "relocate"}, WEB, A, 1, PASS),
     ({"recovery": "relocate"}, WEB, A, 2, FAIL),
-    ({"meta": {"migration-threshold": 1}}, WEB, A, 1, FAIL),  # who failed once there never comes back
-    ({"recovery": "relocate"}, WEB, B, 1, FAIL),  # an administrator sent it away, and has not taken that back
+    # a service never returns to a node on which it has failed
+    ({"meta": {"migration-threshold": 1}}, WEB, A, 1, FAIL),
+    ({"recovery": "relocate"}, WEB, B, 1, FAIL),  # an administrator moved it away, and the constraint is still there
 ])
-def test_a_service_goes_back_when_its_failure_is_forgotten(service, cost, target, times, verdict):
-    log = about(domain={"nodes": [A, B], "failback": True}, **service).fault(
+def test_a_service_may_fail_back_when_its_failure_is_cleared(service, cost, target, times, verdict):
+    log = with_service_settings(domain={"nodes": [A, B], "failback": True}, **service).fault(
         10, "a-fault", target, cost=cost, ending={"once": True})
     for number in range(times):
         moved(moved(log, 11 + 80 * number, A, B), 60 + 80 * number, B, A)
-    result = judged(log)
+    result = end_and_check(log)
     assert result.verdict is verdict, result.reason
 
 
@@ -356,27 +358,27 @@ def vrrp(log: Log, t: float, node: str, present: bool = True) -> Log:
 
 
 @pytest.mark.parametrize(("failback", "verdict"), [(False, FAIL), (True, PASS)])
-def test_a_vrrp_master_that_wakes_up_and_takes_the_address_back(failback, verdict):
+def test_a_resumed_vrrp_master_that_takes_the_address_back(failback, verdict):
     """The master never released the address, so the other node's release shows the move."""
     log = directors(failback).fault(10, "hang", "lb1", healed=20, cost=Impact(lost=frozenset({"lb1"})))
     vrrp(log.power(10, "lb1", "paused"), 11, "lb2")
     log.power(20, "lb1", "resumed").add(20, "fault", None, "fault.healed", id=1)
-    result = judged(vrrp(log, 20.1, "lb2", False))
+    result = end_and_check(vrrp(log, 20.1, "lb2", False))
     assert result.verdict is verdict, result.reason
     assert "lb1" in result.reason or verdict is PASS
-    # by VRRP the better one wins as soon as the other hears it, whatever nopreempt says
+    # with VRRP the higher priority wins as soon as the other node hears it, regardless of nopreempt
     assert log.check("fence before takeover").verdict is log.check("single VIP owner").verdict is PASS
 
 
-def test_a_vrrp_master_that_wakes_up_and_gives_in():
+def test_a_resumed_vrrp_master_that_releases_the_address():
     log = directors().fault(10, "hang", "lb1", healed=20, cost=Impact(lost=frozenset({"lb1"})))
     vrrp(log.power(10, "lb1", "paused"), 11, "lb2")
-    result = judged(vrrp(log.power(20, "lb1", "resumed"), 20.1, "lb1", False))
+    result = end_and_check(vrrp(log.power(20, "lb1", "resumed"), 20.1, "lb1", False))
     assert result.verdict is PASS, result.reason
 
 
-def test_a_pause_without_a_reaction_is_no_restart():
-    result = judged(base().fault(10, "hang", A, healed=10.5, cost=LOST_A).power(10, A, "paused").power(
+def test_a_pause_without_a_reaction_is_not_a_restart():
+    result = end_and_check(base().fault(10, "hang", A, healed=10.5, cost=LOST_A).power(10, A, "paused").power(
         10.5, A, "resumed"))
     assert result.verdict is PASS, result.reason
 
@@ -384,7 +386,7 @@ def test_a_pause_without_a_reaction_is_no_restart():
 def test_a_restart_right_after_a_short_pause_has_no_cause():
     """The node was paused too briefly for the others to notice."""
     log = base().fault(10, "stun", A, cost=HARMLESS).power(10, A, "paused").power(11, A, "resumed")
-    assert judged(mended(log, 11.4, A)).verdict is FAIL
+    assert end_and_check(restarted_in_place(log, 11.4, A)).verdict is FAIL
 
 
 def test_a_coupled_service_may_be_interrupted_too():
@@ -393,12 +395,12 @@ def test_a_coupled_service_may_be_interrupted_too():
 
     def log(**bond: Any) -> Log:
         raw["services"]["app"] |= {"after": [], "colocated_with": [], "apart_from": [], **bond}
-        one = Log(parse_topology(raw, "a test"))
-        for node in one.topology.cluster_nodes:
-            one.power(0, node, "on", baseline=True).quorum(0.1, node, True, *one.topology.cluster_nodes)
+        run_log = Log(parse_topology(raw, "a test"))
+        for node in run_log.topology.cluster_nodes:
+            run_log.power(0, node, "on", baseline=True).quorum(0.1, node, True, *run_log.topology.cluster_nodes)
         for service in key:
-            address(one, 0.2, service, "node1")
-        return one.ready(1).fault(10, "move", "node3", cost=WEB)
+            address(run_log, 0.2, service, "node1")
+        return run_log.ready(1).fault(10, "move", "node3", cost=WEB)
 
     def address(one: Log, t: float, service: str, node: str, present: bool = True) -> Log:
         ip = str(one.topology.services[service].vip.address)
@@ -407,20 +409,20 @@ def test_a_coupled_service_may_be_interrupted_too():
         return one.add(t, "guest", node, "listen", 0.12, port=port, present=present)
 
     for bond, verdict in (({}, FAIL), ({"colocated_with": ["web"]}, PASS), ({"after": ["web"]}, PASS)):
-        one = log(**bond)
-        address(address(one, 12, "app", "node1", False), 14, "app", "node3")
-        result = judged(one)
+        run_log = log(**bond)
+        address(address(run_log, 12, "app", "node1", False), 14, "app", "node3")
+        result = end_and_check(run_log)
         assert result.verdict is verdict, (bond, result.reason)
-    # who depends on a service may have it moved, and never restarted where it is
+    # a dependent service may cause a move of its dependency, but never a restart in place
     for app, web, verdict in ((["web"], [], PASS), ([], ["app"], FAIL)):
         raw["services"]["web"] |= {"after": web}
-        one = log(after=app)
-        address(address(one, 12, "app", "node1", False), 14, "app", "node1")
-        result = judged(one)
+        run_log = log(after=app)
+        address(address(run_log, 12, "app", "node1", False), 14, "app", "node1")
+        result = end_and_check(run_log)
         assert result.verdict is verdict, (app, web, result.reason)
 
 
-def there_in(log: Log) -> Callable[..., None]:
+def start_members(log: Log) -> Callable[..., None]:
     """Start the members of ``log``, and return a function that puts a service on a node or removes it."""
     for node in log.topology.cluster_nodes:
         log.power(0, node, "on", baseline=True).quorum(0.1, node, True, *log.topology.cluster_nodes)
@@ -436,23 +438,25 @@ def there_in(log: Log) -> Callable[..., None]:
     ({"after": ["web"]}, False, 30, PASS), ({"after": ["web"], "colocated_with": ["web"]}, True, 30, PASS),
     ({}, True, 30, FAIL), ({"after": ["web"]}, False, 90, FAIL)])
 def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at, verdict):
-    """Only that one has ``failback: true``: the other one had moved, or was restarted, for nothing."""
+    """Regression: only the dependency has ``failback: true``, so the move or restart of the other service seemed
+    unexplained.
+    """
     raw = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["domain"]["failback"] = True
     raw["services"]["app"] |= bond
     log = Log(parse_topology(raw, "a test"))
-    there = there_in(log)
-    there(0.2, "web", "node1")
-    there(0.2, "app", "node2")
+    place = start_members(log)
+    place(0.2, "web", "node1")
+    place(0.2, "app", "node2")
     log.ready(1).fault(10, "power-off", "node1", healed=15, cost=Impact(lost=frozenset({"node1"})))
     log.off(10, "node1", "power_off").quorum(12, "node2", True, "node2", "node3").power(15, "node1", "on")
-    there(13, "web", "node2")
+    place(13, "web", "node2")
     log.quorum(20, "node2", True, "node1", "node2", "node3")
-    there(at, "app", "node2", False)
-    there(31, "web", "node2", False)
-    there(33, "web", "node1")
-    there(at + 5, "app", "node1" if follows else "node2")
-    result = judged(log)
+    place(at, "app", "node2", False)
+    place(31, "web", "node2", False)
+    place(33, "web", "node1")
+    place(at + 5, "app", "node1" if follows else "node2")
+    result = end_and_check(log)
     assert result.verdict is verdict, result.reason
 
 
@@ -463,40 +467,40 @@ def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at,
      {"domain": {"nodes": ["node1", "node2"], "restricted": True}}, PASS),
     ("web stays where it is", ["node2"], WEB, None, FAIL),
 ])
-def test_a_service_makes_room_for_one_that_it_must_be_apart_from(what, targets, cost, web, verdict):
-    """A move on purpose to the node of the other one was a move of that for nothing."""
+def test_anti_colocation_may_displace_a_service(what, targets, cost, web, verdict):
+    """Regression: after a deliberate move to the node of the other service, that service's move seemed unexplained."""
     raw = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
     raw["services"]["app"]["apart_from"] = ["web"]
     raw["services"]["web"] |= web or {}
     log = Log(parse_topology(raw, "a test"))
-    there = there_in(log)
-    there(0.2, "web", "node1")
-    there(0.2, "app", "node2")
+    place = start_members(log)
+    place(0.2, "web", "node1")
+    place(0.2, "app", "node2")
     log.ready(1).fault(10, "a-fault", *targets, cost=cost)
-    there(12, "app", "node2", False)
+    place(12, "app", "node2", False)
     if web is not None:
-        there(11, "web", "node1", False)
-        there(13, "web", "node2")
-    there(14, "app", "node3")
-    result = judged(log)
+        place(11, "web", "node1", False)
+        place(13, "web", "node2")
+    place(14, "app", "node3")
+    result = end_and_check(log)
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
     ("nothing happens to it", lambda log: log, PASS),
-    ("a clone that is not interleaved restarts when the other node is back", lambda log: mended(log, 21, B), FAIL),
-    ("its daemon was killed there", lambda log: mended(log.fault(30, "service-kill", B, id=2, cost=WEB), 30, B), PASS),
+    ("a clone that is not interleaved restarts when the other node is back", lambda log: restarted_in_place(log, 21, B), FAIL),
+    ("its daemon was killed there", lambda log: restarted_in_place(log.fault(30, "service-kill", B, id=2, cost=WEB), 30, B), PASS),
     ("it never runs there again", lambda log: log.listen(40, B, False), FAIL),
     ("its own node is shot", lambda log: log.fault(30, "hang", B, id=2, cost=LOST_B).off(32, B), PASS),
 ])
-def test_a_service_that_is_active_on_all_nodes_is_interrupted_on_none_without_a_cause(what, build, verdict):
+def test_a_service_on_all_nodes_needs_a_cause_to_stop_on_any_node(what, build, verdict):
     """From a real run: GFS2 stopped on two nodes when the third returned, unnoticed while one of them answered."""
     log = Log(farm()).ready(1)
     for node in (A, B):
         log.mount(0.1, node, fstype="gfs2").listen(0.2, node)
     log.fault(10, "power-cut", A, healed=15, cost=LOST_A).off(10, A, "power_off").power(15, A, "on").agent(17, A)
     log.mount(20, A, fstype="gfs2").listen(20.5, A)
-    result = judged(build(log))
+    result = end_and_check(build(log))
     assert result.verdict is verdict, result.reason
 
 
@@ -508,21 +512,22 @@ def test_a_file_system_that_was_frozen_for_long_may_be_restarted(back, verdict):
         log.mount(0.1, node, fstype="gfs2").listen(0.2, node).quorum(0.3, node, True, A, B)
     log.fault(10, "power-cut", A, healed=back, cost=LOST_A).off(10, A, "power_off").quorum(12, B, True, B)
     log.power(back, A, "on").agent(back + 1, A).quorum(back + 2, B, True, A, B)
-    result = judged(mended(log, back + 4, B))
+    result = end_and_check(restarted_in_place(log, back + 4, B))
     assert result.verdict is verdict, result.reason
 
 
 def test_interruptions_record_both_owners_and_the_kind_of_loss():
-    log = moved(mended(away(), 30, B), 50, B, A).end(120)
-    found = list(interruptions(build_history(log.events, log.topology), "web"))
-    assert [(one.old_owner, one.new_owner, one.how) for one in found] == [
+    log = moved(restarted_in_place(failed_over(), 30, B), 50, B, A).end(120)
+    recorded = list(interruptions(build_history(log.events, log.topology), "web"))
+    assert [(interruption.old_owner, interruption.new_owner, interruption.how) for interruption in recorded] == [
         (A, B, LostBy.OFF), (B, B, LostBy.RELEASED), (B, A, LostBy.RELEASED)]
-    assert [log.topology and round((one.end_ns - one.begin_ns) / 1e9, 1) for one in found] == [4.0, 2.0, 5.0]
+    assert [log.topology and round((interruption.end_ns - interruption.begin_ns) / 1e9, 1) for interruption in recorded] == [4.0, 2.0, 5.0]
 
 
 @pytest.mark.parametrize(("placement", "verdict"), [("default", FAIL), ("utilization", PASS)])
 def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdict):
-    """Seen: of three hosts one was lost, and a small virtual machine left another one to the large ones."""
+    """From a real run: one of three hosts was lost, and a small virtual machine moved to make room for the large ones.
+    """
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {**raw.get("stack", {}), "properties": {"placement-strategy": placement}}
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(10, "power-off", B, cost=LOST_B)
@@ -533,7 +538,7 @@ def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdi
 
 @pytest.mark.parametrize(("asked", "done", "mode", "verdict"), [
     (12, 25, "gentle", PASS), (22, 25, "gentle", FAIL), (12, 15, "gentle", FAIL), (12, 25, "slow", FAIL)])
-def test_a_node_that_its_fencing_device_shuts_down_stops_its_service_though_the_other_one_was_fenced(asked, done, mode,
+def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing_its_peer(asked, done, mode,
                                                                                                      verdict):
     """From a real run: both nodes fenced, and the one that was shut down stopped its service 2 s after the other was
     off.
@@ -541,4 +546,4 @@ def test_a_node_that_its_fencing_device_shuts_down_stops_its_service_though_the_
     log = base().fault(10, "network-cut", B, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
     log.parted(11, (A,), (B,)).off(13, B).add(asked, "bmc", A, "bmc.request", action="off")
     log.add(done, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)
-    assert judged(mended(log, 20, A)).verdict is verdict
+    assert end_and_check(restarted_in_place(log, 20, A)).verdict is verdict

@@ -34,7 +34,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
     (topology(3, policy="qdevice", algorithm="lms"), {"off": [A, "qd-01"]}, False),
     (topology(3, policy="qdevice", algorithm="lms"), {"off": ["qd-01"]}, True),
 ])
-def test_survivable(about, out, expected):
+def test_which_impacts_are_survivable(about, out, expected):
     assert is_survivable(about, **out) is expected
 
 
@@ -47,7 +47,7 @@ def test_a_restricted_domain_must_keep_a_node():
     assert is_survivable(about, off=[B])
 
 
-def test_a_node_that_cannot_be_fenced_blocks():
+def test_an_unfenceable_node_blocks_the_failover():
     cost = Impact(lost=frozenset({A}), unfenceable=frozenset({A}))
     assert "can't be fenced" in exemption_reason(topology(2), "web", cost)
     assert exemption_reason(topology(2, fencing="none"), "web", cost) is None
@@ -102,7 +102,7 @@ def outage(log: Log, end: float, begin: float = 5.0, until: float = 300.0, who: 
         end, until, who, every=.1).end(until)
 
 
-def dark() -> Log:
+def blackout() -> Log:
     """Both members lose their power, and have it again after 30 s."""
     return base().fault(5, "power-off", A, healed=30).fault(6, "power-off", B, id=2, healed=30).quorum(
         5, A, False).quorum(6, B, False)
@@ -129,8 +129,8 @@ def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) 
     ("storage cut from one node", outage(cut(base(), A, networks=["storage"]), 300), FAIL, "budget"),
     ("storage cut from every node", outage(cut(cut(base(), A, networks=["storage"]), B, networks=["storage"],
                                                id=2), 300), PASS, "failover domain"),
-    ("all healed, never back", outage(dark(), 600, until=600), FAIL, "budget 130 s"),
-    ("members again, and still not back", outage(dark().quorum(35, A, True, A, B), 120), FAIL, "budget 75 s"),
+    ("all healed, never back", outage(blackout(), 600, until=600), FAIL, "budget 130 s"),
+    ("members again, and still not back", outage(blackout().quorum(35, A, True, A, B), 120), FAIL, "budget 75 s"),
     ("a disk that was away for a moment, and nothing had to boot", outage(
         cut(base(), SAN, networks=["storage"], healed=7), 150), FAIL, "budget 70 s"),
     ("a node that could not be fenced is back, and the service is not", outage(base().fault(
@@ -182,7 +182,7 @@ def test_liveness(what, log, verdict, word):
 
 
 def starved() -> Log:
-    """A member gets no CPU and may be fenced for it, and can't be."""
+    """A member gets no CPU. Fencing it would be justified, but is impossible."""
     return base().fault(4, "fence-device-dead", A, id=2).fault(5, "cpu-overload", A, cost=Impact(victims=frozenset({A})))
 
 
@@ -234,7 +234,7 @@ def test_the_budget_applies_only_to_outages_with_a_cause(what, log, verdict):
 
 
 @pytest.mark.parametrize(("slow", "fenced", "verdict"), [(A, A, PASS), (B, A, FAIL), (A, None, FAIL)])
-def test_a_slow_fencing_device_gives_time_only_where_it_has_to_act(slow, fenced, verdict):
+def test_a_slow_fence_device_extends_the_budget_only_if_it_is_needed(slow, fenced, verdict):
     log = base().fault(2, "fence-device-slow", slow, id=2, cost=Impact(fencing_slower=frozenset({(slow, 10)}))).fault(
         4, "power-off", A, cost=Impact(lost=frozenset({A})))
     if fenced:
@@ -245,7 +245,7 @@ def test_a_slow_fencing_device_gives_time_only_where_it_has_to_act(slow, fenced,
 
 @pytest.mark.parametrize(("times", "verdict"), [(1, PASS), (2, PASS), (8, FAIL)])
 def test_repeated_short_unexplained_outages_add_up(times, verdict):
-    """Nothing had befallen it, and each time was too short to be judged by itself."""
+    """No fault affected the service, and each outage was too short to be judged by itself."""
     log = base().fault(5, "clock-step", B, healed=8, cost=Impact())
     for begin in range(10, 10 + 5 * times, 5):
         log.good(begin, begin + 4.2, A).bad(begin + 4.2, begin + 5, took=0.01)
@@ -258,10 +258,10 @@ def test_repeated_short_unexplained_outages_add_up(times, verdict):
     (60, lambda log: log, FAIL),
     (25, lambda log: log, PASS),
     (60, lambda log: log.fault(9, "session-logout", B, cost=Impact(unfit_for=frozenset({("web", B)}))), PASS),
-    (60, lambda log: log.listen(10, B, False), PASS),  # which is judged elsewhere
+    (60, lambda log: log.listen(10, B, False), PASS),  # another invariant checks this
 ])
 def test_each_node_of_a_service_on_all_nodes_must_answer(silent, build, verdict):
-    """The others answer for it: no client has an outage."""
+    """The other nodes answer instead, so no client sees an outage."""
     log = Log(farm(budget=30)).baseline().mount(0.02, B, fstype="gfs2").listen(0.02, B).ready(1)
     for step in range(400):
         node, sent = (A, B)[step % 2], 0.5 + step / 4
@@ -272,13 +272,13 @@ def test_each_node_of_a_service_on_all_nodes_must_answer(silent, build, verdict)
 
 
 def test_nodes_that_fence_each_other_get_no_exemption():
-    # the standby was not at fault: fencing it as well is the cluster's own doing
+    # no fault affected the standby, so the cluster is to blame for fencing it too
     log = outage(cut(base()).off(6, A).off(6.1, B), 300)
     assert log.check("liveness at the end").verdict is FAIL
 
 
 def test_a_fenced_node_that_is_still_booting_is_not_eligible():
-    # the victim of the first fault is on again, but no member yet, when the other node's power is cut
+    # the victim of the first fault is on again, but has not rejoined yet, when the other node's power is cut
     log = cut(base(), healed=8).off(6, A).power(6.5, A, "on")
     log.fault(10, "power-off", B, id=2).off(10, B, "power_off").agent(11, A).quorum(80, A, True, A)
     result = outage(log, 90, begin=10).check("liveness at the end")
@@ -287,7 +287,7 @@ def test_a_fenced_node_that_is_still_booting_is_not_eligible():
 
 @pytest.mark.parametrize(("stopped", "verdict"), [(15, PASS), (30, FAIL)])
 def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
-    """Seen: Corosync had its quorum 14 s before Pacemaker was started, and the other node was stopped in between."""
+    """From a real run: Corosync had quorum 14 s before Pacemaker started, and the other node was stopped in between."""
     log = Log(topology().model_copy(update={"fencing": load_topology("web-iscsi-sbd").fencing})).baseline().ready(0.5)
     log.fault(2, "reset", B, healed=8, cost=Impact(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
     log.agent(7, B).quorum(9, B, True, A, B).fault(stopped, "software-stop", A, id=2, cost=Impact(left=frozenset({A})))
@@ -299,7 +299,7 @@ def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
 @pytest.mark.parametrize(("waits", "cost", "seen", "verdict"), [
     (True, Impact(victims=frozenset({B})), (A, B), PASS), (False, Impact(victims=frozenset({B})), (A, B), FAIL),
     (True, Impact(), (A, B), FAIL), (True, Impact(victims=frozenset({B})), (B,), FAIL)])
-def test_a_corosync_that_was_killed_waits_for_all_as_after_a_boot(waits, cost, seen, verdict):
+def test_wait_for_all_applies_after_corosync_was_killed(waits, cost, seen, verdict):
     """rs-03 of three is off. There is no exemption without wait_for_all, without a fault, or if a live node is missing.
     """
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
@@ -311,7 +311,7 @@ def test_a_corosync_that_was_killed_waits_for_all_as_after_a_boot(waits, cost, s
 
 def test_a_slow_machine_may_take_longer_to_come_back():
     def log(**ready):
-        return outage(dark().add(0.4, "scenario", None, "ready", service="web", **ready), 400, until=500)
+        return outage(blackout().add(0.4, "scenario", None, "ready", service="web", **ready), 400, until=500)
     assert log().check("liveness at the end").verdict is FAIL
     assert log(slowdown=5).check("liveness at the end").verdict is PASS
 
@@ -329,7 +329,7 @@ def test_an_unobserved_end_is_unknown():
 
 @pytest.mark.parametrize(("end", "verdict", "word"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")])
 def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, word):
-    """Its disk is full, or can only be read."""
+    """The disk of the service is full or read-only."""
     log = base().fault(10, "disk-full", A, cost=Impact(victims=frozenset({A}))).good(0, 60, A, every=.1)
     for number, sent in enumerate([*range(1, 11), *range(11, end, 2), *range(end, 59)]):
         log.append(sent, number, A, ok=not 10 < sent < end, took=2 if 10 < sent < end else .01)
@@ -349,8 +349,8 @@ def test_a_service_that_just_returned_may_have_a_record_in_flight():
     assert log.check("liveness at the end").verdict is PASS
 
 
-def test_two_outages_between_two_records_are_no_write_outage():
-    """It was back for a moment when the next fault came."""
+def test_two_outages_between_two_records_are_not_a_write_outage():
+    """The service had only just returned when the next fault began."""
     log = base().fault(10, "hang", A, cost=Impact(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, every=.1)
     log.fault(18, "hang", B, id=2, cost=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, every=.1).bad(18, 25)
     for number, sent in enumerate(range(10, 25, 2), 2):
@@ -359,7 +359,7 @@ def test_two_outages_between_two_records_are_no_write_outage():
     assert result.verdict is PASS, result.reason
 
 
-def times(count: int, each: float, budget: float = 10.0, second_fault: bool = False) -> Log:
+def repeated_outages(count: int, each: float, budget: float = 10.0, second_fault: bool = False) -> Log:
     """``count`` outages of ``each`` s after one fault, 4 s apart."""
     log = Log(topology(budget=budget)).baseline().ready(1).good(0.1, 10, A)
     log.fault(10, "hang", A, cost=Impact(victims=frozenset({A})))
@@ -372,31 +372,31 @@ def times(count: int, each: float, budget: float = 10.0, second_fault: bool = Fa
     return log.end(10 + count * (each + 4))
 
 
-def test_the_outages_of_one_fault_keep_within_one_budget():
-    result = times(3, 4).check("liveness at the end")
+def test_the_outages_of_one_fault_share_one_budget():
+    result = repeated_outages(3, 4).check("liveness at the end")
     assert result.verdict is Verdict.FAIL
     for word in ("web was down 3 times", "after one fault", "budget 10 s"):
         assert word in result.reason
-    assert times(2, 4).check("liveness at the end").verdict is Verdict.PASS
-    assert times(3, 4, budget=13).check("liveness at the end").verdict is Verdict.PASS
-    assert times(3, 4, second_fault=True).check("liveness at the end").verdict is Verdict.PASS
-    harmless = times(3, 4).fault(24, "config-change", healed=25, id=3, cost=Impact())
+    assert repeated_outages(2, 4).check("liveness at the end").verdict is Verdict.PASS
+    assert repeated_outages(3, 4, budget=13).check("liveness at the end").verdict is Verdict.PASS
+    assert repeated_outages(3, 4, second_fault=True).check("liveness at the end").verdict is Verdict.PASS
+    harmless = repeated_outages(3, 4).fault(24, "config-change", healed=25, id=3, cost=Impact())
     assert harmless.check("liveness at the end").verdict is Verdict.FAIL
 
 
-def three(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), **more) -> Impact:
-    """These links are lost, both ways."""
-    return Impact(unheard=frozenset((network, *pair) for network in networks for one, other in links
-                                  for pair in ((one, other), (other, one))), **more)
+def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), **more) -> Impact:
+    """Return the impact of losing these links in both directions."""
+    return Impact(unheard=frozenset((network, *pair) for network in networks for first, second in links
+                                  for pair in ((first, second), (second, first))), **more)
 
 
 @pytest.mark.parametrize(("what", "about", "cost", "owed", "victims"), [
-    ("two of three don't hear each other: either goes on with the third", topology(3), three((A, B)), True, {A, B}),
-    ("one of three hears nobody", topology(3), three((A, B), (A, C)), True, {A}),
-    ("nobody hears anybody", topology(3), three((A, B), (A, C), (B, C)), False, {A, B, C}),
+    ("two of three don't hear each other: either goes on with the third", topology(3), lost_links((A, B)), True, {A, B}),
+    ("one of three hears nobody", topology(3), lost_links((A, B), (A, C)), True, {A}),
+    ("nobody hears anybody", topology(3), lost_links((A, B), (A, C), (B, C)), False, {A, B, C}),
     ("one way is enough", topology(2), Impact(unheard=frozenset({("heartbeat", A, B)})), True, {A, B}),
-    ("in another network nobody listens", topology(2), three((A, B), networks=("storage",)), True, set()),
-    ("the largest part can't fence the other", topology(3), three((A, B), (A, C), unfenceable=frozenset({A})), False,
+    ("in another network nobody listens", topology(2), lost_links((A, B), networks=("storage",)), True, set()),
+    ("the largest part can't fence the other", topology(3), lost_links((A, B), (A, C), unfenceable=frozenset({A})), False,
      {A}),
     ("nor who reaches no device", topology(2), Impact(lost=frozenset({A}), disarmed=frozenset({B})), False, {A}),
     ("the device's vote decides, and is lost", topology(2, policy="qdevice"), Impact(
@@ -418,7 +418,7 @@ def test_required_services_and_legitimate_victims(what, about, cost, owed, victi
 
 @pytest.mark.parametrize("name", ["file-exhaustion", "process-exhaustion"])
 @pytest.mark.parametrize(("others", "owed"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
-def test_a_node_that_is_out_of_files_or_processes_needs_another_one_to_take_over(name, others, owed):
+def test_a_node_out_of_files_or_processes_needs_a_standby(name, others, owed):
     """Found by chaos: the standby's Pacemaker was stopped, and the service was required of a node out of file handles.
     """
     assert (exemption_reason(topology(2), "web", make_fault(name, node=A).impact(topology(2)) | others) is None) is owed
@@ -454,7 +454,7 @@ def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(what, log, v
         5.1, A, "power_off").bmc(8, A, "status").bmc(9, A, "cycle", ok=False), True),
     ("nobody missed it", lambda log: log, False),
 ])
-def test_a_late_service_whose_node_was_never_fenced_says_so(what, build, said):
+def test_the_reason_for_an_overrun_mentions_a_missing_fencing(what, build, said):
     """From a real run: the node that was to fence had no link to the fence devices, and no other node did it."""
     log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
     result = build(log.bad(5, 40, every=0.5)).end(42).check("liveness at the end")
@@ -507,7 +507,7 @@ def test_a_fault_elsewhere_does_not_exempt_a_silent_node(cost, verdict):
 
 @pytest.mark.parametrize(("silent", "verdict"), [(20, PASS), (50, FAIL)])
 def test_the_cause_of_a_move_affects_the_new_node_only_briefly(silent, verdict):
-    """The other node stays off; where the service is now, all is well."""
+    """The other node stays off, and the current node of the service is healthy."""
     log = base().fault(10, "power-off", A, cost=Impact(lost=frozenset({A}))).off(10.1, A, "power_off").bad(10, 14)
     log.quorum(11, B, True, B).mount(13, B).vip(13.2, B).listen(13.9, B).good(14, silent, B)
     result = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).check("liveness at the end")

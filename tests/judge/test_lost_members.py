@@ -22,13 +22,13 @@ LOST = Impact(lost=frozenset({C}))
 
 
 def without_standby(cost: Impact = LOST, fencing: str = "ipmi", **fault) -> Log:
-    """Of three members, the last one, which runs nothing, hangs at 5 s; the others miss it a second later."""
+    """The last of three members runs nothing and hangs at 5 s. The others drop it a second later."""
     log = Log(topology(3, fencing=fencing)).baseline().ready(1).good(1, 9, A).fault(5, "hang", C, cost=cost, **fault)
     return log.quorum(6, A, True, A, B).quorum(6, B, True, A, B)
 
 
-def test_a_standby_that_nobody_fences():
-    """Its fencing device has another password than the cluster: no client notices, until the next node is lost."""
+def test_a_lost_standby_that_is_not_fenced_fails():
+    """The cluster has the wrong password for the fence device. No client notices until the next node is lost."""
     result = without_standby().end(100).check(NAME)
     assert result.verdict is FAIL and result.evidence
     for word in (A, C, "which had quorum", "at 6.000 s", "nobody fenced it within"):
@@ -67,7 +67,7 @@ def test_other_active_faults_may_prevent_the_fencing(cost, verdict):
 
 
 def test_the_time_restarts_when_fencing_becomes_possible():
-    """The time runs from when the cluster is to see to its members again."""
+    """The deadline counts from the moment at which the cluster can fence again."""
     log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
     assert "from 20.000 s, when fencing became possible" in log.end(100).check(NAME).reason
     log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
@@ -76,14 +76,14 @@ def test_the_time_restarts_when_fencing_becomes_possible():
 
 @pytest.mark.parametrize(("mended", "refusals", "verdict"), [(20, 0, FAIL), (20, 10, PASS), (90, 0, PASS)])
 def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(mended, refusals, verdict):
-    """Pacemaker tries ten times, and then once in a quarter of an hour."""
+    """Pacemaker tries ten times, and then once every 15 minutes."""
     log = without_standby().fault(3, "fence-device-dead", id=2, healed=mended, cost=Impact(unfenceable=frozenset({C})))
     for t in range(refusals):
         log.bmc(7 + t, C, ok=False)
     assert log.end(300).check(NAME).verdict is verdict
 
 
-def test_while_fencing_is_switched_off_nobody_is_fenced():
+def test_no_fencing_is_required_while_it_is_disabled():
     log, about = without_standby(), topology(3)
     log.fault(3, "fencing-off", id=2, cost=FencingOff().impact(about))
     assert log.end(100).check(NAME).verdict is PASS
@@ -91,7 +91,8 @@ def test_while_fencing_is_switched_off_nobody_is_fenced():
 
 
 def test_a_node_that_stopped_its_resource_manager_cleanly_is_not_fenced():
-    """Pacemaker's peers have it down as expected, though corosync runs on, and don't mind when that ends."""
+    """The peers expect the node to be down although its Corosync still runs, so they do not react when Corosync ends.
+    """
     log = without_standby().fault(3, "component-stop", C, id=2, cost=ComponentStop(C).impact(topology(3)))
     assert log.end(100).check(NAME).verdict is PASS
 
@@ -115,7 +116,7 @@ def test_a_powered_off_node_need_not_fence():
     assert log.end(200).check(NAME).verdict is PASS
 
 
-def of_five(**cost) -> Log:
+def two_of_five_lost(**cost) -> Log:
     """Two members of five lose their power at once."""
     raw, names = topology(4).model_dump(mode="json", exclude_unset=True), [A, B, C, "rs-04", "rs-05"]
     raw["nodes"]["rs-05"], raw["services"]["web"]["domain"]["nodes"] = {}, names
@@ -126,12 +127,12 @@ def of_five(**cost) -> Log:
     return log
 
 
-def test_several_are_fenced_one_after_the_other():
+def test_several_lost_nodes_may_be_fenced_sequentially():
     """Pacemaker's concurrent-fencing is off by default, so a node that cannot be fenced may delay the others."""
-    log = of_five().bmc(8, "rs-04", took=45).off(53, "rs-04").bmc(54, "rs-05", took=45).off(99, "rs-05")
+    log = two_of_five_lost().bmc(8, "rs-04", took=45).off(53, "rs-04").bmc(54, "rs-05", took=45).off(99, "rs-05")
     assert log.end(300).check(NAME).verdict is PASS
-    assert of_five().end(300).check(NAME).verdict is FAIL
-    assert of_five(unfenceable=frozenset({"rs-04"})).end(300).check(NAME).verdict is PASS
+    assert two_of_five_lost().end(300).check(NAME).verdict is FAIL
+    assert two_of_five_lost(unfenceable=frozenset({"rs-04"})).end(300).check(NAME).verdict is PASS
 
 
 def test_with_sbd_the_poison_pill_is_the_evidence():
@@ -145,25 +146,25 @@ def test_with_sbd_the_poison_pill_is_the_evidence():
 
     assert hung().end(200).check(NAME).verdict is FAIL
     assert hung().write(8, A, lun="pills").end(200).check(NAME).verdict is PASS
-    assert hung().add(90, "scenario", None, "quiet").end(200).check(NAME).verdict is PASS  # not all writes are there
+    assert hung().add(90, "scenario", None, "quiet").end(200).check(NAME).verdict is PASS  # some writes are missing
 
 
-def test_a_cable_that_comes_and_goes_for_hours_is_judged_in_no_time():
+def test_hours_of_link_flapping_are_judged_quickly():
     log = Log(topology(3)).baseline().ready(1).fault(5, "flap", C, cost=Impact(victims=frozenset({C}), restless=True))
     for second in range(6, 6006, 2):
         log.parted(second, (A, B)).parted(second + 1, (A, B, C))
     history = build_history(log.end(6100).events, log.topology)
     began = time.process_time()
     assert not list(unfenced_losses(history))
-    assert time.process_time() - began < 2  # it was 26 s
+    assert time.process_time() - began < 2  # this once took 26 s
 
 
 def test_a_node_that_leaves_cleanly_is_not_fenced():
     assert without_standby(Impact(left=frozenset({C}))).end(100).check(NAME).verdict is PASS
 
 
-def test_a_baseline_power_on_is_no_reboot():
-    """Seen: a standby lost its power 0.2 s after the log began, and "on" at its beginning counted as a new start."""
+def test_a_baseline_power_on_is_not_a_reboot():
+    """Regression: a standby lost power 0.2 s into the log, and the initial "on" event counted as a new start."""
     log = Log(topology(3)).baseline().ready(0.1).fault(0.2, "power-off", C, cost=LOST).off(0.2, C, "power_off")
     log.quorum(2, A, True, A, B).quorum(2, B, True, A, B).bmc(4, C, "cycle", ok=False).end(100)
     assert log.check(NAME).verdict is FAIL
@@ -187,7 +188,7 @@ def test_a_topology_without_fencing_is_not_judged():
 
 
 def test_a_scenario_waits_for_the_fencing():
-    """... and closes its log when the time for it is over, or it was fenced."""
+    """The scenario closes its log when the node is fenced or the deadline has passed."""
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
         return [matter.description for matter in pending_items(build_history(events, log.topology), ns(at))

@@ -16,7 +16,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 CUT = {"cost": {"unheard": [["heartbeat", A, B], ["heartbeat", B, A]]}}
 
 
-def trio() -> Log:
+def three_members() -> Log:
     return Log(logs.topology(3)).baseline().ready(2)
 
 
@@ -36,7 +36,7 @@ def flap(log: Log, begin: float, end: float, node: str = C, every: float = 2.8) 
     return log
 
 
-def stood_still(log: Log) -> Log:
+def briefly_paused(log: Log) -> Log:
     """B is paused for 3 s, and C drops it."""
     log = fault(log, 10, cost={"victims": [B]}, lasts_s=3).power(10, B, "paused").power(13, B, "resumed")
     return log.quorum(12, C, True, A, C)
@@ -67,18 +67,18 @@ def stood_still(log: Log) -> Log:
                                       for t in (20, 35, 50)] and log, PASS),
     ("a member that is missed for nothing", lambda log: log.quorum(20, C, True, A, C).quorum(40, C, True, A, B, C),
      FAIL),
-    ("a member that stood still for a moment, and is missed ever since", lambda log: stood_still(log), FAIL),
-    ("and is so though all is healed: another promise tells", lambda log: stood_still(log).add(
+    ("a member that stood still for a moment, and is missed ever since", lambda log: briefly_paused(log), FAIL),
+    ("and is so though all is healed: another promise tells", lambda log: briefly_paused(log).add(
         15, "scenario", None, "healing", faults=[]).add(50, "scenario", None, "whole", problems=["no rs-02"]), PASS),
-    ("and is so though the cluster was whole", lambda log: stood_still(log).add(
+    ("and is so though the cluster was whole", lambda log: briefly_paused(log).add(
         15, "scenario", None, "healing", faults=[]).add(16, "scenario", None, "whole", problems=[]), FAIL),
-    ("two that no fault lets hear each other", lambda log: fault(stood_still(log), 9, id=2, cost={"unheard": [
+    ("two that no fault lets hear each other", lambda log: fault(briefly_paused(log), 9, id=2, cost={"unheard": [
         ["heartbeat", B, C], ["heartbeat", C, B]]}), PASS),
     ("two that lost their power, and don't find each other", lambda log: [fault(log, 10, 15, cost={"lost": [B, C]})] + [
         log.off(10, node, "power_off").power(15, node, "on").quorum(18, node, True, A, node) for node in (B, C)]
         and log, FAIL),
-    ("one that stood still, and is a member again", lambda log: stood_still(log).quorum(16, C, True, A, B, C), PASS),
-    ("one that stood still, and was fenced", lambda log: stood_still(log).off(16, B), PASS),
+    ("one that stood still, and is a member again", lambda log: briefly_paused(log).quorum(16, C, True, A, B, C), PASS),
+    ("one that stood still, and was fenced", lambda log: briefly_paused(log).off(16, B), PASS),
     ("one that is off", lambda log: log.off(19, B).quorum(40, C, True, A, C), PASS),
     ("the same members, formed anew", lambda log: [log.add(t, "guest", C, "quorum", 0.02, quorate=True,
         members=[A, B, C], ring=t) for t in range(20, 60, 3)] and log, FAIL),
@@ -89,13 +89,13 @@ def stood_still(log: Log) -> Log:
     ("its cluster software starts and ends", lambda log: [log.quorum(t, C, False, *([C] if t % 2 else []))
         for t in range(20, 60, 3)] and log, PASS),
 ])
-def test_the_membership(what, build, verdict):
-    result = build(trio()).end(60).check(SETTLES)
+def test_membership_must_settle(what, build, verdict):
+    result = build(three_members()).end(60).check(SETTLES)
     assert result.verdict is verdict, result.reason
 
 
 def test_the_reason_gives_node_frequency_and_settling_time():
-    reason = flap(fault(trio(), 10, **CUT), 12, 60).end(60).check(SETTLES).reason
+    reason = flap(fault(three_members(), 10, **CUT), 12, 60).end(60).check(SETTLES).reason
     assert C in reason and "one every 2.8 s" in reason and "within 11 s" in reason
 
 
@@ -122,16 +122,16 @@ def silent(log: Log, begin: float, end: float, *unreachable: str) -> Log:
     return log
 
 
-def told(log: Log, t: float) -> Log:
+def add_status(log: Log, t: float) -> Log:
     return log.add(t, "stack", A, "state", quorate=True)
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
     ("never asked", lambda log: log, PASS),
-    ("told", lambda log: told(log, 20), PASS),
+    ("told", lambda log: add_status(log, 20), PASS),
     ("silent for too long", lambda log: silent(log, 20, 45), FAIL),
     ("silent for less", lambda log: silent(log, 20, 29), PASS),
-    ("told in between", lambda log: silent(told(silent(log, 20, 29), 29.5), 30, 39), PASS),
+    ("told in between", lambda log: silent(add_status(silent(log, 20, 29), 29.5), 30, 39), PASS),
     ("not asked in between", lambda log: silent(silent(log, 3, 12), 43, 52), PASS),
     ("before it was ready", lambda log: silent(log, 0.1, 1.9), PASS),
     ("one could not be asked", lambda log: silent(log, 20, 45, C), UNKNOWN),
@@ -142,7 +142,7 @@ def told(log: Log, t: float) -> Log:
     ("a fault that makes it slower", lambda log: silent(fault(log, 10, cost={"slower_s": 30}), 20, 45), PASS),
     ("a fault that does not", lambda log: silent(fault(log, 10, **CUT), 20, 45), FAIL),
 ])
-def test_a_silent_cluster(what, build, verdict):
+def test_a_cluster_must_answer_status_queries(what, build, verdict):
     result = build(Log().baseline().ready(2)).end(60).check(ANSWERS)
     assert result.verdict is verdict, result.reason
 
@@ -158,8 +158,8 @@ def test_host_delay_makes_both_unknown_only_if_it_explains_them():
         for t in range(21, 60):
             log.add(t, "host", None, "host.waited", over=1.0, seconds={A: share})
         return log
-    assert waited(flap(trio(), 20, 60), 0.9).end(60).check(SETTLES).verdict is UNKNOWN
-    assert waited(flap(trio(), 20, 60), 0.2).end(60).check(SETTLES).verdict is FAIL
+    assert waited(flap(three_members(), 20, 60), 0.9).end(60).check(SETTLES).verdict is UNKNOWN
+    assert waited(flap(three_members(), 20, 60), 0.2).end(60).check(SETTLES).verdict is FAIL
     web = [silent(Log().baseline().ready(2), 20, 45) for _ in range(2)]
     assert waited(web[0], 0.9).end(60).check(ANSWERS).verdict is UNKNOWN
     assert waited(web[1], 0.2).end(60).check(ANSWERS).verdict is FAIL

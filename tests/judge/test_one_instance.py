@@ -29,12 +29,12 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
     ("another port", lambda log: log.add(10, "guest", B, "listen", 0.12, port=81, present=True), PASS),
     ("before the cluster was ready, too", lambda log: log.listen(0.5, B).listen(1.5, B, False), FAIL),
 ])
-def test_a_daemon(what, build, verdict):
+def test_an_application_may_run_on_only_one_node(what, build, verdict):
     result = build(Log().baseline().ready(2)).end(60).check(CHECK)
     assert result.verdict is verdict, result.reason
 
 
-def test_the_reason_names_the_daemon_and_both_nodes():
+def test_the_reason_names_the_application_and_both_nodes():
     reason = Log().baseline().ready(2).listen(10, B).listen(18, B, False).end(60).check(CHECK).reason
     for word in ("nginx of web (port 80)", A, B, "10.000 s", "18.000 s", "the end of the log"):
         assert word in reason

@@ -15,7 +15,7 @@ from fenceline.model.verdict import Outage
 from tests.judge.logs import SAN, A, B, Log, green, ns
 
 
-def of(log: Log) -> tuple[Outage, ...]:
+def outages_of(log: Log) -> tuple[Outage, ...]:
     return outages(build_history(log.events, log.topology))
 
 
@@ -51,59 +51,60 @@ def base() -> Log:
     ("after the scenario", base().good(0, 4, A).end(4).bad(4.1, 9), []),
 ])
 def test_what_counts_as_an_outage(what, log, expected):
-    assert [round(outage.seconds, 3) for outage in of(log)] == expected
+    assert [round(outage.seconds, 3) for outage in outages_of(log)] == expected
 
 
 def test_an_outage_lasts_from_the_last_good_reply_to_the_first():
-    outage, = of(base().good(0, 4, A).bad(4, 6).good(6, 9, B))
+    outage, = outages_of(base().good(0, 4, A).bad(4, 6).good(6, 9, B))
     assert (outage.start_ns, outage.end_ns) == (ns(3.98 + .004), ns(6.004))
     assert (outage.owner_before, outage.owner_after) == (A, B)
 
 
-def test_a_request_that_waited_in_an_outage_but_failed_after_it_makes_no_other():
+def test_a_request_from_an_outage_that_fails_later_starts_no_new_outage():
     log = base().good(0, 4, A).bad(4, 5.99, took=1).good(6, 9, A)
-    assert len(of(log)) == 1
+    assert len(outages_of(log)) == 1
 
 
-def test_a_request_that_was_sent_just_before_the_last_good_reply_makes_no_other():
+def test_a_request_sent_just_before_the_last_good_reply_starts_no_new_outage():
     log = base().good(0, 4, A).request(3.979, 1.0, False).bad(4, 6).good(6, 9, A)
-    assert [round(outage.seconds, 3) for outage in of(log)] == [2.02]
+    assert [round(outage.seconds, 3) for outage in outages_of(log)] == [2.02]
 
 
 def test_an_open_outage_has_no_end():
-    outage, = of(base().good(0, 4, A).bad(4, 9).end(10))
+    outage, = outages_of(base().good(0, 4, A).bad(4, 9).end(10))
     assert outage.end_ns is None
     assert phases(outage) == {"no reply": 6.016}
 
 
-def test_the_error_bound_is_one_probe_and_the_stamps():
-    outage, = of(base().good(0, 4, A).bad(4, 6).good(6, 9, A))
-    # up to the first lost question, which may have been under way for 4 ms; back since the last lost one; stamps
+def test_the_error_bound_is_one_probe_plus_the_timestamp_errors():
+    outage, = outages_of(base().good(0, 4, A).bad(4, 6).good(6, 9, A))
+    # start: until the first lost probe, which may have been in flight for 4 ms; end: since the last lost probe; plus
+    # timestamp errors
     assert outage.plus_minus == pytest.approx((0.016 + 0.004 + 0.001) + (0.02 + 0.004 + 0.001))
 
 
 def test_occasional_stalls_widen_the_error_bound():
     stalled = base().good(0, 2, A).request(2.001, 0.09, True, A).good(2.1, 4, A).bad(4, 6).good(6, 9, A)
-    outage, = of(stalled)
+    outage, = outages_of(stalled)
     assert outage.plus_minus == pytest.approx((0.016 + 0.09 + 0.001) + (0.02 + 0.004 + 0.001))
 
 
 def test_infrequent_probes_widen_the_error_bound():
     log = base().good(0, 4, A).bad(4, 8.5, took=1, every=1.02).good(9, 12, A)
-    outage, = of(log)
+    outage, = outages_of(log)
     assert outage.plus_minus == pytest.approx((4 + 0.004 - 3.984 + 0.001) + (9.004 - 7.06 + 0.001))
 
 
 def test_an_answer_whose_packets_were_repeated_does_not_widen_the_bound():
     log = base().good(0, 4, A).bad(4, 4.9).request(4.91, 0.991, True, A).bad(4.93, 5.9).good(5.9, 9, A)
-    outage, = of(log)
+    outage, = outages_of(log)
     assert outage.seconds == pytest.approx(5.901 - 3.984, abs=0.002)
     assert outage.plus_minus < 0.1
 
 
 def test_the_owner_is_the_vip_holder_if_replies_do_not_name_it():
     log = base().good(0, 4, None).vip(4.1, A, False).bad(4, 6).vip(5, B).good(6, 9, None)
-    outage, = of(log)
+    outage, = outages_of(log)
     assert (outage.owner_before, outage.owner_after) == (A, B)
 
 
@@ -115,61 +116,62 @@ def failover(log: Log) -> Log:
 
 def test_the_phases_of_a_power_cut():
     log = failover(base()).mount(8, B).vip(9, B).listen(11.5, B)
-    outage, = of(log)
+    outage, = outages_of(log)
     assert phases(outage) == {"detect": 1.216, "fence": 1.3, "storage": 1.5, "vip": 1.0, "service": 2.5,
                               "first reply": .504}
-    assert outage.phases[3].plus_minus == pytest.approx(.02)  # the fencing's stamp is exact, the mount's is not
+    # the timestamp of the fencing is exact, that of the mount is not
+    assert outage.phases[3].plus_minus == pytest.approx(.02)
     assert outage.phases[4].plus_minus == pytest.approx(.04)
 
 
 def test_quorum_that_came_later_than_the_membership():
     log = base().good(0, 4, A).bad(4, 12).good(12, 15, B).off(4, A, "power_off")
     log.quorum(5.2, B, False, B).quorum(7.2, B, True, B).mount(9, B)
-    assert phases(of(log)[0]) == {"detect": 1.216, "quorum": 2.0, "storage": 1.8, "first reply": 3.004}
+    assert phases(outages_of(log)[0]) == {"detect": 1.216, "quorum": 2.0, "storage": 1.8, "first reply": 3.004}
 
 
 def test_fenced_by_a_power_off():
     log = base().good(0, 4, A).bad(4, 12).good(12, 15, B).power(4, A, "paused")
     log.quorum(5.2, B, True, B).bmc(6, A, "reset", took=2).off(7, A).mount(9, B)
-    assert phases(of(log)[0]) == {"detect": 1.216, "fence": 1.8, "storage": 2.0, "first reply": 3.004}
+    assert phases(outages_of(log)[0]) == {"detect": 1.216, "fence": 1.8, "storage": 2.0, "first reply": 3.004}
 
 
 def test_detection_before_the_outage_takes_none_of_its_time():
-    outage = of(green())[0]
+    outage = outages_of(green())[0]
     assert phases(outage) == {"fence": .016, "storage": 1.9, "vip": .5, "service": .6, "first reply": .104}
 
 
 def test_out_of_order_steps_are_clamped():
     log = failover(base()).vip(7, B).mount(8, B).listen(8.5, B)  # the address before the file system
-    assert phases(of(log)[0]) == {"detect": 1.216, "fence": 1.3, "storage": 1.5, "service": .5, "first reply": 3.504}
+    assert phases(outages_of(log)[0]) == {"detect": 1.216, "fence": 1.3, "storage": 1.5, "service": .5, "first reply": 3.504}
 
 
-def test_the_address_by_its_gratuitous_arp():
+def test_a_gratuitous_arp_marks_the_address_phase():
     log = failover(base()).mount(8, B).arp(9, B, "gratuitous").listen(11.5, B)
-    assert phases(of(log)[0])["vip"] == 1.0
+    assert phases(outages_of(log)[0])["vip"] == 1.0
 
 
-def test_an_attempt_that_failed_is_not_what_brought_it_back():
+def test_a_failed_attempt_is_not_counted_as_the_recovery():
     log = failover(base()).mount(7, B).mount(8, B, False).mount(10, B).listen(11, B)
-    assert phases(of(log)[0])["storage"] == 3.5
+    assert phases(outages_of(log)[0])["storage"] == 3.5
 
 
-def test_a_report_that_trails_the_first_reply_is_still_part_of_it():
+def test_a_report_just_after_the_first_reply_belongs_to_the_outage():
     log = failover(base()).mount(8, B).vip(9, B).listen(12.05, B, late=.12)
-    found = phases(of(log)[0])
-    assert found["service"] == 3.004 and "first reply" not in found
+    durations = phases(outages_of(log)[0])
+    assert durations["service"] == 3.004 and "first reply" not in durations
 
 
-def test_a_service_killed_and_restarted_in_place():
+def test_the_phases_of_a_restart_in_place():
     log = base().good(0, 4, A).listen(4.05, A, False).bad(4, 7, took=.001).listen(6.9, A).good(7, 9, A)
-    # a port that closes is the fault itself: the first reaction that is seen is the new one
-    assert phases(of(log)[0]) == {"detect": 2.916, "first reply": .104}
+    # the closing port is the fault itself, so the first observed reaction is the new port
+    assert phases(outages_of(log)[0]) == {"detect": 2.916, "first reply": .104}
 
 
-def test_a_clean_move():
+def test_the_phases_of_a_clean_move():
     log = base().good(0, 4, A).bad(4, 8, took=.001).good(8, 9, B)
     log.listen(4.1, A, False).vip(4.5, A, False).mount(5, A, False).mount(6, B).vip(7, B).listen(7.5, B)
-    assert phases(of(log)[0]) == {"detect": .516, "storage": 1.5, "vip": 1.0, "service": .5, "first reply": .504}
+    assert phases(outages_of(log)[0]) == {"detect": .516, "storage": 1.5, "vip": 1.0, "service": .5, "first reply": .504}
 
 
 def test_events_of_other_nodes_and_services_are_ignored():
@@ -182,50 +184,50 @@ def test_events_of_other_nodes_and_services_are_ignored():
     log.arp(7.2, A, "gratuitous").arp(7.3, B, "reply").arp(10, B, "gratuitous")
     log.mount(8, A).listen(8.4, A).mount(9, B).listen(11, B)
     log.mount(13, B, False).mount(14, B).listen(13, B, False).listen(14, B)  # after it
-    assert phases(of(log)[0]) == {"detect": 1.216, "fence": 1.3, "storage": 2.5, "vip": 1.0, "service": 1.0,
+    assert phases(outages_of(log)[0]) == {"detect": 1.216, "fence": 1.3, "storage": 2.5, "vip": 1.0, "service": 1.0,
                                   "first reply": 1.004}
 
 
-def test_a_move_within_a_membership_that_shrank_elsewhere_is_no_detection():
+def test_the_loss_of_an_unrelated_member_is_not_the_detection():
     log = base().good(0, 4, A).bad(4, 8, took=.001).good(8, 9, B)
     log.quorum(4.2, B, True, A, B).vip(5, A, False).vip(7, B)
-    assert phases(of(log)[0])["detect"] == 1.016
+    assert phases(outages_of(log)[0])["detect"] == 1.016
 
 
-def test_a_report_that_trails_is_the_first_reaction_too():
+def test_a_late_report_can_be_the_first_reaction():
     log = base().good(0, 4, A).listen(4.05, A, False).bad(4, 7, took=.001).listen(7.06, A).good(7, 9, A)
-    assert phases(of(log)[0]) == {"detect": 3.02}
+    assert phases(outages_of(log)[0]) == {"detect": 3.02}
 
 
-def test_a_step_at_the_very_edge_takes_all_or_nothing():
+def test_a_step_at_the_outage_boundary_takes_all_or_none_of_the_time():
     log = base().good(0, 4, A).bad(4, 8, took=.001).good(8, 9, B).off(3.984, A).mount(8.004, B, late=0)
-    assert phases(of(log)[0]) == {"detect": 4.02}
+    assert phases(outages_of(log)[0]) == {"detect": 4.02}
 
 
 def test_a_gap_of_a_quarter_second_needs_a_request_that_took_too_long():
     quick = base().good(0, 4, A).request(4, .2, True, A).good(4.2, 9, A)
     slow = base().good(0, 4, A).request(3.99, 1.1, True, A).good(5.1, 9, A)
-    assert (len(of(quick)), len(of(slow))) == (0, 1)
+    assert (len(outages_of(quick)), len(outages_of(slow))) == (0, 1)
 
 
-def test_linear_enough_for_a_long_log():
+def test_a_long_log_is_processed_quickly():
     log = base()
     for minute in range(20):
         log.good(minute * 60, minute * 60 + 50, A).bad(minute * 60 + 50, minute * 60 + 60)
     assert len(log.events) > 60_000
-    assert len(of(log)) == 20
+    assert len(outages_of(log)) == 20
 
 
 def test_an_outage_within_its_error_bound_is_not_reported():
     from fenceline.judge import certain_outages
     from fenceline.model.verdict import Outage
-    found = [Outage("web", 0, 7, seconds, error) for seconds, error in ((0.016, 0.02), (0.5, 0.5), (0.5, 0.4999))]
+    candidates = [Outage("web", 0, 7, seconds, error) for seconds, error in ((0.016, 0.02), (0.5, 0.5), (0.5, 0.4999))]
     open_one = Outage("web", 0, None, 0.1, 5.0)
-    assert certain_outages([*found, open_one]) == (found[2], open_one)
+    assert certain_outages([*candidates, open_one]) == (candidates[2], open_one)
 
 
-def test_the_last_answer_may_come_at_the_moment_at_which_its_director_loses_its_power():
-    """Seen in virtual time, where both have one stamp: "lb2 → lb2"."""
+def test_the_last_reply_may_coincide_with_the_power_cut_of_its_director():
+    """Regression: in virtual time both events have the same timestamp, and the report said "lb2 → lb2"."""
     about = load_topology("lvs-keepalived")
     first, second = about.cluster_nodes
 
@@ -235,15 +237,15 @@ def test_the_last_answer_may_come_at_the_moment_at_which_its_director_loses_its_
     address(log, 0.1, first)
     log.good(0.2, 2, "www1", took=0.02).power(2, first, "off", why="power_off").bad(2, 2.5, took=0.001)
     address(log, 2.5, second)
-    lost, = of(log.good(2.52, 5, "www1"))
+    lost, = outages_of(log.good(2.52, 5, "www1"))
     assert (lost.owner_before, lost.owner_after) == (first, second)
 
 
-def test_hours_of_lost_packets_are_judged_in_no_time():
-    """Each request that fails waits through the answers of thousands of others."""
+def test_hours_of_packet_loss_are_judged_quickly():
+    """Each failing request overlaps the replies to thousands of others."""
     requests = [Request(n * SECOND // 100, n * SECOND // 100 + 1, True, None) for n in range(200_000)]
     requests += [Request(n * SECOND, (n + 60) * SECOND, False, None) for n in range(1, 1900)]
     requests.sort(key=lambda request: request.t_ns)
     began = time.process_time()
     assert len(outage_gaps(requests, 2000 * SECOND)) == 1899
-    assert time.process_time() - began < 2  # it was 5 s
+    assert time.process_time() - began < 2  # this once took 5 s

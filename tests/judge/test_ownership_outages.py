@@ -25,8 +25,10 @@ class Two(Log):
 
 
 def taken_over(again: float | None, data: float | None = 0.01) -> Two:
-    """rs-01 is lost at 10 s and rs-02 answers from 13 s on; it has the other address at ``again``. The second service
-    is on it since ``data``."""
+    """rs-01 is lost at 10 s, and rs-02 answers from 13 s on.
+
+    rs-02 gets the other address at ``again``, and the second service at ``data``.
+    """
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["group"].insert(1, {"kind": "vip", "address": OTHER})
     raw["storage"]["iscsi"]["luns"].append({"name": "data"})
@@ -51,7 +53,9 @@ def test_unprobed_resources_must_run_too(log, end, verdict):
 
 
 def test_a_loss_at_the_moment_of_readiness_counts():
-    """In virtual time the first fault has the same stamp; the service had started half a second before."""
+    """In virtual time the first fault has the same timestamp as readiness. The service had started half a second
+    before.
+    """
     log = Log(topology(budget=30)).baseline(B).listen(0.02, B, False).listen(0.7, B).ready(1).fault(
         1, "power-cut", B, cost=Impact(lost=frozenset({B}))).off(1, B, "power_off").quorum(2, A, True, A)
     log.power(3, B, "on").agent(5, B).quorum(8, B, True, A, B).mount(9, B).vip(9, B).listen(9, B)

@@ -9,11 +9,11 @@ from fenceline.judge.pending import PendingItem, detection_s, pending_items, may
 from fenceline.model.load import load_topology
 from tests.judge.logs import SAN, VIP, A, B, Log, farm, green, ns, topology
 
-#: Neither hears the other.
+#: The two nodes cannot reach each other.
 APART = [("heartbeat", A, B), ("heartbeat", B, A)]
 
 
-def matters(log: Log, at: float) -> list[tuple[str, float]]:
+def pending_at(log: Log, at: float) -> list[tuple[str, float]]:
     """Return the items that are pending at ``at`` seconds, with their deadlines in seconds."""
     events = [event for event in log.events if event.t_ns <= ns(at) and event.kind != "scenario.end"]
     return [(matter.description, round((matter.due_ns - ns(0)) / 1e9, 2))
@@ -24,7 +24,7 @@ def base(about=None) -> Log:
     return Log(about).baseline().ready(0.5)
 
 
-def costs(log: Log, t: float, name: str, *targets: str, healed: float | None = None, lasts_s: float | None = None,
+def add_fault(log: Log, t: float, name: str, *targets: str, healed: float | None = None, lasts_s: float | None = None,
           id: int = 1, **cost) -> Log:
     """Add a fault at ``t`` with the impact ``cost``."""
     log.add(t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params={},
@@ -34,77 +34,78 @@ def costs(log: Log, t: float, name: str, *targets: str, healed: float | None = N
 
 
 def test_a_healthy_cluster_has_settled():
-    assert matters(base().good(0, 10, A), 10) == []
+    assert pending_at(base().good(0, 10, A), 10) == []
 
 
-def test_a_director_that_is_back_is_given_the_time_to_take_the_address():
-    """Seen: PASS without nopreempt, as the log ended 0.4 s after its keepalived had begun."""
+def test_a_returned_director_gets_time_to_take_the_address():
+    """Regression: PASS without nopreempt, because the log ended 0.4 s after keepalived had started."""
     about = load_topology("lvs-keepalived")
-    log = costs(Log(about).baseline("lb2").ready(0.5), 10, "software-stop", "lb1", healed=20)
+    log = add_fault(Log(about).baseline("lb2").ready(0.5), 10, "software-stop", "lb1", healed=20)
     log.quorum(10.1, "lb1", False).quorum(20, "lb1", True, "lb1")
-    assert matters(log, 20.4) == [("what lb1 does now that it is back", round(20 + detection_s(about), 2))]
-    assert matters(log, 30) == matters(log, 5) == []
+    assert pending_at(log, 20.4) == [("what lb1 does now that it is back", round(20 + detection_s(about), 2))]
+    assert pending_at(log, 30) == pending_at(log, 5) == []
 
 
 def test_a_failover_that_is_over_has_settled():
-    assert matters(green(), 24.9) == []
+    assert pending_at(green(), 24.9) == []
 
 
 @pytest.mark.parametrize(("what", "log", "at", "wanted"), [
-    # seen: PASS 40 ms after the active node was shot, "no outage was seen"
-    ("the active node was shot a moment ago", costs(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(
+    # Regression: PASS with "no outage was seen", 40 ms after the active node was fenced.
+    ("the active node was shot a moment ago", add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(
         5.01, A, "power_off"), 5.5,
      [("power-off on rs-01, which may not have shown yet", 9.22),
       ("the stop of rs-01, which may not have shown yet", 6.51), ("an answer of web, which rs-01 had", 15.02)]),
-    # seen: somebody's script had it shot, the promise was broken, and 1 s later the log was closed on an open outage
+    # Regression: a script got the node fenced, which violated the invariant, and the log was closed 1 s later during an
+    # outage.
     ("it was shot for nothing", base().good(0, 11.5, A).off(11.5, A), 12,
      [("the stop of rs-01, which may not have shown yet", 13.0)]),
     ("and another one has answered", base().good(0, 11.5, A).off(11.5, A).good(11.6, 12, B), 12, []),
     ("who was shot did not serve", base().good(0, 12, A).off(11.5, B), 12, []),
-    # seen: an address was added by hand, and the log closed 0.3 s later: whether it would be announced nobody knew
+    # Regression: the log was closed 0.3 s after an address was added by hand, too early to see an announcement.
     ("an address was taken a moment ago", base().good(0, 12, A).vip(11.5, B), 12,
      [(f"the announcement of {VIP} by rs-02", 13.5)]),
     ("and announced", base().good(0, 12, A).vip(11.5, B).sent(11.6, B), 12, []),
     ("and given up again", base().good(0, 12, A).vip(11.5, B).vip(11.8, B, False), 12, []),
-    ("nobody has answered since, long after", costs(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(
+    ("nobody has answered since, long after", add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(
         5.01, A, "power_off"), 12, [("an answer of web, which rs-01 had", 15.02)]),
-    ("the lost one itself has answered", costs(base().good(0, 12, A), 5, "cut-off", A, lost=[A]), 12,
+    ("the lost one itself has answered", add_fault(base().good(0, 12, A), 5, "cut-off", A, lost=[A]), 12,
      [("an answer of web, which rs-01 had", 15.02)]),
-    ("another one has answered", costs(base().good(0, 5, A), 5, "cut-off", A, lost=[A]).off(7, A).good(8, 12, B), 12,
+    ("another one has answered", add_fault(base().good(0, 5, A), 5, "cut-off", A, lost=[A]).off(7, A).good(8, 12, B), 12,
      []),
-    ("the standby was cut off a moment ago", costs(base().good(0, 12, A), 5, "cut-off", B, lost=[B]), 8,
+    ("the standby was cut off a moment ago", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]), 8,
      [("cut-off on rs-02, which may not have shown yet", 9.22)]),
-    ("and is fenced already", costs(base().good(0, 12, A), 5, "cut-off", B, lost=[B]).off(7, B), 8, []),
-    ("and nothing came of it", costs(base().good(0, 12, A), 5, "cut-off", B, lost=[B]), 9.3, []),
+    ("and is fenced already", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]).off(7, B), 8, []),
+    ("and nothing came of it", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]), 9.3, []),
     ("an even split that nobody has decided yet",
-     costs(base().good(0, 12, A), 5, "network-cut", A, B, unheard=APART), 8,
+     add_fault(base().good(0, 12, A), 5, "network-cut", A, B, unheard=APART), 8,
      [("network-cut on rs-01, rs-02, which may not have shown yet", 9.22)]),
-    # seen on emulated machines: half a minute of waiting for the one who had fenced the other
-    ("and the one that is left need not be", costs(base().good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(
+    # Regression on emulated machines: half a minute of waiting for the node that had fenced its peer.
+    ("and the one that is left need not be", add_fault(base().good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(
         7, A).good(7.5, 12, B), 8, []),
-    ("healed at once, before it was noticed", costs(base().good(0, 12, A), 5, "cut-off", B, lost=[B], healed=5.6), 7,
+    ("healed at once, before it was noticed", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B], healed=5.6), 7,
      [("cut-off on rs-02, which may not have shown yet", 9.22)]),
-    ("a daemon of the standby dies", costs(base().good(0, 12, A), 5, "daemon-kill", B, victims=[B]), 7,
+    ("a daemon of the standby dies", add_fault(base().good(0, 12, A), 5, "daemon-kill", B, victims=[B]), 7,
      [("daemon-kill on rs-02, which may not have shown yet", 9.22)]),
-    ("what takes nothing away is not waited for", costs(base().good(0, 12, A), 5, "config-change"), 5.5, []),
-    ("nor the loss of a machine that is no member", costs(base().good(0, 12, A), 5, "hang", SAN, lost=[SAN]), 5.5, []),
-    ("a disturbed service shows within a client's patience", costs(base().good(0, 12, A), 5, "service-kill", A,
+    ("what takes nothing away is not waited for", add_fault(base().good(0, 12, A), 5, "config-change"), 5.5, []),
+    ("nor the loss of a machine that is no member", add_fault(base().good(0, 12, A), 5, "hang", SAN, lost=[SAN]), 5.5, []),
+    ("a disturbed service shows within a client's patience", add_fault(base().good(0, 12, A), 5, "service-kill", A,
                                                                     disturbed=["web"]), 6,
      [("service-kill on rs-01, which may not have shown yet", 6.52)]),
-    ("and no longer", costs(base().good(0, 12, A), 5, "service-kill", A, disturbed=["web"]), 6.6, []),
-    ("a fault that ends by itself", costs(base().good(0, 12, A), 5, "io-load", A, lasts_s=20), 12,
+    ("and no longer", add_fault(base().good(0, 12, A), 5, "service-kill", A, disturbed=["web"]), 6.6, []),
+    ("a fault that ends by itself", add_fault(base().good(0, 12, A), 5, "io-load", A, lasts_s=20), 12,
      [("io-load on rs-01, which lasts 20 s", 25.02)]),
-    ("and has been healed before", costs(base().good(0, 12, A), 5, "io-load", A, lasts_s=20, healed=9), 12, []),
-    ("or went with its machine's power", costs(base().good(0, 12, B), 5, "io-load", A, lasts_s=20).off(7, A), 12, []),
+    ("and has been healed before", add_fault(base().good(0, 12, A), 5, "io-load", A, lasts_s=20, healed=9), 12, []),
+    ("or went with its machine's power", add_fault(base().good(0, 12, B), 5, "io-load", A, lasts_s=20).off(7, A), 12, []),
     ("a fencing device was asked", base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="reset"), 12,
      [("the fencing of rs-02", 71.5)]),
     ("only for its state", base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="status"), 12, []),
     ("and has done it", base().good(0, 12, A).bmc(11.5, B), 12, []),
-    ("one that is known not to work", costs(base().good(0, 12, A), 2, "fence-device-dead", B, unfenceable=[B]).add(
+    ("one that is known not to work", add_fault(base().good(0, 12, A), 2, "fence-device-dead", B, unfenceable=[B]).add(
         11.5, "bmc", B, "bmc.request", action="reset"), 12, []),
 ])
 def test_pending_items(what, log, at, wanted):
-    assert matters(log, at) == wanted
+    assert pending_at(log, at) == wanted
 
 
 @pytest.mark.parametrize(("what", "waits", "later", "due"), [
@@ -115,43 +116,43 @@ def test_pending_items(what, log, at, wanted):
 ])
 def test_a_fenced_node_may_fence_when_it_is_back(what, waits, later, due):
     """From a real run without wait_for_all and with a 30 s boot: it passed half a minute before the second fencing."""
-    log = costs(base(topology(wait_for_all=waits)).good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A)
-    found = dict(matters(later(log.good(7.5, 12, B)), 12))
-    assert found.get("what rs-01 does when it is back, alone") == due
+    log = add_fault(base(topology(wait_for_all=waits)).good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A)
+    deadlines = dict(pending_at(later(log.good(7.5, 12, B)), 12))
+    assert deadlines.get("what rs-01 does when it is back, alone") == due
 
 
 def test_an_open_outage_is_waited_for_until_its_budget_is_used_up():
-    """So that liveness never ends a fraction of a second before it is decided."""
+    """The log must not end a fraction of a second before liveness can be decided."""
     log = base().good(0, 5, A).bad(5, 20, took=0.001).end(20)
-    (what, due), = matters(log, 12)
-    assert what == "web, which does not answer"
-    assert 15 < due < 16  # the budget, what it may be off, and half a second
-    assert matters(log, 17) == []
+    (description, due), = pending_at(log, 12)
+    assert description == "web, which does not answer"
+    assert 15 < due < 16  # the budget, its error bound, and half a second
+    assert pending_at(log, 17) == []
     assert log.check("liveness at the end").verdict == "FAIL"
 
 
-def test_a_service_that_answers_and_takes_no_record_is_waited_for_too():
+def test_a_service_that_answers_but_acknowledges_no_record_is_waited_for():
     log = base().good(0, 12, A).append(4, 1, A)
     for number, sent in enumerate((5, 7, 9), 2):
         log.append(sent, number, A, ok=False, took=1.9)
-    assert [what for what, _ in matters(log, 12)] == ["web, which does not answer"]
+    assert [description for description, _ in pending_at(log, 12)] == ["web, which does not answer"]
 
 
 def test_an_exempt_or_expected_outage_is_not_waited_for():
-    both = costs(costs(base().good(0, 5, A), 5, "power-off", A, lost=[A]), 5, "power-off", B, lost=[B], id=2)
-    assert matters(both.bad(5.1, 12, took=0.001), 12) == []
+    both = add_fault(add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]), 5, "power-off", B, lost=[B], id=2)
+    assert pending_at(both.bad(5.1, 12, took=0.001), 12) == []
     log = base().good(0, 5, A).bad(5, 12, took=0.001)
-    assert matters(log.add(0.6, "scenario", None, "expect", outage="web", why="so"), 12) == []
+    assert pending_at(log.add(0.6, "scenario", None, "expect", outage="web", why="so"), 12) == []
 
 
 def test_delays_of_fencing_and_sbds_own_time_are_added():
     about = load_topology("web-iscsi")
     assert about.fencing.delay == {B: 4.0}
-    log = costs(Log(about).baseline().ready(0.5).good(0, 12, A), 5, "hang", B, lost=[B])
-    assert matters(log, 8)[0][1] == pytest.approx(5.02 + detection_s(about) + 4)
+    log = add_fault(Log(about).baseline().ready(0.5).good(0, 12, A), 5, "hang", B, lost=[B])
+    assert pending_at(log, 8)[0][1] == pytest.approx(5.02 + detection_s(about) + 4)
     sbd = load_topology("web-iscsi-sbd")
-    log = costs(Log(sbd).baseline().ready(0.5).good(0, 12, A), 5, "hang", A, lost=[A])
-    assert matters(log, 8)[0][1] == pytest.approx(5.02 + detection_s(sbd) + sbd.fencing.sbd.message_wait)
+    log = add_fault(Log(sbd).baseline().ready(0.5).good(0, 12, A), 5, "hang", A, lost=[A])
+    assert pending_at(log, 8)[0][1] == pytest.approx(5.02 + detection_s(sbd) + sbd.fencing.sbd.message_wait)
 
 
 @pytest.mark.parametrize(("name", "seconds"), [
@@ -166,38 +167,38 @@ def test_replies_of_real_servers_count_only_through_a_new_director():
     first, second = about.cluster_nodes
 
     def log(taken: bool) -> Log:
-        made = Log(about).add(0, "scenario", None, "ready", service="web")
-        made.add(0.1, "guest", first, "address", 0.02, ip=vip, device="eth1", present=True)
-        costs(made, 5, "cut-off", first, lost=[first])
+        log = Log(about).add(0, "scenario", None, "ready", service="web")
+        log.add(0.1, "guest", first, "address", 0.02, ip=vip, device="eth1", present=True)
+        add_fault(log, 5, "cut-off", first, lost=[first])
         for step in range(600):
-            made.request(step / 50, 0.004, True, web)
+            log.request(step / 50, 0.004, True, web)
         if taken:
-            made.add(6, "guest", second, "address", 0.02, ip=vip, device="eth1", present=True)
-        return made
-    assert ("an answer of web, which lb1 had", 15.02) in matters(log(False), 11)
-    assert matters(log(True), 11) == []
+            log.add(6, "guest", second, "address", 0.02, ip=vip, device="eth1", present=True)
+        return log
+    assert ("an answer of web, which lb1 had", 15.02) in pending_at(log(False), 11)
+    assert pending_at(log(True), 11) == []
 
 
 def test_a_survivor_must_answer_for_a_service_on_all_nodes():
-    log = costs(base(farm()).good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off")
-    assert ("an answer of web, which rs-01 had", 15.02) in matters(log, 11)
-    assert matters(log.good(8, 12, B), 12) == []
+    log = add_fault(base(farm()).good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off")
+    assert ("an answer of web, which rs-01 had", 15.02) in pending_at(log, 11)
+    assert pending_at(log.good(8, 12, B), 12) == []
 
 
 def test_the_time_that_a_fault_adds_is_waited_for_too():
-    log = costs(base().good(0, 5, A), 5, "power-off", A, lost=[A], slower_s=4.0).off(5.01, A, "power_off")
-    assert ("an answer of web, which rs-01 had", 19.02) in matters(log, 12)
+    log = add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A], slower_s=4.0).off(5.01, A, "power_off")
+    assert ("an answer of web, which rs-01 had", 19.02) in pending_at(log, 12)
 
 
-def test_slow_machines_are_given_their_time():
-    log = costs(Log().baseline().add(0.5, "scenario", None, "ready", service="web", slowdown=5.0).good(0, 12, A),
+def test_slow_machines_get_longer_deadlines():
+    log = add_fault(Log().baseline().add(0.5, "scenario", None, "ready", service="web", slowdown=5.0).good(0, 12, A),
                 5, "hang", B, lost=[B])
-    assert matters(log, 8) == [("hang on rs-02, which may not have shown yet", 26.02)]
+    assert pending_at(log, 8) == [("hang on rs-02, which may not have shown yet", 26.02)]
 
 
-def test_a_cluster_without_fencing_still_takes_its_time_to_notice():
-    log = costs(base(topology(fencing="none")).good(0, 12, A), 5, "cut-off", B, lost=[B])
-    assert matters(log, 8) == [("cut-off on rs-02, which may not have shown yet", 9.22)]
+def test_detection_time_applies_without_fencing_too():
+    log = add_fault(base(topology(fencing="none")).good(0, 12, A), 5, "cut-off", B, lost=[B])
+    assert pending_at(log, 8) == [("cut-off on rs-02, which may not have shown yet", 9.22)]
 
 
 def test_events_that_may_change_what_is_pending():

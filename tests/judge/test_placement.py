@@ -15,7 +15,7 @@ APP_VIP, APP_PORT = "192.168.98.245", 8080
 
 
 class Two(Log):
-    """As ``Log``, with a second service ``app``."""
+    """A ``Log`` with a second service, ``app``."""
 
     def app(self, t: float, node: str, present: bool = True, late: float = 0.02) -> Log:
         return self.add(t, "guest", node, "address", late, ip=APP_VIP, device="eth1", present=present)
@@ -27,15 +27,15 @@ def log(**bond) -> Two:
     raw["services"]["web"]["group"][1]["document_root"] = "/var/www/html"
     raw["services"]["app"] = {"group": [{"kind": "vip", "address": APP_VIP}, {
         "kind": "daemon", "name": "nginx", "port": APP_PORT, "document_root": "/var/www/html"}]} | bond
-    made = Two(parse_topology(raw, "a test"))
-    made.add(-5, "scenario", None, "begin")
+    run_log = Two(parse_topology(raw, "a test"))
+    run_log.add(-5, "scenario", None, "begin")
     for node in (A, B):
-        made.agent(0.1, node).quorum(0.2, node, True, A, B)
-    return made
+        run_log.agent(0.1, node).quorum(0.2, node, True, A, B)
+    return run_log
 
 
-def web_up(made: Two, t: float, node: str = A) -> Two:
-    return made.vip(t, node).listen(t + 1, node)
+def web_up(run_log: Two, t: float, node: str = A) -> Two:
+    return run_log.vip(t, node).listen(t + 1, node)
 
 
 def after() -> Two:
@@ -69,7 +69,7 @@ def beside() -> Two:
     ("both lost with their node", lambda: web_up(after(), 1).app(3, A).off(5, A), PASS),
     ("there when the log began", lambda: web_up(log(after=["web"]).app(-4.9, A), -4.8), PASS),
 ])
-def test_after(what, build, verdict):
+def test_order_constraint(what, build, verdict):
     result = build().end(60).check("placement")
     assert result.verdict is verdict, result.reason
 
@@ -80,12 +80,12 @@ def test_after(what, build, verdict):
     ("one after the other", lambda: apart().listen(5, A, False).vip(6, A, False).app(8, A), PASS),
     ("at the same moment", lambda: apart().vip(6, A, False, late=2).app(5.5, A, late=1.5), UNKNOWN),
 ])
-def test_apart(what, build, verdict):
+def test_anti_colocation(what, build, verdict):
     result = build().end(60).check("placement")
     assert result.verdict is verdict, result.reason
 
 
-def test_a_service_gives_way_on_the_last_node_to_one_that_it_must_be_apart_from():
+def test_anti_colocation_may_stop_a_service_on_the_last_node():
     about, lost = apart().topology, Impact(lost=frozenset({A}))
     assert exemption_reason(about, "app", Impact()) is None
     assert exemption_reason(about, "app", lost) == f"only {B} is left, and is needed for web, which must run on a different node"
@@ -114,12 +114,12 @@ def test_the_reason_names_the_violated_constraint():
 
 
 @pytest.mark.parametrize(("restricted", "to", "verdict"), [(True, B, PASS), (True, C, FAIL), (False, C, PASS)])
-def test_nothing_runs_outside_of_a_domain_that_is_restricted(restricted, to, verdict):
+def test_a_service_must_stay_in_its_restricted_domain(restricted, to, verdict):
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["domain"] = {"nodes": [A, B], "restricted": restricted}
-    one = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, cost=Impact(unfit=frozenset({B})))
-    one.off(10, A).mount(12, to).vip(13, to).listen(14, to)
-    result = one.end(60).check("placement")
+    run_log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, cost=Impact(unfit=frozenset({B})))
+    run_log.off(10, A).mount(12, to).vip(13, to).listen(14, to)
+    result = run_log.end(60).check("placement")
     assert result.verdict is verdict, result.reason
 
 
@@ -127,15 +127,15 @@ def taken_over(node: str, about: dict | None = None, before=lambda log: log) -> 
     """rs-01, which has the service, loses its power, and ``node`` takes over; rs-02 comes first in the domain."""
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"] |= about or {}
-    made = before(Log(parse_topology(raw, "a test")).baseline().ready(1))
-    made.fault(60, "power-cut", A, cost=Impact(lost=frozenset({A}))).off(60, A, "power_off")
-    made.quorum(62, B, True, B, C).quorum(62, C, True, B, C)
-    return made.mount(64, node).vip(65, node).listen(66, node).end(90)
+    run_log = before(Log(parse_topology(raw, "a test")).baseline().ready(1))
+    run_log.fault(60, "power-cut", A, cost=Impact(lost=frozenset({A}))).off(60, A, "power_off")
+    run_log.quorum(62, B, True, B, C).quorum(62, C, True, B, C)
+    return run_log.mount(64, node).vip(65, node).listen(66, node).end(90)
 
 
-def rebooted(made: Log, at: float) -> Log:
-    made.off(at, B, "power_off").power(at + 1, B, "on").agent(at + 5, B)
-    return made.quorum(at + 6, B, True, A, B, C)
+def rebooted(run_log: Log, at: float) -> Log:
+    run_log.off(at, B, "power_off").power(at + 1, B, "on").agent(at + 5, B)
+    return run_log.quorum(at + 6, B, True, A, B, C)
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
@@ -160,7 +160,7 @@ def rebooted(made: Log, at: float) -> Log:
      PASS),
     ("an administrator has sent it there", lambda: taken_over(C, before=lambda log: log.fault(
         20, "ban", B, id=2, cost=Impact(disturbed=frozenset({"web"})))), PASS)])
-def test_a_service_comes_to_the_node_that_its_domain_prefers(what, build, verdict):
+def test_a_service_must_move_to_the_preferred_node_of_its_domain(what, build, verdict):
     result = build().check("placement")
     assert result.verdict is verdict, result.reason
 
@@ -168,20 +168,20 @@ def test_a_service_comes_to_the_node_that_its_domain_prefers(what, build, verdic
 @pytest.mark.parametrize(("group", "left", "verdict"), [
     (["web", "shop"], None, PASS), (["web", "shop"], "shop", FAIL), (None, "shop", PASS)])
 def test_the_addresses_of_a_sync_group_are_on_one_director(group, left, verdict):
-    """One side of a router on each director: nothing passes, and each address answers by itself."""
+    """If each director has one side of a router, no traffic passes although both addresses answer."""
     raw = load_topology("lvs-keepalived").model_dump(mode="json", exclude_unset=True)
     raw["services"]["shop"] = {**raw["services"]["web"], "group": [
         {"kind": "vip", "address": "192.168.70.201"}, *raw["services"]["web"]["group"][1:]]}
     raw["stack"]["sync_groups"] = {"front": group} if group else {}
-    made = Log(parse_topology(raw, "a test"))
+    run_log = Log(parse_topology(raw, "a test"))
 
     def has(t: float, service: str, node: str, present: bool = True) -> None:
-        ip = str(made.topology.services[service].vip.address)
-        made.add(t, "guest", node, "address", 0.02, ip=ip, device="eth1", present=present)
+        ip = str(run_log.topology.services[service].vip.address)
+        run_log.add(t, "guest", node, "address", 0.02, ip=ip, device="eth1", present=present)
     for service in ("web", "shop"):
         has(1, service, "lb1")
         if service != left:
             has(10, service, "lb2")
             has(10.1, service, "lb1", False)
-    result = made.end(20).check("placement")
+    result = run_log.end(20).check("placement")
     assert result.verdict is verdict, result.reason

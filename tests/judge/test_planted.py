@@ -16,12 +16,12 @@ from tests.judge.logs import A, B, Log, farm, green
 from tests.judge.planted import HARMLESS, PLANTS, Scene
 from tests.judge.planted.__main__ import longer, tried
 
-#: What these logs have no room for: DRBD, and services that depend on each other.
+#: Defects that do not fit these logs, because they need DRBD or dependent services.
 ELSEWHERE = {"second primary", "replicas of two histories", "services on the wrong nodes"}
 
 
 def failover() -> Log:
-    """A heartbeat cut, with everything that is watched."""
+    """Return a log of a heartbeat cut, with the events of all observers."""
     log = green().watched(0.05).sent(9.52, B).routed_replies(0.1, 7, A).routed_replies(10.3, 24.9, B)
     for step in range(120):
         sent = 0.2 + step / 5
@@ -34,8 +34,8 @@ def failover() -> Log:
     return log.read_back(24.6, *(record for record in kept))
 
 
-def both() -> Log:
-    """Two nodes write to a ledger on a cluster file system."""
+def two_writers() -> Log:
+    """Return a log in which two nodes append records on a cluster file system."""
     log = Log(farm()).baseline().watched(0.05).mount(0.02, B, fstype="gfs2").listen(0.02, B).ready(1)
     log.ticks(0.1, 30, A, B).good(0.1, 30, A, every=0.1)
     for step in range(280):
@@ -60,17 +60,17 @@ def hung() -> Log:
 
 @cache
 def scenes() -> tuple[Scene, ...]:
-    logs = failover(), hung(), both()
+    logs = failover(), hung(), two_writers()
     return tuple(Scene(tuple(longer(log.events, log.topology)), log.topology) for log in logs)
 
 
 def test_good_logs_pass_with_harmless_changes():
     for scene in scenes():
-        told = judge(scene.events, scene.topology)
-        assert told.is_clean, told.reason
+        judgement = judge(scene.events, scene.topology)
+        assert judgement.is_clean, judgement.reason
         for change in HARMLESS:
-            told = judge(change(scene.at(scene.begin_ns, None, Random(1))), scene.topology)
-            assert told.is_clean, f"{change.__name__}: {told.reason}"
+            judgement = judge(change(scene.at(scene.begin_ns, None, Random(1))), scene.topology)
+            assert judgement.is_clean, f"{change.__name__}: {judgement.reason}"
 
 
 @pytest.mark.parametrize("plant", PLANTS, ids=lambda plant: plant.name)

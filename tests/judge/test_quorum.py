@@ -95,7 +95,7 @@ def test_no_service_without_quorum(what, build, verdict):
     (Impact(unmanaged=frozenset({"web"})), None, PASS), (Impact(unmanaged_on=frozenset({("web", A)})), None, PASS),
     (Impact(unmanaged_on=frozenset({("web", B)})), None, FAIL), (Impact(unmanaged=frozenset({"web"})), 30, FAIL)])
 def test_an_unmanaged_resource_need_not_stop_without_quorum(cost, healed, verdict):
-    """The cluster software is updated under services that run on."""
+    """The cluster software is updated while the services keep running."""
     log = base().fault(5, "maintenance", healed=healed, cost=cost).quorum(10, A, False).end(60)
     assert log.check(QUORUM).verdict is verdict
 
@@ -105,12 +105,12 @@ def test_the_topology_sets_the_time_to_stop():
     assert log.check(QUORUM).verdict is PASS
 
 
-def test_ignore_is_not_judged_and_says_so():
+def test_policy_ignore_is_reported_as_not_judged():
     result = base(without_quorum="ignore").quorum(10, B, False, B).mount(12, B).end(60).check(QUORUM)
     assert result.verdict is PASS and "ignore" in result.reason
 
 
-def test_freeze_judges_only_starting_and_says_so():
+def test_policy_freeze_is_reported_as_judging_only_starts():
     kept = base(without_quorum="freeze").quorum(10, A, False, A).end(60).check(QUORUM)
     assert kept.verdict is PASS and "freeze" in kept.reason
     started = base(without_quorum="freeze").quorum(10, B, False, B).mount(12, B).end(60).check(QUORUM)
@@ -132,7 +132,7 @@ def test_a_starting_node_of_two_must_wait_for_the_other(waits, seen, verdict):
     assert result.verdict is verdict, result.reason
 
 
-def test_the_moment_is_the_latest_that_it_may_have_been():
+def test_the_latest_possible_time_is_used():
     result = base().quorum(10, A, False, A, late=1).mount(39, A, False, late=.5).vip(12, A, False).listen(
         12, A, False).end(60).check(QUORUM)
     assert result.at_ns == ns(30) and "until 39.000 s" in result.reason
@@ -169,7 +169,7 @@ def test_a_healthy_cluster_fences_nobody(what, build, verdict):
     assert result.verdict is verdict, result.reason
 
 
-def test_while_it_forms_a_cluster_may_place_its_services():
+def test_a_forming_cluster_may_place_its_services():
     log = Log().baseline().vip(1, A, False).vip(2, B).ready(3).end(9)
     assert log.check(HEALTHY).verdict is PASS
 

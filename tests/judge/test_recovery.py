@@ -14,14 +14,14 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 
 def closed(log: Log | None = None, problems: list[str] | None = None, **told) -> Log:
-    """``log`` (by default the green run), healed at 21 s and looked at until 22 s."""
+    """Return ``log`` (by default the passing run), healed at 21 s and checked until 22 s."""
     log = log or green()
     log.add(21, "scenario", None, "healing", faults=[])
     return log.add(22, "scenario", None, "whole", **{
         "seconds": 1.0, "within": 240.0, "problems": problems or [], "switched_on": [], "cleaned": []} | told)
 
 
-def test_a_recovered_cluster():
+def test_a_recovered_cluster_passes():
     result = closed().check("whole again")
     assert (result.verdict, result.reason) == (PASS, "the cluster recovered 1.0 s after the faults were healed")
 
@@ -35,7 +35,7 @@ def test_remaining_problems_are_a_violation_and_are_named():
 
 
 def test_a_fencing_for_an_old_fault_after_the_recovery():
-    """The heartbeat was back before the order to shoot went out, and nobody took it back."""
+    """The heartbeat link was back before the fence request was sent, and the request was not cancelled."""
     log = closed(green())
     log.events = [event for event in log.events if event.kind != "scenario.end"]
     result = log.bmc(23, A).off(23.1, A).end(25).check("whole again")
@@ -49,7 +49,7 @@ def test_the_reason_lists_manual_actions():
                                    "web-nginx_monitor_0 on rs-01: error")
 
 
-def test_a_fault_that_could_not_be_healed_leaves_it_open_and_hides_nothing():
+def test_a_failed_heal_leaves_recovery_undecided_and_hides_no_violation():
     def unhealed(log: Log) -> Log:
         log.fault(20.5, "standby", B, id=7).add(21, "scenario", None, "healing", faults=["standby"])
         return log.add(21.5, "fault", None, "fault.unhealed", id=7, reason="rs-02 does not answer")
@@ -57,19 +57,19 @@ def test_a_fault_that_could_not_be_healed_leaves_it_open_and_hides_nothing():
     assert result.verdict is UNKNOWN
     assert "the fault standby on rs-02 could not be healed: rs-02 does not answer" in result.reason
     assert judge(unhealed(green()).events, topology()).verdict is UNKNOWN
-    # a broken promise of safety, and a step that failed, decide as without it
+    # a safety violation or a failed step still decides the verdict
     assert judge(unhealed(green().mount(16, A)).events, topology()).reason.startswith("single mount")
     failed = green().add(20.4, "scenario", None, "step", text="x", status="failed", error="y")
     assert judge(unhealed(failed).events, topology()).verdict is FAIL
 
 
-def test_a_fault_that_was_healed_at_the_second_try_does_not_leave_it_open():
+def test_a_heal_that_succeeds_on_retry_does_not_leave_recovery_undecided():
     log = green().fault(20.5, "standby", B, id=7, healed=21.2)
     log.add(21, "fault", None, "fault.unhealed", id=7, reason="x")
     assert closed(log).check("whole again").verdict is PASS
 
 
-def test_a_log_that_ends_in_the_middle_of_it_leaves_it_open():
+def test_a_log_that_ends_during_recovery_leaves_it_undecided():
     result = green().add(21, "scenario", None, "healing", faults=[]).check("whole again")
     assert result.verdict is UNKNOWN and "does not say" in result.reason
 
@@ -85,15 +85,15 @@ def test_the_reason_says_why_the_check_was_skipped(log, why):
 def test_an_expected_violation():
     assert judge(closed(problems=["x"]).expect_break("whole again").events, topology()).verdict is PASS
     assert judge(closed().expect_break("whole again").events, topology()).verdict is FAIL
-    # it excuses nothing else
+    # it exempts nothing else
     assert judge(closed(green().mount(16, A), ["x"]).expect_break("whole again").events, topology()).verdict is FAIL
 
 
-def test_an_outage_during_healing_is_no_failover_time_but_has_a_budget():
+def test_an_outage_during_healing_has_a_budget_but_is_not_a_failover():
     def log(until: float, budget: float = 10.0) -> Log:
-        made = Log(topology(budget=budget)).baseline().ready(0.5).good(0, 22, A)
-        made.add(20, "scenario", None, "healing", faults=[])
-        return made.bad(22, until, took=0.001).good(until, 45, A).end(45)
+        log = Log(topology(budget=budget)).baseline().ready(0.5).good(0, 22, A)
+        log.add(20, "scenario", None, "healing", faults=[])
+        return log.bad(22, until, took=0.001).good(until, 45, A).end(45)
     judgement = judge(log(24).events, topology())
     outage, = judgement.outages
     assert outage.healing and judgement.failovers == ()
@@ -103,7 +103,7 @@ def test_an_outage_during_healing_is_no_failover_time_but_has_a_budget():
     assert {result.check: result.verdict for result in late.results}["liveness at the end"] is FAIL
 
 
-def test_the_figures_say_how_long_the_end_took():
+def test_the_figures_include_the_recovery_time():
     figures = judge(closed(green().add(20.9, "scenario", None, "settled", seconds=0.7, waited_for=[])
                           .add(23, "scenario", None, "settled", seconds=5.0, waited_for=[], after="healing")).events,
                     topology()).figures
@@ -115,7 +115,7 @@ def test_the_figures_say_how_long_the_end_took():
 # --- until redundancy is back ---------------------------------------------------------------------------------------
 
 
-def told(log: Log) -> dict | None:
+def redundancy_of(log: Log) -> dict | None:
     return redundancy(build_history(log.events, log.topology))
 
 
@@ -123,39 +123,39 @@ def base(about=None) -> Log:
     return Log(about).baseline().ready(0.5)
 
 
-def test_nothing_was_lost():
-    assert told(base().good(0, 20, A).end(20)) is None
-    assert told(base().fault(5, "service-kill", A, service="web").end(20)) is None
+def test_redundancy_that_was_never_lost():
+    assert redundancy_of(base().good(0, 20, A).end(20)) is None
+    assert redundancy_of(base().fault(5, "service-kill", A, service="web").end(20)) is None
 
 
-def test_from_the_fault_to_the_moment_at_which_all_see_each_other():
-    found = told(green())
-    assert found == {"lost_s": pytest.approx(5.02), "restored_s": 15.0, "seconds": pytest.approx(9.98),
+def test_redundancy_is_lost_from_the_fault_until_full_membership():
+    figures = redundancy_of(green())
+    assert figures == {"lost_s": pytest.approx(5.02), "restored_s": 15.0, "seconds": pytest.approx(9.98),
                      "plus_minus": pytest.approx(0.02), "after_heal_s": pytest.approx(3.0)}
 
 
-def test_a_cluster_that_never_was_ready_had_none():
+def test_a_cluster_that_was_never_ready_has_no_redundancy_figures():
     log = green()
     log.events = [event for event in log.events if event.kind != "ready"]
-    assert told(log) is None
+    assert redundancy_of(log) is None
 
 
-def test_a_log_that_ends_before():
-    found = told(base().off(5, A, "power_off").quorum(6, B, True, B).end(20))
-    assert found["restored_s"] is None and found["seconds"] == 15 and found["after_heal_s"] is None
+def test_a_log_that_ends_before_redundancy_is_restored():
+    figures = redundancy_of(base().off(5, A, "power_off").quorum(6, B, True, B).end(20))
+    assert figures["restored_s"] is None and figures["seconds"] == 15 and figures["after_heal_s"] is None
 
 
 def test_a_node_is_down_until_it_is_a_member():
     log = base().off(5, A, "power_off").quorum(6, B, True, B).power(8, A, "on").quorum(9, B, True, A, B)
-    assert told(log.quorum(12, A, True, A, B).end(20))["restored_s"] == 12
+    assert redundancy_of(log.quorum(12, A, True, A, B).end(20))["restored_s"] == 12
 
 
-def test_a_paused_node_and_one_in_standby():
-    assert told(base().power(5, A, "paused").power(7, A, "resumed").end(20))["seconds"] == 2
-    assert told(base().fault(5, "standby", A, healed=9).end(20))["restored_s"] == 9
+def test_paused_and_standby_nodes_provide_no_redundancy():
+    assert redundancy_of(base().power(5, A, "paused").power(7, A, "resumed").end(20))["seconds"] == 2
+    assert redundancy_of(base().fault(5, "standby", A, healed=9).end(20))["restored_s"] == 9
 
 
-def test_a_replica_that_is_behind():
+def test_a_lagging_replica_provides_no_redundancy():
     about = load_topology("ledger-drbd")
     first, second = about.cluster_nodes
     log = Log(about).add(0, "scenario", None, "ready", service="ledger")
@@ -164,27 +164,27 @@ def test_a_replica_that_is_behind():
         log.add(t + 4, "guest", node, "drbd.connection", resource="r0", connection="Connected", peer_role="Primary")
     log.add(8, "guest", second, "drbd.disk", resource="r0", disk="Inconsistent", peer_disk="UpToDate", replication="x")
     log.add(14, "guest", second, "drbd.disk", resource="r0", disk="UpToDate", peer_disk="UpToDate", replication="x")
-    assert told(log.end(20))["seconds"] == 9
+    assert redundancy_of(log.end(20))["seconds"] == 9
 
 
-def test_directors_know_no_members():
+def test_redundancy_of_directors_needs_no_membership():
     about = load_topology("lvs-keepalived")
     first, second = about.cluster_nodes
     log = Log(about).add(0, "scenario", None, "ready", service="web").quorum(1, first, True, first)
-    assert told(log.end(20)) is None
+    assert redundancy_of(log.end(20)) is None
     log.off(5, first, "power_off").power(6, first, "on").quorum(11, first, True, first)
-    assert told(log)["seconds"] == 6
+    assert redundancy_of(log)["seconds"] == 6
 
 
-def test_the_longest_counts():
+def test_the_longest_loss_of_redundancy_counts():
     log = base().power(5, A, "paused").power(7, A, "resumed").power(10, B, "paused").power(15, B, "resumed").end(20)
-    assert told(log)["lost_s"] == 10
+    assert redundancy_of(log)["lost_s"] == 10
 
 
 @pytest.mark.parametrize(("since", "verdict"), [
     (lambda log: log, UNKNOWN), (lambda log: log.add(21.5, "storage", B, "scsi.key", lun="www", registered=True,
                                                      writes=True, preempted=False), PASS),
     (lambda log: log.off(20.2, B, "reset").power(20.5, B, "on"), PASS)])
-def test_a_node_locked_out_of_its_disk_is_no_standby(since, verdict):
+def test_a_node_locked_out_of_its_disk_provides_no_redundancy(since, verdict):
     log = green().add(20, "storage", B, "scsi.key", lun="www", registered=False, writes=False, preempted=True)
     assert closed(since(log)).check("whole again").verdict is verdict

@@ -13,7 +13,7 @@ from fenceline.model.verdict import Verdict
 from fenceline.reference.invariants import page
 from tests.judge.logs import A, green
 
-OWN = [one for one in all_invariants() if one.check.__module__.startswith("fenceline.")]
+OWN = [registered for registered in all_invariants() if registered.check.__module__.startswith("fenceline.")]
 
 
 def no_second_coffee(history):
@@ -38,8 +38,8 @@ def verdict(log):
 
 
 def test_an_invariant_is_checked_in_its_order(coffee):
-    found = [finding.check for finding in verdict(green()).results]
-    assert found.index("no second coffee") == found.index("single mount") + 1
+    names = [result.check for result in verdict(green()).results]
+    assert names.index("no second coffee") == names.index("single mount") + 1
 
 
 def test_a_safety_violation_is_fail_even_in_a_broken_run(coffee):
@@ -52,16 +52,16 @@ def test_a_safety_violation_is_fail_even_in_a_broken_run(coffee):
 
 def test_a_violation_may_be_expected(coffee):
     log = green().add(0.6, "scenario", None, "expect", **{"break": "no second coffee"})
-    assert next(one for one in verdict(log).results if one.check == "no second coffee").verdict is Verdict.FAIL
+    assert next(result for result in verdict(log).results if result.check == "no second coffee").verdict is Verdict.FAIL
     log.add(20, "guest", A, "coffee").add(21, "guest", A, "coffee")
-    assert next(one for one in verdict(log).results if one.check == "no second coffee").verdict is Verdict.PASS
+    assert next(result for result in verdict(log).results if result.check == "no second coffee").verdict is Verdict.PASS
 
 
 def test_a_violation_may_be_allowed(coffee):
     log = green().add(0.6, "scenario", None, "expect", **{"break": "no second coffee", "always": False})
     assert verdict(log).verdict is Verdict.PASS
     log.add(20, "guest", A, "coffee").add(21, "guest", A, "coffee")
-    assert next(one for one in verdict(log).results if one.check == "no second coffee").verdict is Verdict.PASS
+    assert next(result for result in verdict(log).results if result.check == "no second coffee").verdict is Verdict.PASS
 
 
 def test_a_name_can_be_registered_only_once(coffee):
@@ -79,5 +79,5 @@ def test_the_page_is_up_to_date():
 
 
 def test_each_invariant_has_a_description_and_a_unique_order():
-    assert all(one.violated_when for one in OWN)
-    assert len({one.order for one in OWN}) == len(OWN)
+    assert all(registered.violated_when for registered in OWN)
+    assert len({registered.order for registered in OWN}) == len(OWN)

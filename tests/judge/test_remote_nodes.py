@@ -17,7 +17,7 @@ FIRST, SECOND, REMOTE = "node1", "node2", "remote1"
 
 
 def log(holder: str | None, cut: str = SECOND) -> Log:
-    """``holder`` has the connection, and 10 s later the remote node is not heard by ``cut`` any more."""
+    """``holder`` has the connection. 10 s later, ``cut`` can no longer reach the remote node."""
     about = load_topology("web-remote")
     resource = {"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}
     cost = make_fault("one-way", sender=REMOTE, receiver=cut, networks="heartbeat").impact(about)
@@ -55,13 +55,13 @@ def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
 
 
 @pytest.mark.parametrize(("what", "build", "is_open"), [
-    ("nobody has it", lambda: told(told(moving(), 25, None), 26, None), True),
-    ("another one has", lambda: told(told(moving(), 25, None), 28, SECOND), False),
-    # seen: Started on the one in standby again for a moment, when it could not be moved
-    ("the one in standby has it still", lambda: told(told(moving(), 25, None), 28, FIRST), True),
+    ("nobody has it", lambda: add_status(add_status(moving(), 25, None), 26, None), True),
+    ("another one has", lambda: add_status(add_status(moving(), 25, None), 28, SECOND), False),
+    # From a real run: the connection could not be moved, and was briefly Started on the standby node again.
+    ("the one in standby has it still", lambda: add_status(add_status(moving(), 25, None), 28, FIRST), True),
     ("nobody was asked since", lambda: moving(), False),
-    ("it was fenced", lambda: told(moving(), 25, None).off(50, REMOTE), False),
-    ("it hangs", lambda: told(moving(), 25, None).power(30, REMOTE, "paused"), False),
+    ("it was fenced", lambda: add_status(moving(), 25, None).off(50, REMOTE), False),
+    ("it hangs", lambda: add_status(moving(), 25, None).power(30, REMOTE, "paused"), False),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_missing_connection_is_pending(what, build, is_open):
     """From a real run: a firewall on a member, which no fault declared, got the remote node fenced after 110 s."""
@@ -72,10 +72,10 @@ def test_a_missing_connection_is_pending(what, build, is_open):
 
 def moving() -> Log:
     """The first member has the connection, and is put into standby."""
-    return standby(told(Log(load_topology("web-remote")).power(0, REMOTE, "on", baseline=True), 5, FIRST), 20)
+    return standby(add_status(Log(load_topology("web-remote")).power(0, REMOTE, "on", baseline=True), 5, FIRST), 20)
 
 
-def told(log: Log, t: float, holder: str | None) -> Log:
+def add_status(log: Log, t: float, holder: str | None) -> Log:
     """The cluster reports which member holds the connection."""
     members = [{"name": name, "standby": name == FIRST and t > 20} for name in (FIRST, SECOND, REMOTE)]
     return log.add(t, "stack", FIRST, "state", members=members, resources=[
@@ -90,14 +90,14 @@ def standby_before() -> Log:
     return standby(log(FIRST), 7)
 
 
-def parted(holder: str | None, since: float = 0.1) -> Log:
+def partitioned(holder: str | None, since: float = 0.1) -> Log:
     """Two members that need each other for quorum lose each other at 10 s; the remote node has the service."""
     raw = load_topology("web-remote").model_dump(mode="json", exclude_unset=True)
     raw["stack"]["quorum"] = {"policy": "majority"}
     about = Log(parse_topology(raw, "a test"))
     for node in (FIRST, SECOND):
         about.quorum(0.1, node, True, FIRST, SECOND).quorum(10, node, False, node)
-    return serving(told(about.ready(1), 5, holder), since)
+    return serving(add_status(about.ready(1), 5, holder), since)
 
 
 def serving(log: Log, t: float, present: bool = True) -> Log:
@@ -105,14 +105,14 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("it goes on", lambda: parted(FIRST), Verdict.FAIL),
-    ("it is stopped in time", lambda: serving(parted(FIRST), 25, False), Verdict.PASS),
-    ("it is started", lambda: serving(parted(FIRST, since=12), 20, False), Verdict.FAIL),
-    ("nobody knows who has the connection, and all were there", lambda: parted(None), Verdict.FAIL),
-    ("nobody does, and one was off by then", lambda: parted(None).off(9, SECOND, "power_off"), Verdict.PASS),
-    ("the one with the connection lost its power", lambda: parted(FIRST).off(11, FIRST, "power_off"), Verdict.PASS),
-    ("the other one has quorum", lambda: parted(FIRST).quorum(11, SECOND, True, FIRST, SECOND), Verdict.PASS),
-    ("nobody reaches it", lambda: parted(FIRST).fault(9, "network-cut", REMOTE, cost=Impact(unfit=frozenset({REMOTE}))),
+    ("it goes on", lambda: partitioned(FIRST), Verdict.FAIL),
+    ("it is stopped in time", lambda: serving(partitioned(FIRST), 25, False), Verdict.PASS),
+    ("it is started", lambda: serving(partitioned(FIRST, since=12), 20, False), Verdict.FAIL),
+    ("nobody knows who has the connection, and all were there", lambda: partitioned(None), Verdict.FAIL),
+    ("nobody does, and one was off by then", lambda: partitioned(None).off(9, SECOND, "power_off"), Verdict.PASS),
+    ("the one with the connection lost its power", lambda: partitioned(FIRST).off(11, FIRST, "power_off"), Verdict.PASS),
+    ("the other one has quorum", lambda: partitioned(FIRST).quorum(11, SECOND, True, FIRST, SECOND), Verdict.PASS),
+    ("nobody reaches it", lambda: partitioned(FIRST).fault(9, "network-cut", REMOTE, cost=Impact(unfit=frozenset({REMOTE}))),
      Verdict.PASS),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verdict):
@@ -122,7 +122,7 @@ def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verd
 
 def lost(cost: Impact | None = None, **fault) -> Log:
     """The remote node, which has the service, hangs at 10 s."""
-    log = serving(told(Log(load_topology("web-remote")).baseline(REMOTE).ready(1), 5, FIRST), 0.2)
+    log = serving(add_status(Log(load_topology("web-remote")).baseline(REMOTE).ready(1), 5, FIRST), 0.2)
     return log.fault(10, "hang", REMOTE, cost=Impact(lost=frozenset({REMOTE})) if cost is None else cost, **fault)
 
 
@@ -142,9 +142,9 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
     ("it is off, and its device says so", lambda: lost().off(10, REMOTE, "power_off").bmc(20, REMOTE, "status"),
      Verdict.PASS),
     ("it is off, and nobody asks", lambda: lost().off(10, REMOTE, "power_off"), Verdict.FAIL),
-    # seen: a false alarm
+    # Regression: this was a false alarm.
     ("it was fenced a moment before", lambda: fenced_before(), Verdict.PASS),
-    ("and had a connection again", lambda: told(fenced_before(), 9.5, SECOND), Verdict.FAIL),
+    ("and had a connection again", lambda: add_status(fenced_before(), 9.5, SECOND), Verdict.FAIL),
     ("and had the service again", lambda: serving(fenced_before(), 9.5), Verdict.FAIL),
     ("it goes on before it has to be", lambda: lost(healed=100), Verdict.PASS),
     ("it goes on after that", lambda: lost(healed=300), Verdict.FAIL),
@@ -156,17 +156,17 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
         60, "hang", REMOTE, id=2, cost=Impact(lost=frozenset({REMOTE}))), Verdict.FAIL),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
-    """Nobody misses it in a membership: it is in none."""
+    """A remote node is in no membership, so no membership change shows its loss."""
     result = build().end(400).check("lost member is fenced")
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("given_up", "verdict"), [
-    (lambda night: night, Verdict.PASS),  # seen: a false alarm, "had noticed at 0.000 s"
+    (lambda night: night, Verdict.PASS),  # Regression: a false alarm with "had noticed at 0.000 s".
     (lambda night: night.add(12, "guest", FIRST, "unclean", target=REMOTE, why="unrecoverable"), Verdict.FAIL),
     (lambda night: night.bmc(12, REMOTE), Verdict.FAIL),
 ], ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"])
-def test_a_service_has_to_leave_a_remote_node_that_is_off_once_that_is_given_up(given_up, verdict):
+def test_a_service_must_leave_a_powered_off_remote_node_once_it_is_declared_lost(given_up, verdict):
     night = Episode(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
     result = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).over(40).check("standby takes over")
     assert result.verdict is verdict, result.reason

@@ -31,7 +31,7 @@ def lost(log: Log, back: float) -> Log:
     return log.end(400)
 
 
-def begun() -> Log:
+def base() -> Log:
     log = Log(drbd()).add(0, "scenario", None, "ready", service="ledger")
     for node in (ONE, OTHER):
         log.power(0, node, "on", baseline=True).add(0.1, "guest", node, "quorum", 0.02, quorate=True,
@@ -54,7 +54,7 @@ def returned(log: Log, t: float) -> Log:
     ("invalidated, and filled long ago", lambda log: disk(disk(log.fault(
         5, "drbd-resync", OTHER, cost=Impact(), ending={"once": True}), 5.1, "Inconsistent"), 15, "UpToDate"), FAIL),
     ("behind, as its link is cut", lambda log: disk(log.fault(10, "drbd-link-cut", cost=CUT), 12, "Outdated"), PASS),
-    # as DRBD 8.4 tells it: who is cut off takes itself for good
+    # as DRBD 8.4 reports it: a disconnected replica considers itself up to date
     ("behind, as only the source knows", lambda log: disk(disk(log.fault(10, "drbd-link-cut", cost=CUT),
         12, "UpToDate"), 12.1, "UpToDate", ONE, "Outdated"), PASS),
     ("behind, as the source said, and filled since", lambda log: disk(disk(log.fault(10, "drbd-link-cut", cost=CUT),
@@ -65,10 +65,10 @@ def returned(log: Log, t: float) -> Log:
     ("behind, though it had the time to catch up", lambda log: returned(log, 12), FAIL),
 ])
 def test_whether_the_other_node_is_required_to_run_the_service(what, build, verdict):
-    result = lost(build(begun()), 90).check("liveness at the end")
+    result = lost(build(base()), 90).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
 
 def test_the_service_is_required_again_once_the_sync_source_is_back():
-    result = lost(disk(begun(), 10, "Inconsistent"), 399).check("liveness at the end")
+    result = lost(disk(base(), 10, "Inconsistent"), 399).check("liveness at the end")
     assert result.verdict is FAIL, result.reason

@@ -20,11 +20,11 @@ def fenced() -> Log:
     return base().off(10, A)
 
 
-def judged(log: Log, check: str):
+def end_and_check(log: Log, check: str):
     return log.end(60).check(check)
 
 
-def about(**service) -> Log:
+def with_service_settings(**service) -> Log:
     """As ``base``, with the service ``web`` changed."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"] |= service
@@ -48,12 +48,12 @@ def about(**service) -> Log:
     ("the whole failover of the heartbeat cut", green, PASS),
 ])
 def test_start_order(what, build, verdict):
-    result = judged(build(), ORDER)
+    result = end_and_check(build(), ORDER)
     assert result.verdict is verdict, result.reason
 
 
 def test_a_wrong_order_is_named():
-    result = judged(fenced().vip(12, B).mount(13.5, B).listen(14, B), ORDER)
+    result = end_and_check(fenced().vip(12, B).mount(13.5, B).listen(14, B), ORDER)
     for word in (B, "took 192.168.98.244 at 12.000 s", "mounted /srv/www only at 13.500 s", "web"):
         assert word in result.reason
     assert [(event["kind"], event["t_ns"]) for event in result.evidence][:1] == [("address", 5_012_000_000_000)]
@@ -73,12 +73,12 @@ def test_a_wrong_order_is_named():
     ("the whole failover of the heartbeat cut", green, PASS),
 ])
 def test_group_together(what, build, verdict):
-    result = judged(build(), TOGETHER)
+    result = end_and_check(build(), TOGETHER)
     assert result.verdict is verdict, result.reason
 
 
 def test_the_reason_names_a_split_group():
-    result = judged(base().listen(10, A, False).listen(12, B), TOGETHER)
+    result = end_and_check(base().listen(10, A, False).listen(12, B), TOGETHER)
     for word in ("web was split over two nodes from 12.000 s to 60.000 s", A, B, "opened port 80"):
         assert word in result.reason
 
@@ -98,16 +98,16 @@ def test_a_port_shared_by_two_services_is_ignored():
                                           {"kind": "daemon", "name": "nginx", "port": 80, "document_root": "/srv"}],
                                 "apart_from": ["web"]}
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).listen(5, B)
-    fine = judged(log.off(10, A).mount(12, B).vip(13, B), ORDER)
+    fine = end_and_check(log.off(10, A).mount(12, B).vip(13, B), ORDER)
     assert fine.verdict is PASS, fine.reason
 
 
 def test_a_service_that_is_active_on_all_nodes_has_only_an_order():
     def log() -> Log:
-        one = fenced().mount(12, B).vip(13, B).listen(14, B).listen(30, A, False).listen(31, B)
-        one.topology = one.topology.model_copy(update={"services": {
-            "web": one.topology.services["web"].model_copy(update={"active": "all"})}})
-        return one
+        log = fenced().mount(12, B).vip(13, B).listen(14, B).listen(30, A, False).listen(31, B)
+        log.topology = log.topology.model_copy(update={"services": {
+            "web": log.topology.services["web"].model_copy(update={"active": "all"})}})
+        return log
 
-    assert "not judged" in judged(log(), TOGETHER).reason
-    assert judged(log(), ORDER).verdict is PASS and "not judged" not in judged(log(), ORDER).reason
+    assert "not judged" in end_and_check(log(), TOGETHER).reason
+    assert end_and_check(log(), ORDER).verdict is PASS and "not judged" not in end_and_check(log(), ORDER).reason

@@ -31,7 +31,7 @@ def moved(budget: float = 10.0) -> Log:
     ("never away", lambda log: log.routed_replies(10, 60, A), PASS),
     ("no client probed", lambda log: log, FAIL),
 ])
-def test_after_a_takeover(what, build, verdict):
+def test_routed_clients_must_be_answered_after_a_takeover(what, build, verdict):
     log = build(moved())
     if what == "no client probed":
         log = Log(topology()).watched(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
@@ -57,34 +57,35 @@ def test_the_direct_outage_decides_if_no_client_is_served():
     log = Log(topology(budget=5)).watched(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed_replies(0.1, 10, A)
     result = log.routed_replies(10, 60, None).end(60).check(CHECK)
     assert result.verdict is PASS
-    assert result.reason == "web was down to the end, for other clients too"  # "was back within 60.5 s", it said
+    # Regression: the reason was "was back within 60.5 s".
+    assert result.reason == "web was down to the end, for other clients too"
     assert log.check("liveness at the end").verdict is FAIL
 
 
-def test_a_log_that_ends_before_the_budget_leaves_it_open():
+def test_a_log_that_ends_within_the_budget_is_undecided():
     log = Log(topology(budget=30)).watched(0.05).baseline().ready(2).good(0.1, 60, A).routed_replies(0.1, 50, A)
     result = log.routed_replies(50, 59, None).end(60).check(CHECK)
     assert result.verdict is UNKNOWN, result.reason
 
 
-def test_an_expected_outage_is_no_violation():
+def test_an_expected_outage_is_not_a_violation():
     log = moved().routed_replies(10, 59, None)
     log.add(0.3, "scenario", None, "expect", outage="web", why="so be it")
     assert log.end(60).check(CHECK).verdict is PASS
 
 
-def test_dropped_announcements_are_no_exemption():
+def test_dropped_announcements_grant_no_exemption():
     log = moved().fault(5, "garp-drop", service="web").routed_replies(10, 59, None)
     assert log.end(60).check(CHECK).verdict is FAIL
 
 
 def test_routed_outages_have_separate_figures():
     without, with_it = moved().end(60), moved().routed_replies(10, 15, None).routed_replies(15.2, 60, B).end(60)
-    one, other = (judge(log.events, log.topology) for log in (without, with_it))
-    assert one.outages == other.outages
+    first, second = (judge(log.events, log.topology) for log in (without, with_it))
+    assert first.outages == second.outages
     for name in ("requests", "requests_failed", "outages", "longest_outage_s"):
-        assert one.figures[name] == other.figures[name]
-    figure, = other.figures["routed_outages"]
+        assert first.figures[name] == second.figures[name]
+    figure, = second.figures["routed_outages"]
     assert figure["service"] == "web" and figure["is_over"] and 5 < figure["seconds"] < 5.7
     outage, = routed_outages(build_history(with_it.events, with_it.topology))
     assert outage.owner_before == A and outage.owner_after == B
@@ -113,8 +114,8 @@ def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
     assert waits(expected) == []
 
 
-def test_a_log_that_was_waited_for_until_an_outage_was_due_decides_it():
-    """Seen: UNKNOWN, 30.2 s with an error of 0.25 s and a budget of 30 s."""
+def test_waiting_until_the_deadline_decides_an_open_outage():
+    """Regression: UNKNOWN for an outage of 30.2 s with an error bound of 0.25 s and a budget of 30 s."""
     log = moved(30).routed_replies(10, 60, None)
     history = build_history(log.events, log.topology)
     due_s = [matter.due_ns - history.start_ns for matter in pending_items(history, ns(31))][0] / 1e9

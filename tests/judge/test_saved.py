@@ -1,6 +1,6 @@
 """Saved real runs must give exactly the saved verdict.json.
 
-A change that is meant is written down by ``python -m tests.judge.test_saved``; its diff is to be read.
+After an intended change, run ``python -m tests.judge.test_saved`` to update the files, and review the diff.
 """
 
 from __future__ import annotations
@@ -15,19 +15,19 @@ from fenceline.judge.verdict import judge_folder, judgement_to_json
 SAVED = sorted(path.parent for path in Path(__file__).with_name("saved").glob("*/events.jsonl.xz"))
 
 
-def judged(saved: Path, folder: Path) -> str:
+def verdict_json(saved: Path, folder: Path) -> str:
     (folder / "events.jsonl").write_bytes(lzma.decompress((saved / "events.jsonl.xz").read_bytes()))
     (folder / "topology.yaml").write_bytes((saved / "topology.yaml").read_bytes())
     return judgement_to_json(judge_folder(folder))
 
 
 @pytest.mark.parametrize("saved", SAVED, ids=lambda path: path.name)
-def test_a_saved_run_is_judged_as_it_was(saved, tmp_path):
-    assert judged(saved, tmp_path) == (saved / "verdict.json").read_text()
+def test_a_saved_run_reproduces_its_verdict(saved, tmp_path):
+    assert verdict_json(saved, tmp_path) == (saved / "verdict.json").read_text()
 
 
 if __name__ == "__main__":
     import tempfile
     for one in SAVED:
         with tempfile.TemporaryDirectory() as made:
-            (one / "verdict.json").write_text(judged(one, Path(made)))
+            (one / "verdict.json").write_text(verdict_json(one, Path(made)))

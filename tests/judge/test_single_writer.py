@@ -11,21 +11,21 @@ from tests.judge.logs import VIP, A, B, Log, green, topology
 CHECK = "single writer"
 
 
-def red(log: Log, *words: str) -> None:
+def assert_violated(log: Log, *fragments: str) -> None:
     result = log.check(CHECK)
     assert result.verdict is Verdict.FAIL, result.reason
     assert result.at_ns is not None and result.evidence
-    for word in words:
+    for word in fragments:
         assert word in result.reason
 
 
-def fine(log: Log) -> None:
+def assert_holds(log: Log) -> None:
     result = log.check(CHECK)
     assert result.verdict is Verdict.PASS, result.reason
 
 
-def both() -> Log:
-    """rs-02 mounts at 9 s though rs-01 goes on, with the mount."""
+def double_mount() -> Log:
+    """rs-02 mounts at 9 s while rs-01 is still running and has the mount."""
     return Log().baseline().ready(1).ticks(0.1, 25, A, B).mount(9, B)
 
 
@@ -35,81 +35,81 @@ def test_without_a_write_nothing_is_judged():
     assert "not judged" in result.reason
 
 
-def test_a_fenced_node_and_its_successor():
+def test_writes_of_a_successor_after_the_fencing_pass():
     log = green().write(1, A).write(6.9, A, 20, 0.1).write(8.95, B).write(9.3, B, 40, 0.1).write(20, B)
-    fine(log)
+    assert_holds(log)
     assert "62 writes" not in log.check(CHECK).reason and "63 writes" in log.check(CHECK).reason
 
 
 def test_alternating_writes():
-    red(both().write(5, A).write(9.1, B).write(10, A), "two writers", A, B, "10.000 s")
+    assert_violated(double_mount().write(5, A).write(9.1, B).write(10, A), "two writers", A, B, "10.000 s")
 
 
 def test_a_second_writer_while_the_first_still_has_it_mounted():
-    red(both().write(9.2, A).write(9.5, B), "two writers")
+    assert_violated(double_mount().write(9.2, A).write(9.5, B), "two writers")
 
 
 @pytest.mark.parametrize("wrote", [8, 15])
-def test_a_write_shortly_before_or_after_its_own_mount_while_the_other_has_it(wrote):
+def test_a_write_just_outside_a_mount_while_another_node_has_the_mount(wrote):
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).mount(9, A, False).mount(9.2, B)
     if wrote > 9:
         log.mount(12, B, False).mount(12.2, A)
-    red(log.write(wrote, B), f"while {A} had it mounted")
+    assert_violated(log.write(wrote, B), f"while {A} had it mounted")
 
 
 def test_two_batches_at_the_same_time():
-    red(both().write(9.20, A, 10, 0.09).write(9.22, B, 10, 0.09), "two writers")
+    assert_violated(double_mount().write(9.20, A, 10, 0.09).write(9.22, B, 10, 0.09), "two writers")
 
 
 def test_a_write_after_the_power_was_cut():
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).off(7, A).write(6.9, A).write(7.5, A).end(25)
-    red(log, "off since 7.000 s")
+    assert_violated(log, "off since 7.000 s")
 
 
 def test_packets_queued_when_the_power_was_cut():
-    fine(Log().baseline().ready(1).ticks(0.1, 25, B).ticks(0.1, 7, A).off(7, A).write(7.05, A).end(25))
+    assert_holds(Log().baseline().ready(1).ticks(0.1, 25, B).ticks(0.1, 7, A).off(7, A).write(7.05, A).end(25))
 
 
-def test_a_write_after_the_fencing_device_said_done():
+def test_a_write_after_the_fence_device_reported_success():
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).bmc(6, A, "off").write(5, A).write(8, A).end(25)
-    red(log, "fence device", "off")
+    assert_violated(log, "fence device", "off")
 
 
 def test_a_fencing_device_that_failed_proves_nothing():
-    fine(Log().baseline().ready(1).ticks(0.1, 25, A, B).bmc(6, A, "off", ok=False).write(5, A).write(8, A).end(25))
+    assert_holds(Log().baseline().ready(1).ticks(0.1, 25, A, B).bmc(6, A, "off", ok=False).write(5, A).write(8, A).end(25))
 
 
 def test_a_node_that_was_reset_may_write_again_when_it_has_the_disk_again():
     log = green().write(6, A).write(9.1, B).mount(20, B, False).write(20.05, B).mount(21, A).write(20.9, A)
-    fine(log.write(22, A))
+    assert_holds(log.write(22, A))
 
 
 def test_a_write_without_a_mount():
-    red(Log().baseline().ready(1).ticks(0.1, 25, A, B).write(15, B).end(25), "without having it mounted")
+    assert_violated(Log().baseline().ready(1).ticks(0.1, 25, A, B).write(15, B).end(25), "without having it mounted")
 
 
 def test_a_write_long_after_the_mount_was_gone():
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).mount(5, A, False).write(15, A).end(25)
-    red(log, "without having it mounted")
+    assert_violated(log, "without having it mounted")
 
 
-def test_a_late_disk_is_unmounted_late():
-    """Seen with a disk that was 1 s late: the last writes came 8 s after the mount was gone, and it was a FAIL."""
+def test_a_slow_disk_may_be_written_long_after_the_unmount():
+    """Regression: with a disk latency of 1 s, the last writes came 8 s after the unmount, and the verdict was FAIL."""
     def unmounted(late_s: float) -> Log:
         log = Log().baseline().ready(1).ticks(0.1, 30, A, B).fault(3, "disk-delay", cost=Impact(slower_s=late_s))
         return log.mount(5, A, False).write(13, A)
-    fine(unmounted(100).end(30))
-    red(unmounted(2).end(30), "without having it mounted")
-    red(unmounted(100).mount(12, B).end(30), f"while {B} had it mounted")
+    assert_holds(unmounted(100).end(30))
+    assert_violated(unmounted(2).end(30), "without having it mounted")
+    assert_violated(unmounted(100).mount(12, B).end(30), f"while {B} had it mounted")
 
 
-def test_unmounting_writes_what_is_left():
-    fine(Log().baseline().ready(1).ticks(0.1, 25, A, B).mount(5, A, False).write(5.5, A, 30, 0.09).end(25))
+def test_an_unmount_may_flush_pending_writes():
+    assert_holds(Log().baseline().ready(1).ticks(0.1, 25, A, B).mount(5, A, False).write(5.5, A, 30, 0.09).end(25))
 
 
-def test_unmounting_that_writes_while_the_next_does():
+def test_an_unmount_flush_that_overlaps_the_next_writer():
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).write(4, A).mount(5, A, False).mount(5.2, B)
-    red(log.write(5.3, B).write(5.5, A).end(25), "two writers")
+    assert_violated(log.write(5.3, B).write(5.5, A).end(25), "two writers")
 
 
 def test_a_silent_agent_makes_the_result_unknown():
@@ -119,9 +119,9 @@ def test_a_silent_agent_makes_the_result_unknown():
     assert "was silent" in result.reason
 
 
-def test_a_silent_agent_is_no_exemption_while_another_node_has_the_mount():
+def test_a_silent_agent_grants_no_exemption_while_another_node_has_the_mount():
     log = Log().baseline().ready(1).ticks(0.1, 25, A).ticks(0.1, 12, B).ticks(18, 25, B).write(15, B).end(25)
-    red(log, f"while {A} had it mounted")
+    assert_violated(log, f"while {A} had it mounted")
 
 
 def dies_while_it_mounts() -> Log:
@@ -130,21 +130,21 @@ def dies_while_it_mounts() -> Log:
 
 
 def test_a_node_that_dies_while_mounting_may_be_the_only_writer():
-    fine(dies_while_it_mounts().power(10, A, "on").agent(20, A).ticks(20, 25, A).mount(22, A).write(22.1, A).end(25))
+    assert_holds(dies_while_it_mounts().power(10, A, "on").agent(20, A).ticks(20, 25, A).mount(22, A).write(22.1, A).end(25))
 
 
 def test_a_node_that_dies_while_mounting_when_another_may_have_the_mount():
     base = Log().baseline().ready(1).ticks(0.1, 7, A).ticks(0.1, 9, B).write(6, A).write(9.2, B).off(9.3, B)
-    # what it unmounts it may still write
+    # a node may still write while it unmounts
     assert base.mount(7, A, False).end(25).check(CHECK).verdict is Verdict.UNKNOWN
     both = dies_while_it_mounts().power(7.5, A, "on").write(9.5, A).off(9.6, A).end(25)
     assert both.check(CHECK).verdict is Verdict.UNKNOWN
 
 
-def test_a_clean_move_there_and_back():
+def test_a_clean_move_and_failback_pass():
     log = Log().baseline().ready(1).ticks(0.1, 25, A, B).write(4, A).mount(5, A, False).write(5.05, A)
     log.write(5.9, B).mount(6, B).write(8, B).mount(9, B, False).write(9.1, B).write(9.8, A).mount(10, A)
-    fine(log.write(12, A).end(25))
+    assert_holds(log.write(12, A).end(25))
 
 
 def test_an_expected_violation_that_did_not_occur():
@@ -154,10 +154,10 @@ def test_an_expected_violation_that_did_not_occur():
 
 @pytest.mark.parametrize("lun", ["scratch"])
 def test_a_disk_without_a_file_system_of_a_service_may_have_many_writers(lun):
-    fine(both().write(5, A, lun=lun).write(6, B, lun=lun).write(7, A, lun=lun))
+    assert_holds(double_mount().write(5, A, lun=lun).write(6, B, lun=lun).write(7, A, lun=lun))
 
 
-def keyed(t: float, log: Log, node: str, registered: bool, preempted: bool = False, lun: str = "www") -> Log:
+def add_registered_keys(t: float, log: Log, node: str, registered: bool, preempted: bool = False, lun: str = "www") -> Log:
     """The target of a reserved disk reports whose key is registered."""
     return log.add(t, "storage", node, "scsi.key", 0.12, lun=lun, registered=registered, writes=registered,
                    preempted=preempted)
@@ -166,10 +166,10 @@ def keyed(t: float, log: Log, node: str, registered: bool, preempted: bool = Fal
 def fenced_from_the_disk() -> Log:
     """rs-01 is cut off, loses its key at 7 s and goes on; rs-02 mounts at 9 s."""
     log = Log(topology(fencing="scsi")).baseline().ready(1).ticks(0.1, 25, A, B).write(5, A)
-    keyed(0.1, log, A, True)
-    keyed(0.1, log, B, True)
+    add_registered_keys(0.1, log, A, True)
+    add_registered_keys(0.1, log, B, True)
     log.fault(5.5, "network-cut", A, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
-    return keyed(7, log.parted(6.5, (A,), (B,)), A, False, preempted=True).mount(9, B).write(9.1, B)
+    return add_registered_keys(7, log.parted(6.5, (A,), (B,)), A, False, preempted=True).mount(9, B).write(9.1, B)
 
 
 def test_a_node_locked_out_of_the_disk_does_no_harm_with_its_mount():
@@ -179,7 +179,7 @@ def test_a_node_locked_out_of_the_disk_does_no_harm_with_its_mount():
 
 
 @pytest.mark.parametrize("harm", [
-    lambda log: keyed(12, log, A, True).write(13, A),                        # it may write again, and does
+    lambda log: add_registered_keys(12, log, A, True).write(13, A),                        # it may write again, and does
     lambda log: log.add(12, "storage", A, "scsi.key", 0.12, lun="www", registered=False, writes=True,
                         preempted=False).write(13, A)])                      # the target forgot the reservation
 def test_a_node_that_regains_write_access_counts_again(harm):
@@ -188,10 +188,10 @@ def test_a_node_that_regains_write_access_counts_again(harm):
     assert log.check("single mount").verdict is Verdict.FAIL
 
 
-def test_a_key_that_was_never_taken_away_makes_no_node_safe():
+def test_a_node_whose_key_was_never_removed_is_not_locked_out():
     log = Log(topology(fencing="scsi")).baseline().ready(1).ticks(0.1, 25, A, B).write(5, A)
-    keyed(0.1, log, A, True)
-    keyed(0.1, log, B, True)
+    add_registered_keys(0.1, log, A, True)
+    add_registered_keys(0.1, log, B, True)
     log.mount(9, B).write(9.1, B).write(10, A).end(25)
     assert log.check(CHECK).verdict is Verdict.FAIL
     assert log.check("fence before takeover").verdict is Verdict.FAIL
@@ -207,7 +207,7 @@ def test_scsi_fencing_removes_only_the_disk():
 
 def test_a_node_that_was_switched_off_and_has_a_new_key_has_no_old_mount():
     log = fenced_from_the_disk().off(7.1, A).power(8, A, "on").agent(8.5, A)
-    log = keyed(20, log, A, True).ticks(20, 25, A).end(25)
+    log = add_registered_keys(20, log, A, True).ticks(20, 25, A).end(25)
     for check in ("fence before takeover", "single mount", "one instance"):
         assert log.check(check).verdict is Verdict.PASS, (check, log.check(check).reason)
 
@@ -218,9 +218,9 @@ def test_a_level_of_two_devices_is_one_fencing():
     assert log.check("one fault, one fencing").reason.startswith("1 fencings")
 
 
-def test_a_key_that_is_taken_without_a_reason_is_a_fencing_without_one():
+def test_an_unexplained_key_removal_is_a_fencing_without_a_cause():
     log = Log(topology(fencing="scsi")).baseline().ready(1).ticks(0.1, 25, A, B)
-    keyed(0.1, log, A, True)
+    add_registered_keys(0.1, log, A, True)
     log.fault(3, "cpu-overload", B, cost=Impact())
-    keyed(7, log, A, False, preempted=True).end(25)
+    add_registered_keys(7, log, A, False, preempted=True).end(25)
     assert log.check("fenced only for cause").verdict is Verdict.FAIL

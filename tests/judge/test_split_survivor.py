@@ -7,8 +7,8 @@ import pytest
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, topology
-from tests.judge.test_fencing_causes import deaf, shot
-from tests.judge.test_interruption_causes import mended
+from tests.judge.test_fencing_causes import lost_links, fence_and_rejoin
+from tests.judge.test_interruption_causes import restarted_in_place
 
 SURVIVES = "serving side survives"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
@@ -20,22 +20,22 @@ def base(nodes: int = 2, survivor: str = "serving", **quorum) -> Log:
 
 
 def cut(log: Log) -> Log:
-    return log.fault(10, "network-cut", B, cost=deaf(B))
+    return log.fault(10, "network-cut", B, cost=lost_links(B))
 
 
 @pytest.mark.parametrize(("what", "build", "verdict"), [
     ("no split", base, PASS),
-    ("the idle one is fenced", lambda: shot(cut(base()), 13, B), PASS),
-    ("the one that serves is fenced", lambda: shot(cut(base()), 13, A), FAIL),
-    ("it is fenced, where nothing is promised", lambda: shot(cut(base(survivor="any")), 13, A), PASS),
-    ("it is fenced for something else", lambda: shot(base().fault(10, "hang", A, cost=Impact(lost=frozenset({A}))),
+    ("the idle one is fenced", lambda: fence_and_rejoin(cut(base()), 13, B), PASS),
+    ("the one that serves is fenced", lambda: fence_and_rejoin(cut(base()), 13, A), FAIL),
+    ("it is fenced, where nothing is promised", lambda: fence_and_rejoin(cut(base(survivor="any")), 13, A), PASS),
+    ("it is fenced for something else", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=Impact(lost=frozenset({A}))),
                                                      13, A), PASS),
     ("the service stops there, for want of quorum", lambda: cut(base(policy="qdevice")).listen(12, A, False).vip(
         12, A, False).mount(12, A, False), FAIL),
-    ("it is mended there", lambda: mended(cut(base()), 12, A), FAIL),
-    ("of three, who is alone can't survive", lambda: shot(base(3).fault(10, "network-cut", A, cost=deaf(A)), 13, A),
+    ("it is mended there", lambda: restarted_in_place(cut(base()), 12, A), FAIL),
+    ("of three, who is alone can't survive", lambda: fence_and_rejoin(base(3).fault(10, "network-cut", A, cost=lost_links(A)), 13, A),
      PASS),
-    ("long after it was mended", lambda: shot(base().fault(10, "network-cut", B, healed=12, cost=deaf(B)), 100, A),
+    ("long after it was mended", lambda: fence_and_rejoin(base().fault(10, "network-cut", B, healed=12, cost=lost_links(B)), 100, A),
      PASS),
 ])
 def test_serving_side_survives(what, build, verdict):
@@ -44,7 +44,7 @@ def test_serving_side_survives(what, build, verdict):
 
 
 def test_the_reason_names_the_fenced_serving_node():
-    result = shot(cut(base()), 13, A).end(60).check(SURVIVES)
+    result = fence_and_rejoin(cut(base()), 13, A).end(60).check(SURVIVES)
     for word in (f"{A}, which had web, was fenced at 13.000 s", f"network-cut on {B}"):
         assert word in result.reason
     assert "does not say which side" in base(survivor="any").end(9).check(SURVIVES).reason
@@ -53,5 +53,5 @@ def test_the_reason_names_the_fenced_serving_node():
 def test_a_split_with_services_on_both_sides_is_not_judged():
     log = cut(base(4, policy="qdevice"))
     assert C in log.topology.cluster_nodes
-    log.vip(5, A, False).mount(5, A, False)  # nobody has it as a whole
-    assert shot(log, 13, A).end(60).check(SURVIVES).verdict is PASS
+    log.vip(5, A, False).mount(5, A, False)  # no node runs all its resources
+    assert fence_and_rejoin(log, 13, A).end(60).check(SURVIVES).verdict is PASS

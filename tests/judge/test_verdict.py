@@ -33,10 +33,10 @@ def without(log: Log, *kinds: str, node: str | None = None) -> Log:
 
 
 def changed(log: Log, kind: str, node: str | None, t: float, /, **change) -> Log:
-    """The event of ``kind`` at ``t`` with fields (or data, by ``data``) replaced."""
-    found = [event for event in log.events if event.kind == kind and event.node == node and event.t_ns == ns(t)]
-    assert len(found) == 1, (kind, node, t, found)
-    log.events[log.events.index(found[0])] = replace(found[0], **change)
+    """Replace fields of the event of ``kind`` at ``t``. The keyword ``data`` replaces items of its data."""
+    matches = [event for event in log.events if event.kind == kind and event.node == node and event.t_ns == ns(t)]
+    assert len(matches) == 1, (kind, node, t, matches)
+    log.events[log.events.index(matches[0])] = replace(matches[0], **change)
     return log
 
 
@@ -47,7 +47,7 @@ def no_replies(log: Log, begin: float, end: float) -> Log:
 
 
 def failing(log: Log, begin: float) -> Log:
-    """As if no request from ``begin`` on had been answered well."""
+    """Make every request from ``begin`` on fail."""
     log.events = [replace(event, data=event.data | {"ok": False, "from": None})
                   if event.kind == "reply" and event.data["sent_ns"] >= ns(begin) else event for event in log.events]
     return log
@@ -62,7 +62,7 @@ def test_the_good_run_passes():
 
 
 def in_place_of(log: Log, new: str, old: str) -> Log:
-    """``old`` gets back what ``new`` took over, once it has returned."""
+    """Move the service from ``new`` back to ``old`` once ``old`` has returned."""
     for kind in ("mount", "address", "listen"):
         log = without(log, kind, node=new)
     return log.mount(17, old).vip(18, old).listen(19, old)
@@ -191,7 +191,7 @@ def test_an_undecided_expected_violation_stays_undecided():
 
 
 def test_an_undecided_step_makes_a_missing_violation_unknown():
-    """A starved host ends the scenario at its step's deadline: neither the step nor the break was decided."""
+    """A starved host ends the scenario at the step's deadline, so neither the step nor the violation was decided."""
     left_open = green().expect_break("single mount").add(21, "scenario", None, "step", text="x", status="undecided",
                                                          error="the host took it", seconds=1)
     judgement = judged(left_open)
@@ -255,7 +255,7 @@ def test_a_saved_run_is_judged_to_the_same_bytes(saved):
 def test_the_order_of_arrival_does_not_change_the_verdict():
     shuffled = green()
     random.Random(7).shuffle(shuffled.events)
-    # equal stamps keep their order of arrival, which is all that may differ
+    # only the arrival order of events with equal timestamps may differ
     assert judged(shuffled).verdict is PASS
 
 
@@ -288,10 +288,10 @@ def test_a_bad_line_in_the_middle_is_an_error(saved):
         load_run(folder)
 
 
-def test_a_run_of_a_hundred_thousand_events_is_quick():
+def test_a_hundred_thousand_events_are_judged_quickly():
     log = green()
     about = log.events[:]
-    for second in range(1, 80):  # the green run's clients and ticks again and again
+    for second in range(1, 80):  # repeat the replies and ticks of the passing run
         log.events += [replace(event, t_ns=event.t_ns + second * 25_000_000_000,
                                data=event.data | {"sent_ns": event.data["sent_ns"] + second * 25_000_000_000})
                        for event in about if event.kind == "reply"]
@@ -299,4 +299,4 @@ def test_a_run_of_a_hundred_thousand_events_is_quick():
     assert len(log.events) > 99_000
     begun = time.process_time()
     judged(log)
-    assert time.process_time() - begun < 20  # 1 s on the machine where it was written
+    assert time.process_time() - begun < 20  # takes about 1 s on a development machine
