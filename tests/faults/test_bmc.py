@@ -64,7 +64,7 @@ def test_injected_and_healed(cluster, name, parameters, mode):
 
 
 @pytest.mark.parametrize(("name", "parameters", "mode"), FAULTS, ids=NAMES)
-def test_no_effect_is_not_confirmed(cluster, name, parameters, mode):
+def test_fault_without_effect_is_unconfirmed(cluster, name, parameters, mode):
     with pytest.raises(FaultError, match="not confirmed"):
         make_fault(name, **parameters | LATE.get(name, {})).confirm(cluster, 0)
 
@@ -94,7 +94,7 @@ def test_silent_device_confirms_no_other_fault(cluster, name, silence, monkeypat
         make_fault(name, **parameters).confirm(cluster, 0)
 
 
-def test_still_faulty_is_not_healed(cluster):
+def test_device_that_stays_faulty_is_not_healed(cluster):
     cluster.bmcs.set_mode("rs-01", BmcMode.WRONG_NODE("rs-02"))
     with pytest.raises(FaultError, match="lamp of rs-02"):
         make_fault("fence-device-lies", node="rs-01").confirm_healed(cluster)
@@ -169,12 +169,12 @@ def test_impacts(cluster):
     ("fence-device-gentle", {"node": "rs-01", "seconds": "11min"}, "from 1 to 600"),
     ("fence-device-wrong-node", {"node": "rs-01", "other": "rs-01"}, "the node itself"),
 ])
-def test_out_of_range(name, parameters, message):
+def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, **parameters)
 
 
-def test_no_device(cluster):
+def test_missing_device_is_refused(cluster):
     with pytest.raises(FaultError, match="has no fencing device"):
         make_fault("fence-device-lies", node="san-01").inject(cluster)
     with pytest.raises(FaultError, match="no node 'san-01'"):

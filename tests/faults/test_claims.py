@@ -118,14 +118,14 @@ FITS_ALL = ("web-iscsi", "web-iscsi-sbd", "ledger-drbd", "web-nfs-heartbeat", "l
             "gfs2-iscsi", "web-remote", "ha-nfs")
 
 
-def derived(name: str) -> tuple[str, dict, None] | None:
+def derive_example(name: str) -> tuple[str, dict, None] | None:
     """Return an example of a fault, with the first names of the first compatible topology."""
     for topology in map(load_topology, FITS_ALL):
         parameters, used = {}, set()
         for field, kind in types_of(FAULTS[name]).items():
             if default_of(FAULTS[name], field) is None and kind.entity is not None:
-                there = [one for one in kind.entity.names_in(topology) if (kind.entity, one) not in used]
-                parameters[field] = there[0] if there else "nowhere"
+                unused_names = [candidate for candidate in kind.entity.names_in(topology) if (kind.entity, candidate) not in used]
+                parameters[field] = unused_names[0] if unused_names else "nowhere"
                 used.add((kind.entity, parameters[field]))
         with contextlib.suppress(FaultError):
             if incompatibility(make_fault(name, **parameters), topology) is None:
@@ -133,14 +133,14 @@ def derived(name: str) -> tuple[str, dict, None] | None:
     return None
 
 
-EXAMPLES |= {name: example for name in REAL if name not in EXAMPLES and (example := derived(name)) is not None}
+EXAMPLES |= {name: example for name in REAL if name not in EXAMPLES and (example := derive_example(name)) is not None}
 
 
 def test_every_fault_has_an_example():
     assert sorted(EXAMPLES) == REAL
 
 
-def world(cluster) -> dict:
+def shared_state(cluster) -> dict:
     """Return the state of the fakes that one fault could undo for another."""
     return {"cut": {node: sorted(machine.cut) for node, machine in cluster.machines.items()},
             "power": {node: str(machine.state) for node, machine in cluster.machines.items()},
@@ -155,14 +155,14 @@ def make(tmp_path, monkeypatch):
     for cls in FAULTS.values():
         monkeypatch.setattr(cls, "confirm", lambda self, cluster, since_ns: {})
         monkeypatch.setattr(cls, "confirm_healed", lambda self, cluster: {})
-    made = []
+    clusters = []
 
     def cluster_of(topology):
-        folder = tmp_path / str(len(made))
+        folder = tmp_path / str(len(clusters))
         folder.mkdir()
         context = make_cluster(load_topology(topology), folder)
         cluster = context.__enter__()
-        made.append(context)
+        clusters.append(context)
         cluster.tables = set()
 
         def run(arguments, text=None):
@@ -175,7 +175,7 @@ def make(tmp_path, monkeypatch):
         monkeypatch.setattr(cluster.fabric, "run", run)
         return cluster
     yield cluster_of
-    for context in made:
+    for context in clusters:
         context.__exit__(None, None, None)
 
 
@@ -187,37 +187,37 @@ PAIRS = [(name, topology, first, second) for name, (topology, first, other) in s
                          ids=[f"{name}-{number}" for number, (name, *_) in enumerate(PAIRS)])
 def test_repeated_fault_is_refused_or_heals_independently(make, name, topology, first, second):
     cluster = make(topology)
-    one, two = make_fault(name, **first), make_fault(name, **second)
-    refusal = ClaimTracker(cluster.topology, [active_of(one)], list, HOST_CLOCK).conflict(two)
+    first_fault, second_fault = make_fault(name, **first), make_fault(name, **second)
+    refusal = ClaimTracker(cluster.topology, [active_of(first_fault)], list, HOST_CLOCK).conflict(second_fault)
     if refusal is not None:
         assert re.fullmatch(rf"fault 1 \({name}\) already holds the? ?.+: heal it first", refusal), refusal
         return
-    if isinstance(one, OneShot):
-        assert healing_takes_nothing_back(one, make, topology)
+    if isinstance(first_fault, OneShot):
+        assert heal_only_restarts(first_fault, make, topology)
         return
     # After the first is healed, the state equals that with only the second.
     alone = make(topology)
     alone.faults.inject(make_fault(name, **second))
-    cluster.faults.heal_me = cluster.faults.inject(one)
-    cluster.faults.inject(two)
+    cluster.faults.heal_me = cluster.faults.inject(first_fault)
+    cluster.faults.inject(second_fault)
     cluster.faults.heal(cluster.faults.heal_me)
-    assert world(cluster) == world(alone)
-    assert world(alone) != world(make(topology)), "the fakes do not show what this fault does: refuse it, or teach them"
+    assert shared_state(cluster) == shared_state(alone)
+    assert shared_state(alone) != shared_state(make(topology)), "the fakes do not show what this fault does: refuse it, or teach them"
     for active in list(cluster.faults.active):
         cluster.faults.heal(active)
-    assert world(cluster) == world(make(topology))
+    assert shared_state(cluster) == shared_state(make(topology))
 
 
 def active_of(fault, clock=HOST_CLOCK):
     return ActiveFault(1, fault, 0, clock.now_ns())
 
 
-def healing_takes_nothing_back(fault, make, topology) -> bool:
+def heal_only_restarts(fault, make, topology) -> bool:
     """Return whether healing a fault at most restarts what it killed."""
     cluster = make(topology)
-    before = world(cluster)
+    before = shared_state(cluster)
     fault.heal(cluster)
-    return world(cluster) == before and all(call.startswith("start_daemon") for call in cluster.stack.calls)
+    return shared_state(cluster) == before and all(call.startswith("start_daemon") for call in cluster.stack.calls)
 
 
 @pytest.mark.parametrize(("first", "second", "thing"), [
@@ -282,7 +282,7 @@ def test_cable_stays_unplugged_until_the_last_cut_is_healed(make, order):
         cluster.faults.heal(cuts[number])
         left.discard(number)
         out = {(node, network) for node, machine in cluster.machines.items() for network in machine.cut}
-        assert out == set().union(*(wanted[one] for one in left))
+        assert out == set().union(*(wanted[item] for item in left))
 
 
 def test_heal_event_names_the_remaining_holder(make):

@@ -55,12 +55,12 @@ def soft(cluster: FakeCluster, monkeypatch):
 
 def _online(cluster, state):
     from dataclasses import replace
-    return replace(state, members=tuple(replace(one, online=one.online and cluster.running[one.name])
-                                        for one in state.members))
+    return replace(state, members=tuple(replace(member, online=member.online and cluster.running[member.name])
+                                        for member in state.members))
 
 
 def _commands(cluster, node):
-    return [" ".join(one) if not isinstance(one, str) else one for one in cluster.sessions[node].commands]
+    return [" ".join(command) if not isinstance(command, str) else command for command in cluster.sessions[node].commands]
 
 
 def test_software_is_stopped_and_started_on_all_at_once(soft):
@@ -104,7 +104,7 @@ def test_exit_is_awaited_on_the_node_and_then_checked(soft, status):
     assert [line.partition(" -x ")[0] for line in _commands(soft, OTHER)[1:]] == ["pgrep", "timeout 2 pidwait", "pgrep"]
 
 
-def test_software_that_does_not_stop(soft):
+def test_software_that_keeps_running_is_an_error(soft):
     soft.deaf = {OTHER}
     with pytest.raises(FaultError, match="for the cluster software of rs-02 to stop"):
         soft.faults.inject(make_fault("software-stop", nodes=(NODE, OTHER)))
@@ -127,11 +127,11 @@ def test_node_fenced_during_the_stop_counts_as_stopped(soft):
     soft.deaf = {OTHER}
     soft.clock.soon(3.0, soft.log.record, "machine", OTHER, "power.off", {"why": "fence"})
     active = soft.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
-    told, = (event.data["evidence"] for event in soft.log.events() if event.kind == "fault.confirmed")
-    assert active.fault.targets == (OTHER,) and told == {"stopped": [OTHER], "fenced_for_it": [OTHER]}
+    evidence, = (event.data["evidence"] for event in soft.log.events() if event.kind == "fault.confirmed")
+    assert active.fault.targets == (OTHER,) and evidence == {"stopped": [OTHER], "fenced_for_it": [OTHER]}
 
 
-def test_software_that_does_not_come_back(soft):
+def test_software_that_does_not_return_is_not_healed(soft):
     active = soft.faults.inject(make_fault("software-stop", nodes=(NODE,)))
     soft.deaf = {NODE}
     with pytest.raises(FaultError, match="for rs-01 to be online again"):
@@ -198,7 +198,7 @@ def test_near_quorum_is_planned_by_its_seed():
     assert [len(chosen) for chosen in plan] == [2, 3] * 10
     assert plan == make_fault("near-quorum", seed="7", rounds="20").plan(nodes)
     assert plan != make_fault("near-quorum", seed=8, rounds=20).plan(nodes)
-    assert all(set(one) & set(other) for one, other in zip(plan, plan[1:], strict=False))
+    assert all(set(earlier) & set(later) for earlier, later in zip(plan, plan[1:], strict=False))
 
 
 def test_near_quorum_needs_a_quorum(soft):
@@ -209,7 +209,7 @@ def test_near_quorum_needs_a_quorum(soft):
 @pytest.mark.parametrize(("told", "right"), [
     ({"quorate": True, "members": [NODE, OTHER]}, True), ({"quorate": False, "members": [NODE, OTHER]}, False),
     ({"quorate": True, "members": [NODE]}, False), (None, False)])
-def test_near_quorum_sees_a_wrong_quorum(soft, monkeypatch, told, right):
+def test_near_quorum_detects_a_wrong_quorum(soft, monkeypatch, told, right):
     soft.quorum = dict.fromkeys((NODE, OTHER), told)
     soft.agents = SimpleNamespace(quorum_of=soft.quorum.get)
     seen = []

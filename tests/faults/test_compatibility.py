@@ -39,8 +39,8 @@ CASES = list(wrong_names())
 @pytest.mark.parametrize(("name", "topology", "parameters", "word"), CASES,
                          ids=[f"{case[0]}-{case[3]}-{number}" for number, case in enumerate(CASES)])
 def test_unknown_name_is_incompatible(name, topology, parameters, word):
-    said = incompatibility(make_fault(name, **parameters), load_topology(topology))
-    assert said is not None and said.startswith(f"no {word} 'nowhere' in {topology}; there are "), said
+    reason = incompatibility(make_fault(name, **parameters), load_topology(topology))
+    assert reason is not None and reason.startswith(f"no {word} 'nowhere' in {topology}; there are "), reason
 
 
 @pytest.mark.parametrize(("name", "parameters", "said"), [
@@ -62,8 +62,8 @@ def test_missing_connection_or_object_is_incompatible(name, parameters, said):
     ("web-remote", "remote1", "pacemaker-remoted", None), ("web-remote", "node1", "corosync", None)])
 def test_daemon_on_the_wrong_node_is_incompatible(topology, node, daemon, said):
     """Otherwise chaos could kill keepalived on a web server, and wait for it to run there again."""
-    found = incompatibility(make_fault("daemon-kill", node=node, daemon=daemon), load_topology(topology))
-    assert found == said if said is None else found.startswith(said)
+    reason = incompatibility(make_fault("daemon-kill", node=node, daemon=daemon), load_topology(topology))
+    assert reason == said if said is None else reason.startswith(said)
 
 
 @pytest.mark.parametrize(("topology", "name", "parameters", "lacks"), [

@@ -57,12 +57,12 @@ def nothing_seen():
     Trouble.seen.clear()
 
 
-def told(cluster):
+def fault_events(cluster):
     return [(event.kind, event.data) for event in cluster.log.events() if event.source == "fault"]
 
 
 def kinds(cluster):
-    return [kind.removeprefix("fault.") for kind, _ in told(cluster)]
+    return [kind.removeprefix("fault.") for kind, _ in fault_events(cluster)]
 
 
 def test_fault_lifecycle(cluster):
@@ -71,10 +71,10 @@ def test_fault_lifecycle(cluster):
     assert active.evidence == {"since": active.begun_ns}
     cluster.faults.heal(active)
     assert kinds(cluster) == ["begin", "injected", "confirmed", "healed"]
-    assert [data["id"] for _, data in told(cluster)] == [active.id] * 4
-    assert told(cluster)[0][1] == {"id": active.id, "fault": "trouble", "targets": ["rs-01"], "params": {"bad": ""},
+    assert [data["id"] for _, data in fault_events(cluster)] == [active.id] * 4
+    assert fault_events(cluster)[0][1] == {"id": active.id, "fault": "trouble", "targets": ["rs-01"], "params": {"bad": ""},
                                  "cost": {"disturbed": ["web"]}}
-    assert told(cluster)[2][1]["evidence"] == active.evidence
+    assert fault_events(cluster)[2][1]["evidence"] == active.evidence
     assert cluster.faults.active == [] and active.healed
     assert open_entries(cluster.journal.path) == []
 
@@ -98,7 +98,7 @@ def test_fault_without_effect_raises_and_stays_active(cluster, bad, wanted):
     with pytest.raises(FaultError, match=f"the fault trouble on rs-01 had no effect: {bad} went wrong"):
         cluster.faults.inject(Trouble(bad))
     assert kinds(cluster) == wanted
-    assert told(cluster)[-1][1]["reason"] == f"{bad} went wrong"
+    assert fault_events(cluster)[-1][1]["reason"] == f"{bad} went wrong"
     assert len(cluster.faults.active) == len(open_entries(cluster.journal.path)) == 1
     assert cluster.faults.heal_all() == []
     assert kinds(cluster) == [*wanted, "healed"]
@@ -111,7 +111,7 @@ def test_failed_heal_is_logged_and_stays_in_the_journal(cluster, bad):
     with pytest.raises(ClusterError, match=f"{bad} went wrong"):
         cluster.faults.heal(active)
     assert kinds(cluster) == ["begin", "injected", "confirmed", "unhealed"]
-    assert told(cluster)[-1][1] == {"id": active.id, "reason": f"{bad} went wrong"}
+    assert fault_events(cluster)[-1][1] == {"id": active.id, "reason": f"{bad} went wrong"}
     assert cluster.faults.active == [active] and not active.healed
     assert [entry.id for entry in open_entries(cluster.journal.path)] == [active.entry]
 
@@ -147,7 +147,7 @@ def test_healing_twice_does_nothing(cluster):
 def test_heal_all_goes_newest_first_and_continues_after_a_failure(cluster):
     first, bad, last = (cluster.faults.inject(Trouble(word)) for word in ("", "heal", "nothing"))
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]
-    ends = [(kind, data["id"]) for kind, data in told(cluster) if "healed" in kind]
+    ends = [(kind, data["id"]) for kind, data in fault_events(cluster) if "healed" in kind]
     assert ends == [("fault.healed", last.id), ("fault.unhealed", bad.id), ("fault.healed", first.id),
                     ("fault.unhealed", bad.id)]
     assert cluster.faults.active == [bad]
@@ -252,11 +252,11 @@ def test_every_fault_has_a_name_a_docstring_and_the_required_methods():
     ({"inject_steps": "it is half"}, "inject_steps must be a tuple"),
     ({"heal_steps": StepText("it is whole")}, "heal_steps must be a tuple")])
 def test_incomplete_fault_class_is_refused(changes, wanted):
-    whole = {"name": "half", "__doc__": "It.", **dict.fromkeys(("impact", "inject", "confirm", "heal", "confirm_healed"),
+    attributes = {"name": "half", "__doc__": "It.", **dict.fromkeys(("impact", "inject", "confirm", "heal", "confirm_healed"),
                                                                lambda self, *given: None)}
-    made = type("Half", (OnNode,), {key: value for key, value in (whole | changes).items() if value is not None})
+    fault_class = type("Half", (OnNode,), {key: value for key, value in (attributes | changes).items() if value is not None})
     with pytest.raises(TypeError, match=wanted):
-        fault(dataclass(frozen=True)(made))
+        fault(dataclass(frozen=True)(fault_class))
     with pytest.raises(TypeError, match="is not a dataclass: write @dataclass"):
-        fault(type("Half", (OnNode,), whole))
+        fault(type("Half", (OnNode,), attributes))
     assert "half" not in FAULTS and not hasattr(OnCluster, "impact")

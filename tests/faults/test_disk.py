@@ -152,12 +152,12 @@ def test_cache_larger_than_memory_is_refused(cluster, disk):
 @pytest.mark.parametrize(("name", "parameters", "message"), [
     ("disk-errors", {"what": "some"}, "not one of all, reads, writes"), ("disk-delay", {"delay": 0}, "from 0.01"),
     ("disk-delay", {"delay": "1min"}, "to 30")])
-def test_out_of_range(name, parameters, message):
+def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, lun="www", **parameters)
 
 
-def test_no_such_lun(cluster, disk):
+def test_unknown_lun_is_refused(cluster, disk):
     with pytest.raises(FaultError, match="no LUN 'moon' in web-iscsi; there are www"):
         make_fault("disk-delay", lun="moon").inject(cluster)
 

@@ -16,29 +16,29 @@ ONE, OTHER = "node1", "node2"
 @pytest.fixture
 def cluster(tmp_path):
     """Return a cluster in which node1 is primary and both nodes are connected."""
-    with make_cluster(load_topology("ledger-drbd"), tmp_path) as made:
+    with make_cluster(load_topology("ledger-drbd"), tmp_path) as fake_cluster:
         for node in (ONE, OTHER):
-            made.session(node).wait = lambda within: 0.0
-        made.log.record("guest", ONE, "tick", {})
-        yield made
+            fake_cluster.session(node).wait = lambda within: 0.0
+        fake_cluster.log.record("guest", ONE, "tick", {})
+        yield fake_cluster
 
 
 def fault(name: str, node: str | None = OTHER, resource: str = "r0"):
     return make_fault(name, resource=resource, **({"node": node} if node else {}))
 
 
-def told(cluster, kind: str, node: str, **data):
+def report(cluster, kind: str, node: str, **data):
     cluster.log.record("guest", node, kind, {"resource": "r0", **data})
 
 
-def of_disk(cluster, node: str, disk: str):
+def report_disk(cluster, node: str, disk: str):
     cluster.drbd[node]["disk"] = disk
-    told(cluster, "drbd.disk", node, disk=disk, peer_disk="UpToDate", replication="Established")
+    report(cluster, "drbd.disk", node, disk=disk, peer_disk="UpToDate", replication="Established")
 
 
 @pytest.mark.parametrize(("name", "node"), [("drbd-link-cut", None), ("drbd-split-brain", OTHER),
                                             ("drbd-disk-failure", ONE), ("drbd-resync", OTHER)])
-def test_an_unknown_resource(cluster, name, node):
+def test_unknown_resource_is_refused(cluster, name, node):
     with pytest.raises(FaultError, match="no DRBD resource 'r7' in ledger-drbd; there are r0"):
         fault(name, node, "r7").inject(cluster)
 
@@ -97,10 +97,10 @@ def test_a_split_brain_needs_a_secondary_and_a_primary_that_writes(cluster):
 @pytest.mark.parametrize("helper", ["fence-peer", "before-resync-target"])
 def test_a_split_brain_is_confirmed_by_drbd(cluster, helper):
     since = cluster.clock.now_ns()
-    told(cluster, "drbd.helper", OTHER, helper=helper, status=None)
+    report(cluster, "drbd.helper", OTHER, helper=helper, status=None)
     with pytest.raises(FaultError, match="DRBD to report a split brain"):
         fault("drbd-split-brain").confirm(cluster, since)
-    told(cluster, "drbd.helper", OTHER, helper="split-brain", status=None)
+    report(cluster, "drbd.helper", OTHER, helper="split-brain", status=None)
     assert fault("drbd-split-brain").confirm(cluster, since)
 
 
@@ -124,17 +124,17 @@ def test_primary_cannot_be_the_victim(cluster):
 # -- disks ---------------------------------------------------------------------------------------------------------
 
 
-def test_a_failed_disk(cluster):
+def test_disk_failure_is_confirmed_and_healed(cluster):
     broken = fault("drbd-disk-failure", ONE)
     since = cluster.clock.now_ns()
     broken.inject(cluster)
     assert "enable_faults" in cluster.session(ONE).commands[-1]
     with pytest.raises(FaultError, match="node1's disk of r0 to be Failed or Diskless"):
         broken.confirm(cluster, since)
-    of_disk(cluster, OTHER, "Diskless")
+    report_disk(cluster, OTHER, "Diskless")
     with pytest.raises(FaultError):
         broken.confirm(cluster, since)
-    of_disk(cluster, ONE, "Diskless")
+    report_disk(cluster, ONE, "Diskless")
     assert broken.confirm(cluster, since)
     broken.heal(cluster)
     assert "echo 0 >" in cluster.session(ONE).commands[-1] and "attach r0" in cluster.session(ONE).commands[-1]
@@ -145,24 +145,24 @@ def test_a_failed_disk(cluster):
 @pytest.mark.parametrize(("role", "cleanups"), [("Unconfigured", 1), ("Secondary", 0)])
 def test_replacing_the_disk_cleans_up_the_failed_resource(cluster, monkeypatch, role, cleanups):
     """If the disk fails while its node boots, the start fails, and the cluster retries only after a cleanup."""
-    told = []
-    monkeypatch.setattr(cluster.stack, "cleanup", lambda: told.append("cleanup"))
+    calls = []
+    monkeypatch.setattr(cluster.stack, "cleanup", lambda: calls.append("cleanup"))
     cluster.drbd[OTHER]["role"] = role
     fault("drbd-disk-failure").heal(cluster)
-    assert len(told) == cleanups
+    assert len(calls) == cleanups
 
 
 @pytest.mark.parametrize(("rate", "seconds"), [("512k", 248), (None, 382.144)])
 def test_heal_timeout_allows_for_a_slow_resync(tmp_path, rate, seconds):
     """Copying 64M at 500k a second takes more than two minutes."""
     slow = load_with_overrides("ledger-drbd", (), {"storage": {"drbd": [{"name": "r0", "resync_rate": rate}]}}, "a test")
-    with make_cluster(slow, tmp_path) as made:
-        made.drbd[OTHER]["disk"] = "Inconsistent"
+    with make_cluster(slow, tmp_path) as fake_cluster:
+        fake_cluster.drbd[OTHER]["disk"] = "Inconsistent"
         with pytest.raises(FaultError, match=f"waited {seconds} s for both replicas of r0 to be the same"):
-            fault("drbd-resync").confirm_healed(made)
+            fault("drbd-resync").confirm_healed(fake_cluster)
 
 
-def test_an_invalidated_replica(cluster):
+def test_invalidated_replica_is_confirmed_and_healed(cluster):
     with pytest.raises(FaultError, match="node1 is primary"):
         fault("drbd-resync", ONE).inject(cluster)
     since = cluster.clock.now_ns()
@@ -170,7 +170,7 @@ def test_an_invalidated_replica(cluster):
     assert cluster.session(OTHER).commands == ["drbdadm invalidate r0"]
     with pytest.raises(FaultError, match="to be Inconsistent"):
         fault("drbd-resync").confirm(cluster, since)
-    of_disk(cluster, OTHER, "Inconsistent")
+    report_disk(cluster, OTHER, "Inconsistent")
     assert fault("drbd-resync").confirm(cluster, since)
     with pytest.raises(FaultError, match="to be the same"):
         fault("drbd-resync").confirm_healed(cluster)

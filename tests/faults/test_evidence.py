@@ -24,9 +24,9 @@ def run(folder, events, begun="2026-01-01T00:00:00+00:00", kernel="7.2.7", drive
 
 
 def test_confirmed_fault_is_recorded(tmp_path):
-    found = examples_in_run(run(tmp_path / "r", HANG))
-    assert found["hang uml"]["evidence"] == {"agent": "silent for 0.6 s"}
-    assert found["hang uml"]["kernel"] == "7.2.7" and found["hang uml"]["params"] == {"node": "rs-01"}
+    examples = examples_in_run(run(tmp_path / "r", HANG))
+    assert examples["hang uml"]["evidence"] == {"agent": "silent for 0.6 s"}
+    assert examples["hang uml"]["kernel"] == "7.2.7" and examples["hang uml"]["params"] == {"node": "rs-01"}
 
 
 def test_example_is_keyed_by_the_driver_used(tmp_path):

@@ -106,7 +106,7 @@ def test_watchdog_of_a_hung_node_keeps_running(tmp_path):
     with make_cluster(load_topology("web-iscsi-sbd"), tmp_path) as cluster:
         for node, dead, call in (("rs-01", (), "pause 5"), ("rs-02", ("rs-02",), "pause"), ("san-01", (), "pause")):
             cluster.faults = SimpleNamespace(active_by_name=lambda name, dead=dead: [
-                SimpleNamespace(fault=make_fault(name, node=one)) for one in dead])
+                SimpleNamespace(fault=make_fault(name, node=entry)) for entry in dead])
             make_fault("hang", node=node).inject(cluster)
             assert cluster.machines[node].calls == [call]
 
@@ -119,7 +119,7 @@ def test_a_node_that_can_not_be_switched_on_is_not_healed(cluster):
 
 
 @pytest.mark.parametrize("name", ["power-off", "panic", "hang"])
-def test_no_such_node(cluster, name):
+def test_unknown_node_is_refused(cluster, name):
     with pytest.raises(FaultError, match="no node 'moon' in web-iscsi; there are rs-01"):
         cluster.faults.inject(make_fault(name, node="moon"))
 
@@ -223,10 +223,10 @@ def nft(cluster):
     state = {"counters": (1000, 100), "tables": "table bridge fl_links\n"}
 
     def answer(arguments):
-        words = " ".join(arguments)
-        if "counters" in words:
+        command_line = " ".join(arguments)
+        if "counters" in command_line:
             return counters(*state["counters"])
-        if "list tables" in words:
+        if "list tables" in command_line:
             return state["tables"]
         return ""
     cluster.fabric.answer = answer
@@ -235,8 +235,8 @@ def nft(cluster):
 
 def test_packets_are_dropped_at_switch_ingress(cluster, nft):
     fault, since = inject(cluster, "packet-drop", network="heartbeat", percent=10)
-    (words, rules), = cluster.fabric.commands
-    assert words == ("nft", "-f", "-")
+    (arguments, rules), = cluster.fabric.commands
+    assert arguments == ("nft", "-f", "-")
     assert "{ t0n0, t1n0 }" in rules and "t2" not in rules  # san-01 is not in this network
     assert "mod 10000 < 1000 counter name dropped drop" in rules
     assert fault.confirm(cluster, since) == {"packets": 1000, "dropped": 100, "percent": 10.0}
@@ -262,8 +262,8 @@ def test_too_few_packets_are_unconfirmed(cluster, nft, percent, seen, dropped):
     (10, 1000, 100), (10, 1000, 120), (95, 200, 190), (100, 500, 500), (1, 600, 6)])
 def test_requested_loss_rate_is_confirmed(cluster, nft, percent, seen, dropped):
     nft["counters"] = (seen, dropped)
-    found = make_fault("packet-drop", network="heartbeat", percent=percent).confirm(cluster, 0)
-    assert found["dropped"] == dropped
+    evidence = make_fault("packet-drop", network="heartbeat", percent=percent).confirm(cluster, 0)
+    assert evidence["dropped"] == dropped
 
 
 def test_idle_network_gets_pings(cluster, nft):
@@ -285,7 +285,7 @@ def test_busy_network_gets_no_pings(cluster, nft):
 def test_remaining_rule_is_not_healed(cluster, nft):
     fault = make_fault("packet-drop", network="heartbeat", percent=10)
     fault.heal(cluster)  # the table does not exist, so nothing is deleted
-    assert not any("delete" in words for words, _ in cluster.fabric.commands)
+    assert not any("delete" in arguments for arguments, _ in cluster.fabric.commands)
     assert fault.confirm_healed(cluster) == {"rule": "gone"}
     nft["tables"] += f"table bridge {fault._table}\n"
     fault.heal(cluster)
@@ -294,7 +294,7 @@ def test_remaining_rule_is_not_healed(cluster, nft):
         fault.confirm_healed(cluster)
 
 
-def test_no_such_network(cluster):
+def test_unknown_network_is_refused(cluster):
     with pytest.raises(FaultError, match="no network 'moon' in web-iscsi; there are heartbeat"):
         cluster.faults.inject(make_fault("packet-drop", network="moon", percent=10))
     assert cluster.faults.heal_all() == []
@@ -411,7 +411,7 @@ def test_killing_a_service_that_does_not_run_is_an_error(cluster):
 # -- administration ------------------------------------------------------------------------------------------------
 
 
-def test_a_move(cluster):
+def test_move_is_confirmed_and_healed(cluster):
     active = cluster.faults.inject(make_fault("move", service="web", node="rs-02"))
     assert cluster.stack.calls == ["move web rs-02"] and active.fault.targets == ("rs-02",)
     cluster.faults.heal(active)
@@ -459,7 +459,7 @@ def test_standby_of_a_node_that_the_cluster_does_not_list(cluster):
 
 @pytest.mark.parametrize(("name", "key", "value", "undone"), [
     ("maintenance", "maintenance-mode", "true", "false"), ("fencing-off", "stonith-enabled", "false", "true")])
-def test_a_property_of_the_cluster(cluster, name, key, value, undone):
+def test_cluster_property_is_set_and_restored(cluster, name, key, value, undone):
     active = cluster.faults.inject(make_fault(name))
     assert cluster.stack.properties == {key: value} and active.fault.targets == ()
     cluster.stack.deaf = True
@@ -474,7 +474,7 @@ def test_a_property_of_the_cluster(cluster, name, key, value, undone):
         cluster.faults.inject(make_fault(name))
 
 
-def test_a_cluster_that_refuses_a_command(cluster, monkeypatch):
+def test_refused_cluster_command_is_an_error(cluster, monkeypatch):
     def refuse(*_, **__):
         raise ClusterError("crm_resource: Permission denied")
     monkeypatch.setattr(cluster.stack, "move", refuse)

@@ -49,9 +49,9 @@ class Guest:
 @pytest.fixture
 def cluster(monkeypatch):
     monkeypatch.setattr(clock, "_DRIFT_WINDOW_S", 0.1)  # here reading a clock takes microseconds
-    made = raw(fencing={"method": "sbd", "sbd": {"luns": ["sbd"]}},
+    settings = raw(fencing={"method": "sbd", "sbd": {"luns": ["sbd"]}},
                storage__iscsi__luns__1={"name": "sbd", "filesystem": None})
-    topology, log = parse_topology(made, "web-iscsi with sbd"), EventLog()
+    topology, log = parse_topology(settings, "web-iscsi with sbd"), EventLog()
     guests = {node: Guest(log, node) for node in topology.nodes}
     for guest in guests.values():
         guest.says("date +%s.%N", lambda: f"{time.time():.6f}")
@@ -103,7 +103,7 @@ CASES = [
 
 @pytest.mark.parametrize(("name", "parameters", "part", "healthy", "broken"), CASES,
                          ids=[f"{case[0]}-{number}" for number, case in enumerate(CASES)])
-def test_confirmed_by_its_effect_only(cluster, name, parameters, part, healthy, broken):
+def test_fault_is_confirmed_only_by_its_effect(cluster, name, parameters, part, healthy, broken):
     fault = make_fault(name, node="rs-01", **parameters)
     guest = cluster.guests["rs-01"]
     guest.says("fenceline-iscsi-before", out="10.71.3.11:41000\n")
@@ -130,7 +130,7 @@ def test_confirmed_by_its_effect_only(cluster, name, parameters, part, healthy, 
     ("clock-strobe", {"period": 0.1}, "date +%s", {"out": lambda: f"{time.time():.6f}"},
      {"out": lambda: f"{time.time() + 60:.6f}"}),
 ])
-def test_healed_only_when_it_is_gone(cluster, name, parameters, part, healed, left):
+def test_fault_is_healed_only_when_its_effect_is_gone(cluster, name, parameters, part, healed, left):
     fault = make_fault(name, node="rs-01", **parameters)
     for guest in cluster.guests.values():
         guest.says(part, **healed)
@@ -197,7 +197,7 @@ def test_target_stop_is_seen_by_every_initiator(cluster):
     ("packet-loss-bursts", {"network": "heartbeat", "burst": 0.5}, "from 1 to 20"),
     ("process-exhaustion", {"seconds": 0}, "from 1"),
 ])
-def test_out_of_range(name, parameters, message):
+def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, node="rs-01", **parameters)
 
@@ -229,18 +229,18 @@ def test_tick_is_at_its_offset_in_struct_timex():
 @pytest.mark.parametrize(("name", "value", "opposite"), [("maintenance", "true", "false"),
                                                          ("fencing-off", "false", "true")])
 def test_properties_are_set_and_restored(cluster, name, value, opposite):
-    found = {}
-    cluster.stack.set_property = found.__setitem__
-    cluster.stack.property = found.get
+    namespace = {}
+    cluster.stack.set_property = namespace.__setitem__
+    cluster.stack.property = namespace.get
     fault = make_fault(name)
     with pytest.raises(FaultError, match="not confirmed"):
         fault.confirm(cluster, 0)
     fault.inject(cluster)
-    assert list(found.values()) == [value] and fault.confirm(cluster, 0)
+    assert list(namespace.values()) == [value] and fault.confirm(cluster, 0)
     with pytest.raises(FaultError, match="still"):
         fault.confirm_healed(cluster)
     fault.heal(cluster)
-    assert list(found.values()) == [opposite] and fault.confirm_healed(cluster)
+    assert list(namespace.values()) == [opposite] and fault.confirm_healed(cluster)
     assert worker_of(cluster, fault) is None
 
 

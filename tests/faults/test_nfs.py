@@ -132,7 +132,7 @@ def test_hang_is_unconfirmed_if_the_server_answers_or_is_down(cluster):
     # reply of Debian 12's server to xid 0xFE9CE: accepted, success
     (bytes.fromhex("80000018000fe9ce0000000100000000000000000000000000000000"), True),
     (b"HTTP/1.0 400 Bad Request\r\n\r\n", False), (b"", False)])
-def test_an_answer_to_a_null_call(monkeypatch, answer, wanted):
+def test_reply_to_a_null_call_is_recognized(monkeypatch, answer, wanted):
     server = socket.create_server(("127.0.0.1", 0))
     monkeypatch.setattr("fenceline.storage.nfs.server.PORT", server.getsockname()[1])
 
@@ -163,6 +163,6 @@ def test_nfs_port_is_consistent():
 @pytest.mark.parametrize("name", ["nfs-restart", "nfs-hang", "nfs-stale"])
 def test_impact_covers_the_services_on_the_server_and_no_node(name):
     log = logs.Log(TOPOLOGY).fault(5, name, cost=make_fault(name).impact(TOPOLOGY), healed=9).end(12)
-    costs = [one.impact for _, one in impairment_timeline(build_history(log.events, TOPOLOGY))]
-    assert [one.stopped | one.disturbed for one in costs] == [frozenset(), {"web"}, frozenset()]
+    costs = [entry.impact for _, entry in impairment_timeline(build_history(log.events, TOPOLOGY))]
+    assert [impact.stopped | impact.disturbed for impact in costs] == [frozenset(), {"web"}, frozenset()]
     assert not costs[1].lost and not costs[1].unfit

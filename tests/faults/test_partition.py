@@ -41,16 +41,16 @@ def test_injected_and_healed(net, name, parameters, links):
     assert fault.confirm_healed(net.cluster)["links"] == links
 
 
-def test_one_way_leaves_the_other_way(net):
-    there = make_fault("one-way", sender="node1", receiver="node2", networks="heartbeat-a")
+def test_one_way_partition_keeps_the_reverse_direction(net):
+    forward = make_fault("one-way", sender="node1", receiver="node2", networks="heartbeat-a")
     back = make_fault("one-way", sender="node2", receiver="node1", networks="heartbeat-a")
-    there.inject(net.cluster)
+    forward.inject(net.cluster)
     try:
-        there.confirm(net.cluster, 0)
+        forward.confirm(net.cluster, 0)
         with pytest.raises(FaultError, match="node1 still receives frames from node2"):
             back.confirm(net.cluster, 0)
     finally:
-        there.heal(net.cluster)
+        forward.heal(net.cluster)
 
 
 def test_partition_can_be_injected_while_a_machine_is_off(net, monkeypatch):
@@ -95,13 +95,13 @@ def test_lost_arp_broadcast_confirms_a_partition(net, monkeypatch):
 
 
 def test_two_partitions_at_once_are_healed_one_by_one(net):
-    one = make_fault("one-way", sender="node1", receiver="node2", networks="heartbeat-a")
+    first = make_fault("one-way", sender="node1", receiver="node2", networks="heartbeat-a")
     two = make_fault("one-way", sender="node1", receiver="node3", networks="heartbeat-a")
-    one.inject(net.cluster)
+    first.inject(net.cluster)
     two.inject(net.cluster)
     try:
-        one.heal(net.cluster)
-        one.confirm_healed(net.cluster)
+        first.heal(net.cluster)
+        first.confirm_healed(net.cluster)
         two.confirm(net.cluster, 0)
     finally:
         two.heal(net.cluster)
@@ -119,7 +119,7 @@ def test_two_partitions_at_once_are_healed_one_by_one(net):
     ("packet-corrupt", {"node": "node1", "network": "heartbeat-a", "percent": 101}, "at most 100"),
     ("packet-reorder", {"node": "node1", "network": "heartbeat-a", "percent": 100}, "at most 99"),
 ])
-def test_out_of_range(name, parameters, message):
+def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, **parameters)
 
@@ -138,7 +138,7 @@ def test_groups_are_parsed_from_the_command_line():
     ("rate-limit", {"node": "san-01", "network": "heartbeat-a"}, "not connected"),
     ("packet-delay", {"node": "san-01", "network": "heartbeat-a"}, "not connected"),
 ])
-def test_not_in_this_cluster(net, name, parameters, message):
+def test_names_outside_the_cluster_are_refused(net, name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, **parameters).inject(net.cluster)
 
@@ -155,10 +155,10 @@ def test_link_flaps_until_healed(net, monkeypatch):
             fault.inject(net.cluster)
         evidence = fault.confirm(net.cluster, begun)
         assert evidence["arp"] == "comes and goes"
-        told = [event.t_ns for event in net.cluster.log.events()
+        timestamps = [event.t_ns for event in net.cluster.log.events()
                 if event.t_ns >= begun and event.kind in ("link.down", "link.up")][:3]
-        assert evidence["down_s"] == round((told[1] - told[0]) / 1e9, 3)
-        assert evidence["up_s"] == round((told[2] - told[1]) / 1e9, 3)
+        assert evidence["down_s"] == round((timestamps[1] - timestamps[0]) / 1e9, 3)
+        assert evidence["up_s"] == round((timestamps[2] - timestamps[1]) / 1e9, 3)
     finally:
         worker = worker_of(net.cluster, fault)
         fault.heal(net.cluster)
@@ -167,7 +167,7 @@ def test_link_flaps_until_healed(net, monkeypatch):
     assert fault.confirm_healed(net.cluster)["arp"] == "answers"
 
 
-def test_flap_keeps_its_timetable():
+def test_flap_keeps_its_schedule():
     """The link is down for 0.5 s and up for 0.7 s, however long switching takes. A late phase is shortened."""
     phases, now = Phases(0.5, 0.7), 100.0
     seen = []
@@ -248,22 +248,22 @@ def test_every_frame_counted_as_sent_is_counted_as_received(net):
 
 @pytest.mark.parametrize("percent", [30, 100])
 def test_link_loss_affects_one_direction(net, percent):
-    there = make_fault("link-loss", sender="node1", receiver="node2", networks="heartbeat-a", percent=percent)
+    forward = make_fault("link-loss", sender="node1", receiver="node2", networks="heartbeat-a", percent=percent)
     back = make_fault("link-loss", sender="node2", receiver="node1", networks="heartbeat-a", percent=percent)
     with pytest.raises(FaultError, match="not confirmed: 0.0 % of"):
-        there.confirm(net.cluster, 0)
-    there.inject(net.cluster)
+        forward.confirm(net.cluster, 0)
+    forward.inject(net.cluster)
     try:
-        assert there.confirm(net.cluster, 0)["lost_percent"] == pytest.approx(percent, abs=25)
+        assert forward.confirm(net.cluster, 0)["lost_percent"] == pytest.approx(percent, abs=25)
         with pytest.raises(FaultError, match="not confirmed: 0.0 % of"):
             back.confirm(net.cluster, 0)
         another = make_fault("link-loss", sender="node1", receiver="node2", networks="heartbeat-a", percent=1)
         with pytest.raises(FaultError, match="were lost, 1 % wanted"):
             another.confirm(net.cluster, 0)
     finally:
-        there.heal(net.cluster)
-    there.heal(net.cluster)
-    assert there.confirm_healed(net.cluster)["rule"] == "gone"
+        forward.heal(net.cluster)
+    forward.heal(net.cluster)
+    assert forward.confirm_healed(net.cluster)["rule"] == "gone"
 
 
 def test_impact_of_link_loss(net):

@@ -43,11 +43,11 @@ PING = "4 packets transmitted, {} received, 0% packet loss, time 609ms\n"
 
 @pytest.fixture
 def device(tmp_path):
-    with make_cluster(load_topology("web-iscsi-qdevice"), tmp_path) as made:
-        yield made
+    with make_cluster(load_topology("web-iscsi-qdevice"), tmp_path) as fake_cluster:
+        yield fake_cluster
 
 
-def says(cluster, text, *nodes):
+def script_output(cluster, text, *nodes):
     for node in nodes or cluster.topology.cluster_nodes:
         cluster.sessions[node].answer = lambda command: (0, text)
 
@@ -62,22 +62,22 @@ def test_every_member_must_lose_the_device_vote(device):
     fault = make_fault("quorum-device-stop")
     fault.inject(device)
     assert device.sessions["qnet-01"].commands[-1] == ["systemctl", "stop", "corosync-qnetd.service"]
-    says(device, WITH_DEVICE)
-    says(device, WITHOUT, "rs-01")
+    script_output(device, WITH_DEVICE)
+    script_output(device, WITHOUT, "rs-01")
     with pytest.raises(FaultError, match="to miss the quorum device's vote; they report .*'rs-02': 1"):
         fault.confirm(device, 0)
-    says(device, WITHOUT)
+    script_output(device, WITHOUT)
     assert fault.confirm(device, 0) == {"device_votes": {"rs-01": 0, "rs-02": 0}}
     fault.heal(device)
     assert device.sessions["qnet-01"].commands[-1] == ["systemctl", "start", "corosync-qnetd.service"]
     with pytest.raises(FaultError, match="to have the quorum device's vote again"):
         fault.confirm_healed(device)
-    says(device, WITH_DEVICE)
+    script_output(device, WITH_DEVICE)
     assert fault.confirm_healed(device)
 
 
 def test_empty_output_does_not_confirm(device):
-    says(device, "")
+    script_output(device, "")
     for name, parameters in (("quorum-device-stop", {}), ("expected-votes", {"votes": 5})):
         fault = make_fault(name, **parameters)
         for check in (lambda fault=fault: fault.confirm(device, 0), lambda fault=fault: fault.confirm_healed(device)):
@@ -85,7 +85,7 @@ def test_empty_output_does_not_confirm(device):
                 check()
 
 
-def test_no_device(cluster):
+def test_missing_quorum_device_is_refused(cluster):
     with pytest.raises(FaultError, match="web-iscsi has no quorum device"):
         make_fault("quorum-device-stop").inject(cluster)
 
@@ -94,17 +94,17 @@ def test_every_member_must_expect_the_new_votes(device):
     fault = make_fault("expected-votes", votes="7")
     fault.inject(device)
     assert device.sessions["rs-01"].commands[-1] == ["corosync-quorumtool", "-e", "7"]
-    says(device, WITH_DEVICE.replace("Expected votes:   3", "Expected votes:   7"), "rs-01")
-    says(device, WITH_DEVICE, "rs-02")
+    script_output(device, WITH_DEVICE.replace("Expected votes:   3", "Expected votes:   7"), "rs-01")
+    script_output(device, WITH_DEVICE, "rs-02")
     with pytest.raises(FaultError, match="every member to expect 7 votes"):
         fault.confirm(device, 0)
-    says(device, WITH_DEVICE.replace("Expected votes:   3", "Expected votes:   7"))
+    script_output(device, WITH_DEVICE.replace("Expected votes:   3", "Expected votes:   7"))
     assert fault.confirm(device, 0)
     with pytest.raises(FaultError, match="every member to expect 3 votes again"):
         fault.confirm_healed(device)
     fault.heal(device)
     assert device.sessions["rs-01"].commands[-1] == ["corosync-quorumtool", "-e", "3"]
-    says(device, WITH_DEVICE)
+    script_output(device, WITH_DEVICE)
     assert fault.confirm_healed(device)
 
 
@@ -116,10 +116,10 @@ def test_votes_out_of_range(votes):
 
 @pytest.fixture
 def pinged(tmp_path):
-    with make_cluster(load_topology("web-nfs-heartbeat"), tmp_path) as made:
-        made.tables = ""
-        made.fabric.answer = lambda arguments: made.tables
-        yield made
+    with make_cluster(load_topology("web-nfs-heartbeat"), tmp_path) as fake_cluster:
+        fake_cluster.tables = ""
+        fake_cluster.fabric.answer = lambda arguments: fake_cluster.tables
+        yield fake_cluster
 
 
 def test_lost_ping_node_is_confirmed(pinged):
@@ -127,12 +127,12 @@ def test_lost_ping_node_is_confirmed(pinged):
     fault.inject(pinged)
     (_, rules), = pinged.fabric.commands
     assert "ip daddr 192.168.60.9 icmp type echo-request counter name dropped drop" in rules
-    says(pinged, PING.format(0))
+    script_output(pinged, PING.format(0))
     assert fault.confirm(pinged, 0) == {"answers_to_4_pings": {"node1": 0, "node2": 0}}
-    says(pinged, PING.format(1), "node2")
+    script_output(pinged, PING.format(1), "node2")
     with pytest.raises(FaultError, match="client still answers pings: .*'node2': 1"):
         fault.confirm(pinged, 0)
-    says(pinged, "ping: command not found")
+    script_output(pinged, "ping: command not found")
     with pytest.raises(FaultError, match="node1 can't ping"):
         fault.confirm(pinged, 0)
 
@@ -145,13 +145,13 @@ def test_ping_node_is_healed_when_it_answers(pinged):
     fault.heal(pinged)
     assert pinged.fabric.commands[-1][0] == ("nft", "delete", "table", "bridge", "fl_ping_client")
     pinged.tables = ""
-    says(pinged, PING.format(4))
+    script_output(pinged, PING.format(4))
     assert fault.confirm_healed(pinged)
-    says(pinged, PING.format(0), "node1")
+    script_output(pinged, PING.format(0), "node1")
     with pytest.raises(FaultError, match="client does not answer pings"):
         fault.confirm_healed(pinged)
 
 
-def test_no_such_ping_node(pinged):
+def test_unknown_ping_node_is_refused(pinged):
     with pytest.raises(FaultError, match="'moon' is in no network that all members share; there are client, node1"):
         make_fault("ping-lost", pinged="moon").inject(pinged)

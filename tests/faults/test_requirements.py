@@ -77,8 +77,8 @@ def test_every_declared_requirement_is_known():
 @pytest.mark.skipif(find_image() is None, reason="no guest image on this host yet")
 @pytest.mark.parametrize("driver", ["uml", "libvirt"])
 def test_the_modules_of_the_real_image(driver):
-    found = guest_modules(find_image(), driver)
-    assert {"dm-flakey", "softdog", "sch_netem", "drbd"} <= found and "no-such-module" not in found
+    modules = guest_modules(find_image(), driver)
+    assert {"dm-flakey", "softdog", "sch_netem", "drbd"} <= modules and "no-such-module" not in modules
 
 
 def test_unreadable_image_has_unknown_modules(tmp_path, monkeypatch):

@@ -57,13 +57,13 @@ def target(cluster):
 
 
 def test_reservation_is_made_lost_restored_and_cleared(cluster, target):
-    made = cluster.faults.inject(make_fault("lun-reserved", lun="www"))
-    assert made.evidence == {"registered": [1, 2], "holder": 1}
+    injected = cluster.faults.inject(make_fault("lun-reserved", lun="www"))
+    assert injected.evidence == {"registered": [1, 2], "holder": 1}
     lost = cluster.faults.inject(make_fault("reservation-lost", lun="www"))
     assert lost.evidence == {"registered": [], "holder": None}
     cluster.faults.heal(lost)
     assert target.holder == HELD
-    cluster.faults.heal(made)
+    cluster.faults.heal(injected)
     assert target.keys == NO_KEYS
     assert any("rs-01 sg_persist --out --reserve --param-rk=0x1 --prout-type=5 /dev/fenceline/www" in line
                for line in target.asked)
@@ -92,7 +92,7 @@ def test_unreserved_lun_cannot_lose_a_reservation_and_stays_unreserved(cluster, 
     assert cluster.faults.heal_all() == [] and target.keys == NO_KEYS
 
 
-def test_no_such_lun(cluster, target):
+def test_unknown_lun_is_refused(cluster, target):
     with pytest.raises(FaultError, match="no LUN 'moon' in web-iscsi; there are www"):
         make_fault("lun-reserved", lun="moon").inject(cluster)
 

@@ -61,7 +61,7 @@ def test_agent_that_cannot_be_replaced_is_an_error(cluster, status, words):
         cluster.faults.inject(make_fault(FAILS[0], node=NODE, **FAILS[1]))
 
 
-def own_agent(tmp_path, fault, topology=None):
+def wrapped_agent(tmp_path, fault, topology=None):
     """Put the fault's wrapper in front of an agent that prints its arguments."""
     agent = tmp_path / "nginx"
     agent.write_text("#!/bin/sh\necho \"the real one: $1\"\n[ $1 != fenceline ] || exit 3\n")
@@ -87,26 +87,26 @@ def own_agent(tmp_path, fault, topology=None):
 
 @pytest.mark.parametrize("action", ["start", "stop"])
 def test_only_the_chosen_action_and_service_fail(tmp_path, action):
-    run = own_agent(tmp_path, make_fault("agent-fails", node=NODE, service="web", action=action))
+    run = wrapped_agent(tmp_path, make_fault("agent-fails", node=NODE, service="web", action=action))
     other = {"start": "stop", "stop": "start"}[action]
     assert run(action) == (1, "") and run(action, "web-daemon:0") == (1, "") and run(action, None) == (1, "")
     assert run("fenceline") == (42, "")
-    for one in (other, "monitor", "meta-data"):
-        assert run(one) == (0, f"the real one: {one}")
+    for other_action in (other, "monitor", "meta-data"):
+        assert run(other_action) == (0, f"the real one: {other_action}")
     assert run(action, "mail-daemon") == (0, f"the real one: {action}")
 
 
 def test_declared_and_user_configured_resources_fail_too(tmp_path):
     fault = make_fault("agent-fails", node=NODE, service="web", action="start")
-    assert own_agent(tmp_path, fault)("start", "web-resource-2") == (1, "")
+    assert wrapped_agent(tmp_path, fault)("start", "web-resource-2") == (1, "")
     web = load_topology("web-iscsi")
-    own = web.model_copy(update={"stack": web.stack.model_copy(update={"config": "/x"})})
-    run = own_agent(tmp_path, fault, own)
+    user_configured = web.model_copy(update={"stack": web.stack.model_copy(update={"config": "/x"})})
+    run = wrapped_agent(tmp_path, fault, user_configured)
     assert run("start", "p-apache") == (1, "") and run("stop", "p-apache") == (0, "the real one: stop")
 
 
 def test_slow_agent_eventually_runs_the_action(tmp_path):
-    run = own_agent(tmp_path, make_fault("agent-slow", node=NODE, service="web", seconds=90))
+    run = wrapped_agent(tmp_path, make_fault("agent-slow", node=NODE, service="web", seconds=90))
     assert run("stop") == (0, "slept 90\nthe real one: stop") and run("fenceline") == (42, "slept 90")
     assert run("start") == (0, "the real one: start")
 
@@ -135,7 +135,7 @@ def test_impact_of_agent_faults(web):
 @pytest.mark.parametrize(("name", "parameters", "message"), [
     ("agent-fails", {"action": "monitor"}, "not one of start, stop"), ("agent-slow", {"seconds": 0.1}, "from 0.5"),
     ("mount-busy", {"by": "magic"}, "not one of process, kernel"), ("component-stop", {"how": "burn"}, "stop, kill")])
-def test_out_of_range(name, parameters, message):
+def test_out_of_range_parameters_are_refused(name, parameters, message):
     service = {} if name == "component-stop" else {"service": "web"}
     with pytest.raises(FaultError, match=message):
         make_fault(name, node=NODE, **service, **parameters)

@@ -76,7 +76,7 @@ def test_clean_shutdown_ends_with_power_off(polite):
     assert polite.machines[NODE].power() is Power.ON
 
 
-def test_a_node_that_does_not_shut_down(cluster):
+def test_shutdown_is_unconfirmed_if_the_node_keeps_running(cluster):
     fault, since = inject(cluster, "shutdown", node=NODE)
     assert "poweroff" in cluster.sessions[NODE].commands[-1]
     with pytest.raises(FaultError, match="rs-01 to switch itself off"):
@@ -90,14 +90,14 @@ def test_shutdown_tolerates_a_closed_connection(cluster):
     make_fault("shutdown", node=NODE).inject(cluster)
 
 
-def test_a_reboot_comes_back(polite):
+def test_node_returns_after_a_reboot(polite):
     with booting(polite):
         active = polite.faults.inject(make_fault("reboot", node=NODE))
     assert {"off_after_s", "agent_started_after_s"} <= set(active.evidence)
     assert polite.machines[NODE].calls == ["power_off crash", "start"]
 
 
-def test_a_reboot_that_does_not_come_back(polite):
+def test_node_that_does_not_return_from_a_reboot_is_an_error(polite):
     with pytest.raises(FaultError, match="rs-01 to boot again"):
         polite.faults.inject(make_fault("reboot", node=NODE))
 
@@ -120,7 +120,7 @@ def paused(cluster):
     cluster.poll(lambda: cluster.machines[NODE].power() is Power.PAUSED, 1, "the pause")
 
 
-def test_a_boot_that_was_not_slow(resettable):
+def test_fast_boot_does_not_confirm_a_slow_boot(resettable):
     fault = make_fault("slow-boot", node=NODE, seconds=30)
     since = resettable.clock.now_ns()
     resettable.machines[NODE].reset()
@@ -136,7 +136,7 @@ def test_early_heal_lets_the_node_boot_at_once(resettable):
     assert resettable.machines[NODE].power() is Power.ON
 
 
-def test_several_at_once_and_one_by_one(cluster):
+def test_several_nodes_lose_power_at_once_or_in_sequence(cluster):
     for interval in (0, 0.2):
         fault, since = inject(cluster, "power-off-several", nodes="rs-01,rs-02", interval=interval)
         seen = fault.confirm(cluster, since)
@@ -161,7 +161,7 @@ def test_unknown_node_prevents_all_power_cuts(cluster):
     assert cluster.machines["rs-01"].calls == []
 
 
-def test_one_of_several_that_does_not_come_back(cluster):
+def test_not_healed_if_one_of_several_nodes_does_not_return(cluster):
     fault, _ = inject(cluster, "power-off-several", nodes="rs-01,rs-02")
     fault.heal(cluster)
     with ticking(cluster), pytest.raises(FaultError, match="a tick of rs-02's agent"):

@@ -82,8 +82,8 @@ def hit(cluster):
 
     def do(name, port):
         web = cluster.topology.services["web"]
-        own = AgentResource(kind="resource", agent="systemd:fl-web", port=port)
-        group = tuple(own if part.kind == "daemon" else part for part in web.group)
+        target = AgentResource(kind="resource", agent="systemd:fl-web", port=port)
+        group = tuple(target if part.kind == "daemon" else part for part in web.group)
         cluster.topology = cluster.topology.model_copy(
             update={"services": {"web": web.model_copy(update={"group": group})}})
         cluster.sessions["rs-01"].run = run
@@ -96,20 +96,20 @@ def hit(cluster):
 @pytest.mark.parametrize("who", ["master", "worker"])
 def test_kill_hits_the_listening_daemon_and_its_processes(hit, who):
     port = free_port()
-    with daemon(port, who) as own, daemon(free_port()) as other:
+    with daemon(port, who) as target, daemon(free_port()) as other:
         hit("service-kill", port)
-        eventually(lambda: not any(map(alive, own)), "its end")  # a signal takes effect shortly after it is sent
+        eventually(lambda: not any(map(alive, target)), "its end")  # a signal takes effect shortly after it is sent
         assert [alive(pid) for pid in other] == [True] * 3
 
 
 def test_hang_stops_only_that_service_and_is_healed(hit, cluster):
     port = free_port()
-    with daemon(port) as own, daemon(free_port()) as other:
+    with daemon(port) as target, daemon(free_port()) as other:
         fault = hit("service-stop", port)
         assert fault.confirm(cluster, 0) == {"stopped_processes": 3}
         assert [alive(pid) for pid in other] == [True] * 3
         signal_service(cluster, "rs-01", "web", "SIGCONT")
-        assert [alive(pid) for pid in own] == [True] * 3
+        assert [alive(pid) for pid in target] == [True] * 3
         with pytest.raises(FaultError, match="not all stopped"):
             fault.confirm(cluster, 0)
 
@@ -125,10 +125,10 @@ def test_process_with_only_the_name_or_the_port_is_spared(hit, name):
 
 def test_a_daemon_is_killed_from_its_youngest_process_to_its_oldest(cluster, tmp_path):
     """Otherwise the supervisor of the oldest process wakes the others for a clean exit."""
-    told = tmp_path / "killed"
+    kill_log = tmp_path / "killed"
 
     def run(command, within=30.0, check=True, text=None):
-        told_too = f'kill() {{ echo "$@" >> {told}; command kill "$@"; }}; {command}'
+        told_too = f'kill() {{ echo "$@" >> {kill_log}; command kill "$@"; }}; {command}'
         done = subprocess.run(["sh", "-c", told_too], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
         return Result(command, done.returncode, done.stdout, done.stderr, 0.0)
     cluster.stack.daemons = {"fl-members": "fl-members"}
@@ -136,5 +136,5 @@ def test_a_daemon_is_killed_from_its_youngest_process_to_its_oldest(cluster, tmp
     with daemon(free_port(), name="fl-members") as (master, worker, helper):
         with contextlib.suppress(FaultError):  # a zombie would count as a survivor
             make_fault("daemon-kill", node="rs-01", daemon="fl-members", processes="all").inject(cluster)
-        assert told.read_text().splitlines() == [f"-STOP {worker} {master}", f"-KILL {worker} {master}"]
+        assert kill_log.read_text().splitlines() == [f"-STOP {worker} {master}", f"-KILL {worker} {master}"]
         assert [alive(pid) for pid in (master, worker, helper)] == [False, False, True]

@@ -72,13 +72,13 @@ def test_ring_needs_four_nodes():
 @pytest.mark.parametrize("count", [2, 3, 5, 16])
 def test_random_groups_include_every_node_and_depend_on_the_seed(count):
     nodes = [f"n{number}" for number in range(count)]
-    found = {seed: shapes.random_groups(nodes, seed) for seed in range(40)}
-    assert found == {seed: shapes.random_groups(nodes, seed) for seed in range(40)}
-    for parts in found.values():
+    groups_by_seed = {seed: shapes.random_groups(nodes, seed) for seed in range(40)}
+    assert groups_by_seed == {seed: shapes.random_groups(nodes, seed) for seed in range(40)}
+    for parts in groups_by_seed.values():
         assert sorted(node for part in parts for node in part) == sorted(nodes)
         shapes.groups(parts)
-    assert len(set(found.values())) > (1 if count > 2 else 0)
-    assert {len(parts) for parts in found.values()} == set(range(2, count + 1)) or count == 16
+    assert len(set(groups_by_seed.values())) > (1 if count > 2 else 0)
+    assert {len(parts) for parts in groups_by_seed.values()} == set(range(2, count + 1)) or count == 16
 
 
 def test_random_groups_need_two_nodes():

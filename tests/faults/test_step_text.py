@@ -94,43 +94,43 @@ class Stage:
 def stage(monkeypatch):
     """Return a context, with Coffee, Tea and Soup registered as faults."""
     FAULTS.load()
-    there = dict(FAULTS._items)
-    monkeypatch.setattr(FAULTS, "_items", there)
+    registered = dict(FAULTS._items)
+    monkeypatch.setattr(FAULTS, "_items", registered)
     for cls in (Coffee, Tea, Soup):
         fault(cls)
     return Stage()
 
 
-def say(stage: Stage, sentence: str, kind: str = "when") -> list[Any]:
+def run_step(stage: Stage, sentence: str, kind: str = "when") -> list[Any]:
     """Run the step with the given text, and return what it did."""
     taken = [(parsers.re(pattern), function) for of, pattern, function in fault_steps() if of == kind]
-    (parser, function), = [one for one in taken if one[0].is_matching(sentence)]
+    (parser, function), = [entry for entry in taken if entry[0].is_matching(sentence)]
     stage.done.clear()
     function(stage, **(parser.parse_arguments(sentence) or {}))
     return stage.done
 
 
 def test_step_injects_the_fault_with_its_arguments(stage):
-    assert say(stage, "coffee is spilled over the active node for 2.5 seconds") == [
+    assert run_step(stage, "coffee is spilled over the active node for 2.5 seconds") == [
         ("coffee", {"node": "rs-01", "seconds": 2.5})]
-    assert say(stage, "coffee was spilled over the standby, for 1 second", "given") == [
+    assert run_step(stage, "coffee was spilled over the standby, for 1 second", "given") == [
         ("coffee", {"node": "rs-02", "seconds": 1.0})]
 
 
 def test_network_role_injects_once_per_network_and_choices_are_mapped(stage):
-    assert say(stage, 'milky coffee makes "corosync" of node rs-02 wet in the heartbeat network') == [
+    assert run_step(stage, 'milky coffee makes "corosync" of node rs-02 wet in the heartbeat network') == [
         ("coffee", {"kind": "WHITE", "daemon": "corosync", "node": "rs-02", "network": "heartbeat"})]
     with pytest.raises(FaultError, match='has no network "backbone"'):
-        say(stage, 'black coffee makes "corosync" of node rs-02 wet in the network "backbone"')
+        run_step(stage, 'black coffee makes "corosync" of node rs-02 wet in the network "backbone"')
 
 
 def test_computed_values_use_the_context_and_arguments(stage):
-    assert say(stage, 'coffee that is cold is spilled over who serves "web"') == [
+    assert run_step(stage, 'coffee that is cold is spilled over who serves "web"') == [
         ("coffee", {"node": "server of web", "kind": "COLD"})]
 
 
 def test_shared_heal_step_heals_whichever_fault_is_active(stage):
-    assert say(stage, "the standby is dry again") == [[("coffee", {"node": "rs-02"}), ("soup", {"node": "rs-02"})]]
+    assert run_step(stage, "the standby is dry again") == [[("coffee", {"node": "rs-02"}), ("soup", {"node": "rs-02"})]]
 
 
 def test_derived_fault_does_not_inherit_steps(stage):
@@ -170,6 +170,6 @@ def test_unknown_placeholder_is_refused(stage):
 def test_healing_without_an_active_fault_is_an_error(tmp_path):
     from tests.fakes import make_cluster, make_context
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
-        scene = make_context(cluster, tmp_path, "web")
+        context = make_context(cluster, tmp_path, "web")
         with pytest.raises(ClusterError, match="no fault power-off or hang is active, so there is nothing to heal"):
-            scene.faults.heal_any([("power-off", {"node": "rs-01"}), ("hang", {"node": "rs-01"})])
+            context.faults.heal_any([("power-off", {"node": "rs-01"}), ("hang", {"node": "rs-01"})])

@@ -83,7 +83,7 @@ def test_early_heal_resumes_at_once(cluster):
 @pytest.mark.parametrize(("name", "parameters", "message"), [
     ("stun", {"seconds": 0.4}, "from 0.5 to 600"), ("stun", {"seconds": "11min"}, "from 0.5 to 600"),
     ("stun-again", {"seconds": 61}, "from 0.5 to 60"), ("stun-again", {"up": 0.1}, "from 0.5 to 600")])
-def test_out_of_range(name, parameters, message):
+def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, node=NODE, **parameters)
 

@@ -99,9 +99,9 @@ def test_package_is_repacked_with_its_scripts_and_a_higher_version(tmp_path):
     dpkg = tmp_path / "dpkg"
     dpkg.write_text(f'#!/bin/sh\n[ "$1 $2" = "-i --force-confold" ] && cp "$3" {tmp_path}/new.deb\n')
     dpkg.chmod(0o755)
-    told = subprocess.run(["sh", "-s", "netbase"], input=_REINSTALL_SCRIPT, capture_output=True, text=True,
+    result = subprocess.run(["sh", "-s", "netbase"], input=_REINSTALL_SCRIPT, capture_output=True, text=True,
                           env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "TMPDIR": str(tmp_path)})
-    assert told.returncode == 0, told.stderr
+    assert result.returncode == 0, result.stderr
 
     def ask(*words):
         return subprocess.run(words, capture_output=True, text=True, check=True).stdout

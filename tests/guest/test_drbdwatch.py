@@ -36,13 +36,13 @@ srcversion: DA6B55A41DED5E58CDBAB30
 """  # noqa: W291 as the kernel writes it
 
 
-def fed(text: str, state: DrbdState | None = None):
+def feed_lines(text: str, state: DrbdState | None = None):
     state = state or DrbdState({"r0": 0})
     return [change for line in text.splitlines() for change in state.feed(line)]
 
 
 def test_the_initial_state():
-    assert fed(FIRST) == [
+    assert feed_lines(FIRST) == [
         ("drbd.role", {"resource": "r0", "role": "Secondary"}),
         ("drbd.connection", {"resource": "r0", "connection": "Connected", "peer_role": "Secondary"}),
         ("drbd.disk", {"resource": "r0", "disk": "UpToDate", "peer_disk": "DUnknown", "replication": "Off"}),
@@ -51,36 +51,36 @@ def test_the_initial_state():
 
 def test_a_change_is_reported_once():
     state = DrbdState({"r0": 0})
-    fed(FIRST, state)
-    assert fed("change resource name:r0 role:Primary", state) == [("drbd.role", {"resource": "r0", "role": "Primary"})]
-    assert fed("change resource name:r0 role:Primary", state) == []
-    assert [data.get("connection") or data["peer_disk"] for _, data in fed(LOST, state)] == [
+    feed_lines(FIRST, state)
+    assert feed_lines("change resource name:r0 role:Primary", state) == [("drbd.role", {"resource": "r0", "role": "Primary"})]
+    assert feed_lines("change resource name:r0 role:Primary", state) == []
+    assert [data.get("connection") or data["peer_disk"] for _, data in feed_lines(LOST, state)] == [
         "TearDown", "DUnknown", "Connecting"]
 
 
 def test_a_resource_that_is_taken_down():
     state = DrbdState({"r0": 0})
-    fed(FIRST, state)
-    gone = fed("destroy resource name:r0", state)
+    feed_lines(FIRST, state)
+    gone = feed_lines("destroy resource name:r0", state)
     assert gone == [("drbd.role", {"resource": "r0", "role": "Unconfigured"})]
 
 
 def test_helpers_are_reported_when_called_and_when_they_end():
-    told = {"resource": "r0", "helper": "before-resync-source"}
-    assert fed(HELPER) == [("drbd.helper", {**told, "status": None})]
-    assert fed(HELPER.replace("call", "response") + " status:0") == [("drbd.helper", {**told, "status": 0})]
-    # crm-fence-peer.sh gave 4: the cluster keeps the peer from being promoted
-    assert fed("response helper name:r0 peer-node-id:0 conn-name:peer helper:fence-peer status:1024") == [
+    expected = {"resource": "r0", "helper": "before-resync-source"}
+    assert feed_lines(HELPER) == [("drbd.helper", {**expected, "status": None})]
+    assert feed_lines(HELPER.replace("call", "response") + " status:0") == [("drbd.helper", {**expected, "status": 0})]
+    # crm-fence-peer.sh returned 4: the cluster keeps the peer from being promoted
+    assert feed_lines("response helper name:r0 peer-node-id:0 conn-name:peer helper:fence-peer status:1024") == [
         ("drbd.helper", {"resource": "r0", "helper": "fence-peer", "status": 4})]
 
 
 def test_other_resources_are_ignored():
-    assert fed("change resource name:r7 role:Primary") == []
+    assert feed_lines("change resource name:r7 role:Primary") == []
 
 
 def test_the_end_of_the_stream_invalidates_all_states():
     state = DrbdState({"r0": 0})
-    fed(FIRST, state)
+    feed_lines(FIRST, state)
     state.lost()
     assert state.snapshot() == [(kind, {"resource": "r0", **data}) for kind, data in ABSENT.items()]
 
@@ -102,12 +102,12 @@ def test_blocks_out_of_sync():
 
 def test_the_stream_is_followed_and_its_end_is_reported():
     import threading
-    told, ended = [], threading.Event()
+    reported, ended = [], threading.Event()
 
     def tell(line):
-        told.append(line)
+        reported.append(line)
         if line is None:
             ended.set()
     DrbdWatch(tell, (sys.executable, "-c", "print('exists -')")).start()
     assert ended.wait(WAIT_TIMEOUT_S)
-    assert told[:2] == ["exists -\n", None]
+    assert reported[:2] == ["exists -\n", None]

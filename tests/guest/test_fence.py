@@ -42,8 +42,8 @@ def test_options_on_the_command_line(asked):
 
 def test_metadata_and_list(asked, capsys):
     assert fence.main([], ["action=metadata\n"]) == 0
-    told = ElementTree.fromstring(capsys.readouterr().out)
-    assert {one.get("name") for one in told.iter("action")} >= {"off", "on", "reboot", "monitor", "list"}
+    metadata = ElementTree.fromstring(capsys.readouterr().out)
+    assert {action.get("name") for action in metadata.iter("action")} >= {"off", "on", "reboot", "monitor", "list"}
     assert fence.main([], ["action=list\n"]) == 0 and capsys.readouterr().out == "rs-01,rs-01\nrs-02,rs-02\n"
     assert fence.main([], ["action=list-status\n"]) == 0 and capsys.readouterr().out == "rs-01,,off\nrs-02,,off\n"
     assert fence.main([], ["action=monitor\n"]) == 0
@@ -56,6 +56,6 @@ def test_unsupported_requests_are_refused(asked, capsys, lines):
     assert "the actions are on, off, reboot, status; the nodes are rs-01, rs-02" in capsys.readouterr().err
 
 
-def test_it_runs_standalone():
+def test_the_agent_runs_standalone():
     ran = subprocess.run([sys.executable, fence.__file__, "-o", "metadata"], capture_output=True, check=True)
     assert b"resource-agent" in ran.stdout

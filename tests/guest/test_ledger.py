@@ -51,7 +51,7 @@ def test_a_failed_write_is_not_acknowledged(tmp_path):
     assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 500
 
 
-def test_nothing_is_left_of_a_record_that_did_not_fit(tmp_path, monkeypatch):
+def test_a_partial_record_is_removed_when_the_disk_is_full(tmp_path, monkeypatch):
     """Regression: a full disk left the partial line '3136 gfs', which no client had written."""
     ledger, write = Ledger(str(tmp_path / "ledger.txt"), True), os.write
     assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 200
@@ -68,14 +68,14 @@ def test_a_shared_file_gets_a_temporary_file_per_record_and_cleans_up(tmp_path, 
     left.write_text("x")
     other = tmp_path / "ledger.txt.another-node.9"
     other.write_text("x")
-    made = []
+    opened_paths = []
     opened = os.open
-    monkeypatch.setattr(os, "open", lambda path, *rest: made.append(str(path)) or opened(path, *rest))
+    monkeypatch.setattr(os, "open", lambda path, *rest: opened_paths.append(str(path)) or opened(path, *rest))
     ledger = Ledger(str(tmp_path / "ledger.txt"), True, True)
     assert not left.exists() and other.exists()
     assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 200
-    made = [path for path in made if path.startswith(str(tmp_path))]  # another test's thread may open something, too
-    assert made[-1] == str(tmp_path / f"ledger.txt.{socket.gethostname()}.1")
+    opened_paths = [path for path in opened_paths if path.startswith(str(tmp_path))]  # another test's thread may open something, too
+    assert opened_paths[-1] == str(tmp_path / f"ledger.txt.{socket.gethostname()}.1")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["ledger.txt", other.name]
 
 

@@ -49,22 +49,22 @@ def test_lines_of_ha_log(line, found):
 
 @pytest.fixture
 def follow(tmp_path):
-    told = []
+    reported = []
     log, pid = tmp_path / "ha-log", tmp_path / "pid"
     pid.write_text(f"      {os.getpid()}\n")
-    one = HeartbeatWatch({"self": "node1", "nodes": ["node1", "node2"]}, lambda state, _: told.append(state),
+    watcher = HeartbeatWatch({"self": "node1", "nodes": ["node1", "node2"]}, lambda state, _: reported.append(state),
                          str(log), str(pid))
 
     def write(*lines, end="\n"):
         with log.open("a") as file:
             file.write("\n".join(lines) + end)
-        one.look()
-        return told[-1]
-    write.pid, write.log, write.watch, write.reported = pid, log, one, told
+        watcher.look()
+        return reported[-1]
+    write.pid, write.log, write.watch, write.reported = pid, log, watcher, reported
     return write
 
 
-def test_members_come_and_go(follow):
+def test_joins_and_leaves_are_reported(follow):
     assert follow(START, UP) == {"quorate": True, "members": ["node1"]}
     assert follow(PING, PEER_UP, PEER_ACTIVE) == {"quorate": True, "members": ["node1", "node2"]}
     assert follow(DEAD) == {"quorate": True, "members": ["node1"]}
@@ -72,13 +72,13 @@ def test_members_come_and_go(follow):
     assert follow(START) == {"quorate": False, "members": []}
 
 
-def test_a_half_written_line_waits_for_its_rest(follow):
+def test_a_partial_line_is_buffered_until_complete(follow):
     follow(START, UP)
     assert follow(PEER_ACTIVE[:-4], end="") == {"quorate": True, "members": ["node1"]}
     assert follow(PEER_ACTIVE[-4:]) == {"quorate": True, "members": ["node1", "node2"]}
 
 
-def test_a_killed_heartbeat_has_no_members_though_its_log_says_so(follow):
+def test_a_killed_heartbeat_has_no_members_despite_its_log(follow):
     follow(START, UP, PEER_ACTIVE)
     follow.pid.unlink()
     follow.watch.look()
@@ -92,29 +92,29 @@ def test_a_new_log_is_read_from_its_start(follow):
 
 
 def test_keepalived_is_a_member_once_every_instance_has_a_state(tmp_path):
-    told = []
+    reported = []
     pid = tmp_path / "pid"
-    one = KeepalivedWatch({"self": "lb1", "nodes": ["lb1", "lb2"], "instances": ["web"]},
-                          lambda state, _: told.append(state), str(tmp_path), str(pid))
-    one.look()
+    watcher = KeepalivedWatch({"self": "lb1", "nodes": ["lb1", "lb2"], "instances": ["web"]},
+                          lambda state, _: reported.append(state), str(tmp_path), str(pid))
+    watcher.look()
     (tmp_path / "vrrp-web").write_text("MASTER\n")
-    one.look()  # left by an earlier keepalived
+    watcher.look()  # left by an earlier keepalived
     pid.write_text(str(os.getpid()))
-    one.look()
+    watcher.look()
     (tmp_path / "vrrp-web").write_text("FAULT\n")
-    one.look()
-    assert [state["quorate"] for state in told] == [False, False, True, False]
-    assert told[2]["members"] == ["lb1"]
+    watcher.look()
+    assert [state["quorate"] for state in reported] == [False, False, True, False]
+    assert reported[2]["members"] == ["lb1"]
 
 
 def test_corosync_members_are_named_as_in_its_configuration(tmp_path):
     assert corosync.parse_members(COROSYNC) == {1: "rs-01", 2: "10.71.1.12"}
     assert corosync.parse_members("nodelist {\n node {\n  name: x\n }\n}\n") == {}
     (tmp_path / "corosync.conf").write_text(COROSYNC)
-    told = []
-    watch = corosync.CorosyncWatch(lambda state, _: told.append(state), str(tmp_path / "corosync.conf"))
+    reported = []
+    watch = corosync.CorosyncWatch(lambda state, _: reported.append(state), str(tmp_path / "corosync.conf"))
     watch._notified(None, 1, 7, 2, [1, 3])
-    assert told == [{"quorate": True, "members": ["rs-01", "3"], "ring": 7}]
+    assert reported == [{"quorate": True, "members": ["rs-01", "3"], "ring": 7}]
 
 
 def test_each_stack_has_a_watcher():

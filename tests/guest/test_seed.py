@@ -41,12 +41,12 @@ def test_files_scripts_and_units(tmp_path):
     path = tmp_path / "seed"
     seed.write(path)
     assert path.stat().st_size % 65536 == 0
-    found = unpacked(path)
-    assert "etc/x" not in found and unpacked(path, inner=True) == {"etc/x": ("ü\n", 0o600)}
-    assert found["etc/fenceline/up.sh"][0].endswith("\nfirst\n") and found["etc/fenceline/up.sh"][1] == 0o755
-    assert found["etc/fenceline/late.sh"] == ("#!/bin/sh\nsecond\n", 0o755)
-    assert found["etc/fenceline/units"][0].split() == ["ssh.service", "fenceline-late.service"]
-    assert "ExecStart=/bin/sh -x /etc/fenceline/late.sh" in found["etc/systemd/system/fenceline-late.service"][0]
+    contents = unpacked(path)
+    assert "etc/x" not in contents and unpacked(path, inner=True) == {"etc/x": ("ü\n", 0o600)}
+    assert contents["etc/fenceline/up.sh"][0].endswith("\nfirst\n") and contents["etc/fenceline/up.sh"][1] == 0o755
+    assert contents["etc/fenceline/late.sh"] == ("#!/bin/sh\nsecond\n", 0o755)
+    assert contents["etc/fenceline/units"][0].split() == ["ssh.service", "fenceline-late.service"]
+    assert "ExecStart=/bin/sh -x /etc/fenceline/late.sh" in contents["etc/systemd/system/fenceline-late.service"][0]
 
 
 def test_only_the_first_boot_writes_files_other_than_fencelines(tmp_path):
@@ -90,7 +90,7 @@ def keys():
     return make_key(b"a" * 32), make_key(b"b" * 32)
 
 
-def test_what_every_node_gets(keys):
+def test_every_node_gets_the_common_files(keys):
     topology = load_topology("web-iscsi")
     seed = base_seed(topology, "rs-02", *keys)
     assert seed.files["/etc/hostname"][0] == "rs-02\n"
@@ -118,7 +118,7 @@ def test_addresses_go_to_the_card_with_the_right_mac(keys):
                "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"], "instances": ["web"]},
                "logs": ["/var/log/corosync/corosync.log"]}),
     ("san-01", {"mountpoints": [], "addresses": [], "ports": [], "membership": None, "logs": []})])
-def test_what_the_agent_watches(keys, node, wanted):
+def test_the_agent_configuration_lists_the_watched_resources(keys, node, wanted):
     seed = base_seed(load_topology("web-iscsi"), node, *keys)
     settings = json.loads(seed.files["/etc/fenceline/agent.json"][0])
     assert {key: settings[key] for key in wanted} == wanted
@@ -141,10 +141,10 @@ def test_a_failing_line_of_rc_local_is_reported(monkeypatch, tmp_path):
 
 def test_a_persistent_journal_survives_reboots(keys):
     topology = load_topology("web-iscsi")
-    said = "/etc/systemd/journald.conf.d/persistent.conf"
-    assert said not in base_seed(topology, "rs-01", *keys).files
+    config_path = "/etc/systemd/journald.conf.d/persistent.conf"
+    assert config_path not in base_seed(topology, "rs-01", *keys).files
     seed = base_seed(topology.model_copy(update={"journal": "persistent"}), "rs-01", *keys)
-    assert "Storage=persistent" in seed.files[said][0] and seed.units[-1] == "systemd-journal-flush.service"
+    assert "Storage=persistent" in seed.files[config_path][0] and seed.units[-1] == "systemd-journal-flush.service"
 
 
 def test_a_private_key_is_readable_only_by_its_owner(keys, tmp_path):

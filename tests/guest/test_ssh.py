@@ -113,21 +113,21 @@ def _answer_then_run(channel, message, answer=paramiko.Channel._handle_request):
 @pytest.fixture
 def server(keys, monkeypatch):
     monkeypatch.setitem(paramiko.Transport._channel_handler_table, MSG_CHANNEL_REQUEST, _answer_then_run)
-    made = Server(*keys)
-    yield made
-    made.close()
+    ssh_server = Server(*keys)
+    yield ssh_server
+    ssh_server.close()
 
 
 @pytest.fixture
 def make(server, keys):
-    made = []
+    sessions = []
 
     def go(key=keys[0], host_key=keys[1]):
         session = Session("rs-01", lambda within: socket.create_connection(server.address, within), key, host_key)
-        made.append(session)
+        sessions.append(session)
         return session
     yield go
-    for session in made:
+    for session in sessions:
         session.close()
 
 
@@ -196,7 +196,7 @@ def test_a_command_that_fails(make):
     assert (result.ok, result.status, result.out, result.err) == (False, 3, "out\n", "no such thing\n")
 
 
-def test_a_command_that_does_not_end(make):
+def test_a_hanging_command_times_out(make):
     session = make()
     session.run("true")
     begun = time.monotonic()
@@ -206,14 +206,14 @@ def test_a_command_that_does_not_end(make):
     assert session.run("true").ok  # by a new connection
 
 
-def test_a_connection_that_is_lost(make):
+def test_a_lost_connection_is_an_error(make):
     session = make()
     with pytest.raises((MachineError, ClusterError)):
         session.run("drop")
     assert session.run("true").ok
 
 
-def test_it_reconnects_after_a_reboot(make, server):
+def test_the_session_reconnects_after_a_reboot(make, server):
     session = make()
     session.run("true")
     server.reboot()

@@ -24,9 +24,9 @@ def path(tmp_path):
 
 @pytest.fixture
 def journal(path):
-    made = Journal(path)
-    yield made
-    made.close(remove=False)
+    opened = Journal(path)
+    yield opened
+    opened.close(remove=False)
 
 
 def kinds(path):
@@ -51,7 +51,7 @@ def test_a_done_entry_is_not_open(journal, path):
     assert kinds(path) == []
 
 
-def test_it_is_flushed_before_begin_returns(journal, monkeypatch):
+def test_an_entry_is_flushed_before_begin_returns(journal, monkeypatch):
     order = []
     write, sync = os.write, os.fdatasync
 
@@ -68,12 +68,12 @@ def test_it_is_flushed_before_begin_returns(journal, monkeypatch):
 def test_a_truncated_line_is_ignored(journal, path):
     journal.begin("a")
     journal.begin("b", text="ü" * 50)
-    whole = path.read_bytes()
-    begin = whole.index(b"\n") + 1
-    for end in range(begin, len(whole) - 1):
-        path.write_bytes(whole[:end])
-        assert kinds(path) == ["a"], whole[begin:end]
-    path.write_bytes(whole[:-1])  # only the newline is missing
+    content = path.read_bytes()
+    begin = content.index(b"\n") + 1
+    for end in range(begin, len(content) - 1):
+        path.write_bytes(content[:end])
+        assert kinds(path) == ["a"], content[begin:end]
+    path.write_bytes(content[:-1])  # only the newline is missing
     assert kinds(path) == ["b", "a"]
 
 
@@ -126,7 +126,7 @@ def is_locked(path) -> bool:
     return False
 
 
-def test_its_lock_lives_as_long_as_its_owner(path):
+def test_the_lock_is_held_while_the_owner_lives(path):
     journal = Journal(path)
     journal.begin("a")
     assert is_locked(path)
@@ -135,7 +135,7 @@ def test_its_lock_lives_as_long_as_its_owner(path):
     assert path.exists() and not is_locked(path)
 
 
-def test_its_lock_dies_with_its_owner(path):
+def test_the_lock_is_released_when_the_owner_dies(path):
     code = ("import sys; from fenceline.journal.journal import Journal; from pathlib import Path; "
             f"j = Journal(Path({str(path)!r})); j.begin('a'); print('ready', flush=True); sys.stdin.read()")
     child = subprocess.Popen([sys.executable, "-c", code], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
@@ -165,19 +165,19 @@ def test_a_second_owner_is_refused(journal, path):
     assert kinds(path) == ["a"]
 
 
-def test_close_removes_it(path):
+def test_close_removes_the_journal(path):
     journal = Journal(path)
     journal.close(remove=True)
     assert not path.exists()
 
 
-def test_a_folder_that_can_not_be_made(tmp_path):
+def test_a_folder_that_cannot_be_created_is_an_error(tmp_path):
     (tmp_path / "file").touch()
     with pytest.raises(HostError, match="can't open the journal.*set FENCELINE_STATE"):
         Journal(tmp_path / "file" / "x.jsonl")
 
 
-def test_a_reaper_that_comes_between_opening_and_locking(path, monkeypatch):
+def test_the_journal_survives_a_reaper_between_open_and_lock(path, monkeypatch):
     """The reaper mistakes the new file for a dead run's and removes it. The journal must end up on disk anyway."""
     real, calls = fcntl.flock, []
 

@@ -31,9 +31,9 @@ needs_netns = pytest.mark.skipif(os.geteuid() != 0 or shutil.which("ip") is None
 
 @pytest.fixture
 def folder(tmp_path):
-    made = tmp_path / "journal"
-    made.mkdir()
-    return made
+    directory = tmp_path / "journal"
+    directory.mkdir()
+    return directory
 
 
 def dead_journal(folder, *entries, name="a.jsonl"):
@@ -62,35 +62,35 @@ def sleeper(**options):
 
 @pytest.fixture
 def child():
-    made = sleeper()
-    yield made
+    process = sleeper()
+    yield process
     with contextlib.suppress(ProcessLookupError):
-        os.killpg(made.pid, signal.SIGKILL)
-    made.wait()
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
 
 
 def run_folder(tmp_path):
-    made = tmp_path / "fl-0123abcd"
-    (made / "deep").mkdir(parents=True)
-    (made / "deep" / "file").touch()
-    return made
+    directory = tmp_path / "fl-0123abcd"
+    (directory / "deep").mkdir(parents=True)
+    (directory / "deep" / "file").touch()
+    return directory
 
 
 def test_nothing_to_reap(tmp_path, folder):
     assert reap(folder) == [] == reap(tmp_path / "nowhere")
 
 
-def test_a_living_run_is_left_alone(folder, tmp_path, child):
+def test_a_live_run_is_left_alone(folder, tmp_path, child):
     mine = run_folder(tmp_path)
     journal = Journal(folder / "a.jsonl")
     journal.begin("folder", path=str(mine))
     journal.begin("process", pid=child.pid, start_time=process.start_time(child.pid), group=True)
-    found, = reap(folder)
-    assert found.alive and found.undone == () == found.problems
+    result, = reap(folder)
+    assert result.alive and result.undone == () == result.problems
     assert mine.exists() and child.poll() is None and (folder / "a.jsonl").exists()
     journal.close(remove=False)
-    found, = reap(folder)
-    assert not found.alive and len(found.undone) == 2
+    result, = reap(folder)
+    assert not result.alive and len(result.undone) == 2
     assert not mine.exists() and child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and not (folder / "a.jsonl").exists()
 
 
@@ -100,14 +100,14 @@ def test_a_fully_undone_journal_is_removed(folder):
     assert not path.exists()
 
 
-def test_newest_first(folder, monkeypatch):
+def test_entries_are_undone_newest_first(folder, monkeypatch):
     order = []
     monkeypatch.setitem(module._UNDO, "test", lambda entry: order.append(entry.undo["n"]) or f"test {entry.undo['n']}")
-    found = reap_journal(dead_journal(folder, *(("test", {"n": n}) for n in range(5))))
-    assert order == [4, 3, 2, 1, 0] and found.undone == tuple(f"test {n}" for n in order)
+    result = reap_journal(dead_journal(folder, *(("test", {"n": n}) for n in range(5))))
+    assert order == [4, 3, 2, 1, 0] and result.undone == tuple(f"test {n}" for n in order)
 
 
-def test_what_was_done_is_not_undone_again(folder, monkeypatch):
+def test_done_entries_are_not_undone_again(folder, monkeypatch):
     order = []
     monkeypatch.setitem(module._UNDO, "test", lambda entry: order.append(entry.undo["n"]) or "x")
     journal = Journal(folder / "a.jsonl")
@@ -125,8 +125,8 @@ def test_reaping_twice_is_harmless(folder, tmp_path, child):
     assert reap(folder)[0].undone == (f"process {child.pid}", "fault hang (with its machines)", f"folder {mine}")
     child.wait()
     path.write_bytes(text)
-    found, = reap(folder)
-    assert found.problems == () and found.undone == ("fault hang (with its machines)",) and not path.exists()
+    result, = reap(folder)
+    assert result.problems == () and result.undone == ("fault hang (with its machines)",) and not path.exists()
 
 
 def test_another_reaper_was_faster(folder):
@@ -138,24 +138,24 @@ def test_another_reaper_was_faster(folder):
 
 @pytest.mark.parametrize("name", ["", "fl-", "fl-0123abc", "fl-0123ABCD", "fl-0123abcde", "eth0", "../fl-0123abcd",
                                   "fl-0123abcd\n", "-all"])
-def test_a_namespace_that_is_not_of_a_run_is_refused(folder, monkeypatch, name):
+def test_a_foreign_namespace_is_refused(folder, monkeypatch, name):
     monkeypatch.setattr(module, "remove_namespace", lambda name: pytest.fail(f"removed {name!r}"))
     monkeypatch.setattr(module, "namespace_pids", lambda name: pytest.fail(f"looked into {name!r}"))
     path = dead_journal(folder, ("netns", {"name": name}))
-    found = reap_journal(path)
-    assert len(found.problems) == 1 and "refused" in found.problems[0] and path.exists()
+    result = reap_journal(path)
+    assert len(result.problems) == 1 and "refused" in result.problems[0] and path.exists()
 
 
 @pytest.mark.parametrize("place", ["", "other", "fl-xyz", "fl-0123abcd/../other", "xfl-0123abcd"])
-def test_a_folder_that_is_not_of_a_run_is_refused(folder, tmp_path, place):
+def test_a_foreign_folder_is_refused(folder, tmp_path, place):
     (tmp_path / "other").mkdir()
     (tmp_path / "fl-0123abcd").mkdir()
     victim = tmp_path / place
     if ".." not in place:
         victim.mkdir(exist_ok=True)
     path = dead_journal(folder, ("folder", {"path": f"{tmp_path}/{place}"}))
-    found = reap_journal(path)
-    assert "refused" in found.problems[0] and path.exists()
+    result = reap_journal(path)
+    assert "refused" in result.problems[0] and path.exists()
     assert victim.exists() and (tmp_path / "other").exists()
 
 
@@ -172,9 +172,9 @@ def test_a_link_is_not_followed(folder, tmp_path):
 def test_an_unknown_entry_is_a_problem_and_stays_in_the_journal(folder, tmp_path, entry):
     mine = run_folder(tmp_path)
     path = dead_journal(folder, ("folder", {"path": str(mine)}), entry)
-    found = reap_journal(path)
-    assert len(found.problems) == 1 and found.problems[0].startswith(entry[0])
-    assert found.undone == (f"folder {mine}",) and not mine.exists()  # the other entries are still undone
+    result = reap_journal(path)
+    assert len(result.problems) == 1 and result.problems[0].startswith(entry[0])
+    assert result.undone == (f"folder {mine}",) and not mine.exists()  # the other entries are still undone
     assert path.exists() and len(open_entries(path)) == 2
 
 
@@ -192,8 +192,8 @@ def test_a_failed_removal_is_reported(folder, monkeypatch, error):
         raise error
     monkeypatch.setitem(module._UNDO, "test", fail)
     path = dead_journal(folder, ("test", {}))
-    found = reap_journal(path)
-    assert found.problems[0].startswith("test: ") and path.exists()
+    result = reap_journal(path)
+    assert result.problems[0].startswith("test: ") and path.exists()
 
 
 # Processes
@@ -207,13 +207,13 @@ def test_an_unrelated_process_with_the_same_pid_survives(folder, child):
         assert child.poll() is None
 
 
-def test_a_single_process(folder, child):
+def test_a_single_process_is_killed(folder, child):
     path = dead_journal(folder, ("process", {"pid": child.pid, "start_time": process.start_time(child.pid)}))
     assert reap_journal(path).undone == (f"process {child.pid}",)
     assert child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL
 
 
-def test_a_group_whose_leader_has_gone(folder):
+def test_a_group_without_its_leader_is_killed(folder):
     leader = subprocess.Popen(["sh", "-c", "sleep 1000 & echo $!"], stdout=subprocess.PIPE, text=True,
                               start_new_session=True)
     started = process.start_time(leader.pid) or 1
@@ -301,18 +301,18 @@ def sleep_of(identity: str) -> list[str]:
 
 def sleepers_of(identity: str) -> list[int]:
     """Return the live processes with that command line, in any namespace or while still entering one."""
-    wanted, found = "\0".join(sleep_of(identity)).encode() + b"\0", []
+    wanted, matches = "\0".join(sleep_of(identity)).encode() + b"\0", []
     for entry in filter(str.isdigit, os.listdir("/proc")):
         with contextlib.suppress(OSError):
             if (Path(f"/proc/{entry}/cmdline").read_bytes().endswith(wanted)
                     and process.start_time(int(entry)) is not None):
-                found.append(int(entry))
-    return found
+                matches.append(int(entry))
+    return matches
 
 
 @needs_netns
-def test_killed_at_every_step_nothing_is_left(folder, tmp_path):
-    """Some three dozen runs, each killed a step later than the one before, and reaped."""
+def test_a_run_killed_at_any_step_leaves_nothing(folder, tmp_path):
+    """Kill about three dozen runs, each one step later than the last, and reap them."""
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload(["tests.journal.test_reap"])
     survived = 0
@@ -324,11 +324,11 @@ def test_killed_at_every_step_nothing_is_left(folder, tmp_path):
             child.start()
             child.join(WAIT_TIMEOUT_S)
             assert child.exitcode == -signal.SIGKILL, f"point {kill_at}: {child.exitcode}"
-            made = [(NETNS / f"fl-{identity}").exists(), bool(sleepers_of(identity)),
+            created = [(NETNS / f"fl-{identity}").exists(), bool(sleepers_of(identity)),
                     (tmp_path / f"fl-{identity}").exists()]
-            survived += any(made)
-            for found in reap(folder):
-                assert not found.problems, f"point {kill_at}: {found.problems}"
+            survived += any(created)
+            for result in reap(folder):
+                assert not result.problems, f"point {kill_at}: {result.problems}"
             assert not (tmp_path / f"fl-{identity}").exists(), f"point {kill_at}: its folder is left"
             assert not (NETNS / f"fl-{identity}").exists(), f"point {kill_at}: its namespace is left"
             assert list(folder.iterdir()) == [], f"point {kill_at}: its journal is left"
@@ -338,10 +338,10 @@ def test_killed_at_every_step_nothing_is_left(folder, tmp_path):
                 os.kill(pid, signal.SIGKILL)
             subprocess.run(["ip", "netns", "del", f"fl-{identity}"], capture_output=True, check=False)
     assert survived > POINTS // 2  # most runs left something, so the test is meaningful
-    assert all(made)  # the last run created everything
+    assert all(created)  # the last run created everything
 
 
-def test_killed_without_a_namespace_its_folder_is_still_removed(folder, tmp_path):
+def test_the_folder_of_a_killed_run_without_a_namespace_is_removed(folder, tmp_path):
     """This part needs no root."""
     context = multiprocessing.get_context("forkserver")
     context.set_forkserver_preload(["tests.journal.test_reap"])
@@ -352,7 +352,7 @@ def test_killed_without_a_namespace_its_folder_is_still_removed(folder, tmp_path
         child.start()
         child.join(WAIT_TIMEOUT_S)
         assert child.exitcode == -signal.SIGKILL
-        assert sleepers_of(identity) == [] and not any(found.problems for found in reap(folder))
+        assert sleepers_of(identity) == [] and not any(result.problems for result in reap(folder))
         assert not (tmp_path / f"fl-{identity}").exists() and list(folder.iterdir()) == []
 
 
@@ -364,20 +364,20 @@ def test_a_process_in_the_namespace_is_found_without_a_journal_entry(folder):
     inside = sleeper_in(identity)
     outside = sleeper()
     try:
-        found = reap_journal(dead_journal(folder, ("netns", {"name": f"fl-{identity}"})))
-        assert found.problems == () and not (NETNS / f"fl-{identity}").exists()
+        result = reap_journal(dead_journal(folder, ("netns", {"name": f"fl-{identity}"})))
+        assert result.problems == () and not (NETNS / f"fl-{identity}").exists()
         assert inside.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL
         assert outside.poll() is None
     finally:
-        for one in (inside, outside):
+        for process in (inside, outside):
             with contextlib.suppress(ProcessLookupError):
-                os.killpg(one.pid, signal.SIGKILL)
-            one.wait()
+                os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
         subprocess.run(["ip", "netns", "del", f"fl-{identity}"], capture_output=True, check=False)
 
 
 def sleeper_in(identity):
     """Start a process, and wait until it has entered the namespace."""
-    made = subprocess.Popen(["ip", "netns", "exec", f"fl-{identity}", "sleep", "1000"], start_new_session=True)
-    eventually(lambda: made.pid in processes_in(identity), "it to enter its namespace")
-    return made
+    process = subprocess.Popen(["ip", "netns", "exec", f"fl-{identity}", "sleep", "1000"], start_new_session=True)
+    eventually(lambda: process.pid in processes_in(identity), "it to enter its namespace")
+    return process

@@ -27,8 +27,8 @@ from fenceline.model.load import load_topology
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 
 TOPOLOGY = Path(__file__).parents[2] / "topologies" / "web-iscsi.yaml"
-RANDOM_KILLS = 300  # of runs without a fabric: some 10 ms each
-RANDOM_FABRIC_KILLS = 60  # of runs with one: some 200 ms each
+RANDOM_KILLS = 300  # runs without a fabric, about 10 ms each
+RANDOM_FABRIC_KILLS = 60  # runs with a fabric, about 200 ms each
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root to make a network namespace")
 
 
@@ -146,10 +146,10 @@ def reaped_clean(state: Path, identity: str) -> None:
     # A child that the run was forking when it died briefly holds the journal's lock, so the run still looks alive.
     while True:
         done = reap(state)
-        if not any(one.alive for one in done) or time.monotonic() > deadline:
+        if not any(result.alive for result in done) or time.monotonic() > deadline:
             break
         time.sleep(0.01)
-    assert not [problem for one in done for problem in one.problems]
+    assert not [problem for result in done for problem in result.problems]
     reap(state)  # safe to run twice
     assert not list(state.iterdir())
     while (left := leftovers(identity)) and time.monotonic() < deadline:
@@ -175,8 +175,8 @@ def test_the_run_writes_the_expected_number_of_lines(tmp_path):
     assert leftovers("0badc0de") == [] and not list(tmp_path.iterdir())
 
 
-def test_a_namespace_that_is_made_after_its_run_was_killed(tmp_path, monkeypatch):
-    """`ip netns add` outlives the run that started it: nothing may be reaped before it is done."""
+def test_a_namespace_created_after_its_run_was_killed_is_removed(tmp_path, monkeypatch):
+    """``ip netns add`` outlives the run that started it, so nothing may be reaped before it has finished."""
     begun, over = tmp_path / "begun", tmp_path / "over"
     slow = tmp_path / "bin" / "ip"
     slow.parent.mkdir()

@@ -27,7 +27,7 @@ def two_writers(fencing: str = "ipmi") -> Log:
 
 
 def lost() -> Log:
-    """Return a log in which rs-02 loses power at 10.6 s and leaves the membership."""
+    """Like ``two_writers``, but rs-02 loses power at 10.6 s and the writes to rs-01 block."""
     log = two_writers().off(10.6, B, "power_off")
     return log.append(10.6, 201, None, ok=False, took=2, to=A).append(12.7, 202, None, ok=False, took=2, to=A)
 

@@ -14,7 +14,7 @@ from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, farm, green
 from tests.judge.planted import HARMLESS, PLANTS, Scene
-from tests.judge.planted.__main__ import longer, tried
+from tests.judge.planted.__main__ import extend_log, judge_defect
 
 #: Defects that do not fit these logs, because they need DRBD or dependent services.
 ELSEWHERE = {"second primary", "replicas of two histories", "services on the wrong nodes"}
@@ -61,7 +61,7 @@ def hung() -> Log:
 @cache
 def scenes() -> tuple[Scene, ...]:
     logs = failover(), hung(), two_writers()
-    return tuple(Scene(tuple(longer(log.events, log.topology)), log.topology) for log in logs)
+    return tuple(Scene(tuple(extend_log(log.events, log.topology)), log.topology) for log in logs)
 
 
 def test_good_logs_pass_with_harmless_changes():
@@ -75,7 +75,7 @@ def test_good_logs_pass_with_harmless_changes():
 
 @pytest.mark.parametrize("plant", PLANTS, ids=lambda plant: plant.name)
 def test_seeded_defects_are_found(plant):
-    answers = [answer for scene in scenes() for answer in tried(scene, plant, Random(plant.name), 3)]
+    answers = [answer for scene in scenes() for answer in judge_defect(scene, plant, Random(plant.name), 3)]
     assert bool(answers) is (plant.name not in ELSEWHERE)
     for answer in answers:
         assert answer.verdict is not Verdict.PASS, f"from {answer.context.begin_ns} to {answer.context.end_ns}"

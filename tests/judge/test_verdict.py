@@ -62,7 +62,7 @@ def test_the_good_run_passes():
 
 
 def in_place_of(log: Log, new: str, old: str) -> Log:
-    """Move the service from ``new`` back to ``old`` once ``old`` has returned."""
+    """Remove the resources of ``new``, and start them on ``old`` once it has returned."""
     for kind in ("mount", "address", "listen"):
         log = without(log, kind, node=new)
     return log.mount(17, old).vip(18, old).listen(19, old)

@@ -56,14 +56,14 @@ class Kernel(threading.Thread):
             data, fds, _, _ = socket.recv_fds(link, MESSAGE.size, 2)
             slot = MESSAGE.unpack(data)[2]
             self.fds = len(fds)
-            words = memoryview(mmap.mmap(fds[0], 0)).cast("Q")
+            shared_memory = memoryview(mmap.mmap(fds[0], 0)).cast("Q")
             word = (4096 + 128 * slot) // 8
             for op, value in self.first:
                 link.sendall(MESSAGE.pack(op, 7, value))
                 self.answers.append(MESSAGE.unpack(link.recv(MESSAGE.size)))
             for wish in [*self.wishes, FOREVER]:
-                words[word + 1] = wish
-                words[word] = 1 << 32 | 1
+                shared_memory[word + 1] = wish
+                shared_memory[word] = 1 << 32 | 1
                 if wish == FOREVER and self.last is None:  # it computes, or dies
                     self.rest()
                     return
@@ -73,17 +73,17 @@ class Kernel(threading.Thread):
                     if not (data := link.recv(MESSAGE.size)):
                         return
                     op = MESSAGE.unpack(data)[0]
-                words[word] &= ~(1 << 32)
+                shared_memory[word] &= ~(1 << 32)
                 self.rest()
-                self.ran.append(words[2])
-                self.free.append(words[1])
+                self.ran.append(shared_memory[2])
+                self.free.append(shared_memory[1])
 
 
 @pytest.fixture
 def world(tmp_path):
-    made = Calendar(tmp_path / "clock", epoch=10**18, turn_limit_s=WAIT_TIMEOUT_S)
-    yield made
-    made.close()
+    calendar = Calendar(tmp_path / "clock", epoch=10**18, turn_limit_s=WAIT_TIMEOUT_S)
+    yield calendar
+    calendar.close()
 
 
 def passes(monkeypatch, most=float("inf")):
@@ -211,11 +211,11 @@ def test_a_power_cut_frees_the_number_for_the_next_boot(world):
 
 
 def test_a_kernel_that_exits_by_itself_is_reported(world):
-    told = []
+    reported = []
     Kernel(world.path, 1, [100], last=None).start()
-    world.start(1, "node-1", lambda: told.append(world.now))
+    world.start(1, "node-1", lambda: reported.append(world.now))
     world.run_until(200)
-    assert told == [100] and world.machines == {}
+    assert reported == [100] and world.machines == {}
 
 
 @pytest.mark.parametrize(("computes", "took"), [(True, "0"), (False, "2")])
@@ -230,7 +230,7 @@ def test_a_machine_that_never_ends_its_turn_is_named(world, monkeypatch, compute
         world.run_until(200)
 
 
-def test_a_machine_that_the_host_does_not_let_run_is_waited_for(world, monkeypatch):
+def test_a_machine_starved_by_the_host_is_waited_for(world, monkeypatch):
     """Regression: BROKEN after 60 s on a host with a load of 11, although a replay of the run got past that point."""
     world.turn_limit_s = 0.2
     passes(monkeypatch, 1.9)
@@ -298,26 +298,26 @@ def test_nothing_is_left_behind(tmp_path):
 ONE_MORE = sorted(os.sched_getaffinity(0))[-1:]
 
 
-def test_machines_between_two_ticks_have_one_turn_each_from_its_own_time(world):
+def test_parallel_machines_get_one_turn_each_between_two_ticks(world):
     world.side_by_side(1000)
     kernels = [begin(world, number, wishes)[0] for number, wishes in ((1, [1100, 3500]), (2, [1900]), (3, [2000]))]
     assert world.step() and world.now == 1000
-    assert [(one.ran, one.free) for one in kernels] == [([1100], [2000]), ([1900], [2000]), ([], [])]
+    assert [(kernel.ran, kernel.free) for kernel in kernels] == [([1100], [2000]), ([1900], [2000]), ([], [])]
     world.run_until(5000)
-    assert [one.ran for one in kernels] == [[1100, 3500], [1900], [2000]]
+    assert [kernel.ran for kernel in kernels] == [[1100, 3500], [1900], [2000]]
 
 
-def test_side_by_side_an_interrupt_waits_for_the_next_tick_and_for_the_end_of_a_pause(world):
+def test_in_parallel_mode_an_interrupt_waits_for_the_next_tick_and_for_resume(world):
     world.side_by_side(1000)
-    (kernel, machine), told = begin(world, 1), []
+    (kernel, machine), reported = begin(world, 1), []
 
     def interrupt():
-        world.send_interrupt(1, lambda: told.append(machine.words[NOW_WORD]))
+        world.send_interrupt(1, lambda: reported.append(machine.words[NOW_WORD]))
     world.at(1200, interrupt)
     world.at(2200, lambda: (interrupt(), world.pause(machine)))
     world.at(4500, lambda: world.resume(machine))
     world.run_until(9000)
-    assert told == [2000, 5000] and kernel.ran == [], "one that asks for no turn gets none"
+    assert reported == [2000, 5000] and kernel.ran == [], "one that asks for no turn gets none"
 
 
 def test_machines_on_two_cpus_run_at_once(world):
@@ -364,4 +364,4 @@ def test_an_error_on_another_cpu_is_raised_in_the_caller_and_no_thread_is_left(w
     with pytest.raises(subject.MachineError, match="a ring without an end"):
         world.run_until(1000)
     world.close()
-    assert not [one for one in threading.enumerate() if one.name.startswith("machines-on-cpu")]
+    assert not [thread for thread in threading.enumerate() if thread.name.startswith("machines-on-cpu")]

@@ -133,7 +133,7 @@ class World:
 
     def stamp(self, kind: str) -> int:
         """Return the time of the last event of ``kind``."""
-        return [stamp for _, told, stamp, _ in self.reported if told == kind][-1]
+        return [stamp for _, event_kind, stamp, _ in self.reported if event_kind == kind][-1]
 
     def start(self) -> None:
         self.machine.start()
@@ -204,8 +204,8 @@ def script(path: Path, text: str) -> Path:
 @pytest.fixture(scope="module")
 def fabric(tmp_path_factory):
     skip_unless("ip", "nft")
-    with real_fabric(load_topology("web-iscsi"), tmp_path_factory.mktemp("fabric")) as made:
-        yield made
+    with real_fabric(load_topology("web-iscsi"), tmp_path_factory.mktemp("fabric")) as private_fabric:
+        yield private_fabric
 
 
 @pytest.fixture(scope="module")
@@ -244,16 +244,16 @@ def virtual_world():
     clock = VirtualClock(seed=5)
     fabric = VirtualFabric(clock, load_topology("web-iscsi"), seed=5)
     journal = Journal(folder / "journal.jsonl")
-    made = World(True, clock)
+    environment = World(True, clock)
     try:
         (folder / "rootfs.ext4").write_bytes(bytes(2**20))
         kernel = script(folder / "linux", VIRTUAL_KERNEL)
-        made.driver = VirtualDriver(
-            DriverContext(SimpleNamespace(rootfs=folder / "rootfs.ext4"), fabric, journal, made.listen, folder, clock),
+        environment.driver = VirtualDriver(
+            DriverContext(SimpleNamespace(rootfs=folder / "rootfs.ext4"), fabric, journal, environment.listen, folder, clock),
             VirtualKernel(kernel, "7.2", "k"))
-        made.machine = made.driver.create(spec(folder, fabric))
-        yield made
-        made.machine.close()
+        environment.machine = environment.driver.create(spec(folder, fabric))
+        yield environment
+        environment.machine.close()
     finally:
         fabric.close()
         journal.close(remove=True)
@@ -263,39 +263,39 @@ def virtual_world():
 @pytest.fixture(params=["uml", "libvirt", "virtual", "fake"])
 def world(request, tmp_path):
     if request.param == "virtual":
-        made = request.getfixturevalue("virtual_world")
-        yield made
-        made.leave()
+        environment = request.getfixturevalue("virtual_world")
+        yield environment
+        environment.leave()
         return
-    made = World(request.param != "fake")
+    environment = World(request.param != "fake")
     if request.param == "fake":
         log = EventLog()
-        log.listeners.append(lambda event: made.listen(event.node, event.kind, event.t_ns, event.data))
-        made.machine = FakeMachine(NODE, load_topology("web-iscsi"), log)
-        made.machine.state = Power.OFF
-        yield made
+        log.listeners.append(lambda event: environment.listen(event.node, event.kind, event.t_ns, event.data))
+        environment.machine = FakeMachine(NODE, load_topology("web-iscsi"), log)
+        environment.machine.state = Power.OFF
+        yield environment
     elif request.param == "uml":
         fabric = request.getfixturevalue("fabric")
         skip_unless("uml_mconsole")
         (tmp_path / "rootfs.ext4").touch()
         script(tmp_path / "uml" / "linux.uml", UML_KERNEL)
         image = fake_image(tmp_path, uml_is_seccomp=False)
-        made.driver = UmlDriver(DriverContext(image, fabric, fabric._journal, made.listen, tmp_path))
-        made.machine = made.driver.create(spec(tmp_path, fabric))
-        yield made
-        made.machine.close()
+        environment.driver = UmlDriver(DriverContext(image, fabric, fabric._journal, environment.listen, tmp_path))
+        environment.machine = environment.driver.create(spec(tmp_path, fabric))
+        yield environment
+        environment.machine.close()
     else:
         shared = request.getfixturevalue("libvirt_world")
-        shared.listen, made.driver = made.listen, shared.driver
-        made.machine = shared.driver.create(spec(tmp_path, shared.fabric))
-        yield made
-        made.machine.close()
+        shared.listen, environment.driver = environment.listen, shared.driver
+        environment.machine = shared.driver.create(spec(tmp_path, shared.fabric))
+        yield environment
+        environment.machine.close()
         # The next test's machine has the same name, and does not know about this one.
-        made.until(lambda: not made.machine.host.connection.listAllDomains())
-    made.leave()
+        environment.until(lambda: not environment.machine.host.connection.listAllDomains())
+    environment.leave()
 
 
-def test_it_is_off_until_it_is_started(world):
+def test_a_machine_is_off_until_it_is_started(world):
     assert world.machine.power() is Power.OFF and world.reported == []
     before = world.clock.now_ns()
     world.start()
@@ -316,7 +316,7 @@ def test_a_running_machine_cannot_be_started_again(world):
     assert world.events_of() == ["power.on", "power.paused"]
 
 
-def test_a_power_cut(world):
+def test_a_power_cut_stops_the_guest(world):
     world.start()
     world.executes()
     before = world.clock.now_ns()
@@ -329,7 +329,7 @@ def test_a_power_cut(world):
     assert world.machine.power_off("again") == stamp and world.events_of() == ["power.on", "power.off"]
 
 
-def test_a_pause(world):
+def test_a_paused_guest_does_not_execute_until_resumed(world):
     world.start()
     world.executes()
     world.machine.pause()
@@ -389,7 +389,7 @@ def test_only_a_machine_that_is_off_can_be_reinstalled(world, tmp_path):
     world.executes()
 
 
-def test_a_panic(world):
+def test_a_panic_stops_the_guest(world):
     world.start()
     world.executes()
     if world.has_guest:
@@ -420,7 +420,7 @@ def test_operations_on_a_machine_that_is_off_fail(world, action):
     assert world.machine.power() is Power.OFF and world.reported == []
 
 
-def test_cables(world):
+def test_cables_can_be_unplugged_and_plugged_in(world):
     cable, other = world.machine.link(NETWORK), world.machine.link("heartbeat")
     world.start()
     cable.down()
@@ -431,8 +431,8 @@ def test_cables(world):
     cable.up()
     cable.up()
     assert cable.is_up() and other.is_up()
-    told = [(kind, data) for _, kind, _, data in world.reported if kind.startswith("link")]
-    assert [told[0], told[-1]] == [("link.down", {"network": NETWORK}), ("link.up", {"network": NETWORK})]
+    link_events = [(kind, data) for _, kind, _, data in world.reported if kind.startswith("link")]
+    assert [link_events[0], link_events[-1]] == [("link.down", {"network": NETWORK}), ("link.up", {"network": NETWORK})]
     with pytest.raises(MachineError, match="rs-01 is not plugged into storage-2"):
         world.machine.link("storage-2")
 
@@ -444,12 +444,12 @@ def test_timestamps_never_go_back(world):
                  world.machine.power_off, world.machine.start, world.machine.power_off):
         step()
     stamps = [begin, *(stamp for _, _, stamp, _ in world.reported), world.clock.now_ns()]
-    assert all(one <= next_one for one, next_one in itertools.pairwise(stamps))
+    assert all(earlier <= later for earlier, later in itertools.pairwise(stamps))
     assert world.events_of() == ["power.on", "power.paused", "power.resumed", "power.off", "power.on", "power.paused",
                              "power.off", "power.on", "power.off"]
 
 
-def held(world, seconds: float) -> None:
+def with_boot_delay(world, seconds: float) -> None:
     """Recreate the machine with a boot delay of ``seconds``, after one earlier boot."""
     world.machine.close()
     world.machine = world.driver.create(replace(world.machine.spec, boot_time=seconds))
@@ -460,8 +460,8 @@ def held(world, seconds: float) -> None:
 
 
 @pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
-def test_a_power_on_takes_its_time(world):
-    held(world, 0.3)
+def test_a_boot_delay_postpones_the_start(world):
+    with_boot_delay(world, 0.3)
     before = world.clock.now_ns()
     with world.machine.lock:  # keeps the delayed start from running during the check
         world.machine.start()
@@ -479,7 +479,7 @@ def test_a_power_on_takes_its_time(world):
 
 @pytest.mark.parametrize("world", ["uml", "libvirt", "virtual"], indirect=True)
 def test_a_power_cut_cancels_the_boot_delay(world):
-    held(world, 600)
+    with_boot_delay(world, 600)
     world.machine.start()
     world.machine.power_off("fence")
     assert world.machine.power() is Power.OFF and world.events_of() == [], "nothing had executed"
@@ -505,7 +505,7 @@ def test_a_watchdog_resets_a_machine_that_hangs(world):
 
 
 @pytest.mark.parametrize("panics", [False, True])
-def test_a_kernel_that_hangs_or_panics_in_its_watchdog_s_reset_is_reset(virtual_world, panics):
+def test_a_kernel_that_hangs_or_panics_during_a_watchdog_reset_is_reset(virtual_world, panics):
     world = virtual_world
     world.start()
     world.clock.sleep(3)
@@ -520,7 +520,7 @@ def test_a_kernel_that_hangs_or_panics_in_its_watchdog_s_reset_is_reset(virtual_
     world.leave()
 
 
-def test_it_leaves_nothing(world):
+def test_a_closed_machine_leaves_nothing_behind(world):
     world.start()
     folder = getattr(world.machine, "spec", SimpleNamespace(folder=None)).folder
     world.machine.close()

@@ -113,17 +113,17 @@ def folders(monkeypatch):
 
 
 def test_a_good_host_is_ready_with_all_drivers():
-    found = examine(FakeHost())
-    assert found.is_ready
-    assert found.drivers == ("libvirt (kvm)", "uml", "virtual")
-    assert {check.state for check in found.checks} == {State.OK}
-    assert len({check.name for check in found.checks}) == len(all_checks())
+    results = examine(FakeHost())
+    assert results.is_ready
+    assert results.drivers == ("libvirt (kvm)", "uml", "virtual")
+    assert {check.state for check in results.checks} == {State.OK}
+    assert len({check.name for check in results.checks}) == len(all_checks())
 
 
 @pytest.mark.parametrize("euid", [1000, 0])
 def test_an_ordinary_user_is_ready_if_the_host_supports_rootless_mode(euid):
-    found = examine(FakeHost(euid=euid, capabilities=0))
-    assert found.is_ready and "not needed: UML clusters run in user namespaces" in format_report(found)
+    results = examine(FakeHost(euid=euid, capabilities=0))
+    assert results.is_ready and "not needed: UML clusters run in user namespaces" in format_report(results)
 
 
 def programs(*missing: str) -> dict:
@@ -211,16 +211,16 @@ RED = [
 
 @pytest.mark.parametrize(("name", "changes", "state", "text", "fix", "drivers"), RED)
 def test_a_missing_requirement_is_reported_with_its_fix(name, changes, state, text, fix, drivers):
-    found = examine(FakeHost(**changes))
-    check = next(check for check in found.checks if check.name == name)
+    results = examine(FakeHost(**changes))
+    check = next(check for check in results.checks if check.name == name)
     assert check.state == state
     assert text in check.text
     assert fix in check.fix
-    assert found.drivers == drivers
-    assert found.is_ready == bool(drivers)
-    said = format_report(found)
-    assert f"drivers that work: {', '.join(drivers) or 'none'}" in said
-    assert check.text in said and check.fix in said
+    assert results.drivers == drivers
+    assert results.is_ready == bool(drivers)
+    report = format_report(results)
+    assert f"drivers that work: {', '.join(drivers) or 'none'}" in report
+    assert check.text in report and check.fix in report
 
 
 def test_every_check_has_a_failing_case():
@@ -257,8 +257,8 @@ def test_bootstrap_installs_everything_that_a_bare_host_lacks():
 def test_examining_the_real_host_is_quick():
     before = os.times()
     # Skip the KVM probe, which runs once per boot.
-    found = examine(HostInfo(), [check for check in all_checks() if check is not libvirt_checks.check_kvm])
-    assert format_report(found)
+    results = examine(HostInfo(), [check for check in all_checks() if check is not libvirt_checks.check_kvm])
+    assert format_report(results)
     assert sum(os.times()[:4]) - sum(before[:4]) < 3  # CPU seconds, since a busy host may stretch real time
 
 

@@ -34,7 +34,7 @@ def test_the_shipped_drivers_come_from_the_registry():
     assert all(DRIVERS[name].name == name and DRIVERS[name].title for name in DRIVERS)
 
 
-def test_uml_is_taken_where_kvm_does_not_work_and_libvirt_where_it_does(monkeypatch, no_kvm):
+def test_auto_selects_libvirt_with_kvm_and_uml_without(monkeypatch, no_kvm):
     assert resolve_driver_name("auto") == "uml"
     assert resolve_driver_name("auto", "qemu:///system") == "libvirt"
     assert resolve_driver_name("uml", "qemu:///system") == "uml"
@@ -61,6 +61,6 @@ def test_an_unknown_driver_is_refused_with_a_suggestion():
 def test_a_driver_must_be_named_if_none_can_be_selected(plug_in, monkeypatch):
     kind = plug_in(0)
     monkeypatch.setattr(DRIVERS, "_items", {"cloud": kind})
-    with pytest.raises(HostError, match="no driver can be selected automatically") as told:
+    with pytest.raises(HostError, match="no driver can be selected automatically") as raised:
         resolve_driver_name(drivers.AUTO)
-    assert "name one of cloud" in str(told.value) + told.value.detail
+    assert "name one of cloud" in str(raised.value) + raised.value.detail

@@ -54,8 +54,8 @@ def topology():
 
 @pytest.fixture(scope="module")
 def fabric(topology, tmp_path_factory):
-    with real_fabric(topology, tmp_path_factory.mktemp("journal")) as made:
-        yield made
+    with real_fabric(topology, tmp_path_factory.mktemp("journal")) as created:
+        yield created
 
 
 def to_bytes(text: str) -> bytes:
@@ -67,7 +67,7 @@ def frame(fabric, node, network) -> bytes:
     return b"\xff" * 6 + to_bytes(fabric.mac(node, network)) + MARK + bytes(40)
 
 
-def hears(fd, sender: bytes, within=0.3) -> bool:
+def receives_frame(fd, sender: bytes, within=0.3) -> bool:
     """Return whether a marked frame from ``sender`` arrives."""
     deadline = time.monotonic() + within
     while (left := deadline - time.monotonic()) > 0:
@@ -78,13 +78,13 @@ def hears(fd, sender: bytes, within=0.3) -> bool:
     return False
 
 
-def passes(fabric, network, source, target) -> bool:
+def can_reach(fabric, network, source, target) -> bool:
     """Return whether a frame gets from one machine to another."""
-    with plugged(fabric, source, network) as one, plugged(fabric, target, network) as other:
+    with plugged(fabric, source, network) as sender_tap, plugged(fabric, target, network) as receiver_tap:
         eventually(lambda: "LOWER_UP" in fabric.run(["ip", "link", "show", fabric.tap(target, network)]))
         for _ in range(5):  # a port that has just come up may lose a frame or two
-            os.write(one, frame(fabric, source, network))
-            if hears(other, to_bytes(fabric.mac(source, network)), 0.1):
+            os.write(sender_tap, frame(fabric, source, network))
+            if receives_frame(receiver_tap, to_bytes(fabric.mac(source, network)), 0.1):
                 return True
     return False
 
@@ -92,12 +92,12 @@ def passes(fabric, network, source, target) -> bool:
 @contextlib.contextmanager
 def answering(fabric, node, network, as_if=None):
     """A machine that answers ARP for its address (or for ``as_if``)."""
-    own = to_bytes(fabric.mac(node, network))
+    own_mac = to_bytes(fabric.mac(node, network))
     ip = (as_if or address(fabric.topology, node, network)).packed
 
     def go(stop):
         while not stop.is_set():
-            if select.select([fd], [], [], 0.02)[0] and (answer := arp_answer(os.read(fd, 4096), own, ip)):
+            if select.select([fd], [], [], 0.02)[0] and (answer := arp_answer(os.read(fd, 4096), own_mac, ip)):
                 os.write(fd, answer)
     with plugged(fabric, node, network) as fd, meanwhile(go):
         yield
@@ -126,25 +126,25 @@ def test_querying_a_missing_cable_is_an_error(fabric, monkeypatch):
 
 
 def test_a_bridge_for_each_network_and_a_tap_for_each_card(fabric, topology):
-    found = links(fabric)
+    interfaces = links(fabric)
     taps = {fabric.tap(node, network): fabric.bridge(network)
             for node in topology.nodes for network in topology.networks_of(node)}
-    assert set(found) == {"lo", *taps, *(fabric.bridge(network) for network in topology.networks)}
-    assert {name: found[name]["master"] for name in taps} == taps
+    assert set(interfaces) == {"lo", *taps, *(fabric.bridge(network) for network in topology.networks)}
+    assert {name: interfaces[name]["master"] for name in taps} == taps
     assert len(taps) == 10 and max(map(len, taps)) <= 15
     for network in topology.networks:
-        settings = found[fabric.bridge(network)]["linkinfo"]["info_data"]
+        settings = interfaces[fabric.bridge(network)]["linkinfo"]["info_data"]
         assert (settings["stp_state"], settings["forward_delay"], settings["mcast_snooping"]) == (0, 0, 0)
 
 
 def test_the_harness_has_exactly_the_planned_addresses(fabric):
-    found = {link["ifname"]: [one["local"] for one in link["addr_info"]]
+    addresses = {link["ifname"]: [address["local"] for address in link["addr_info"]]
              for link in json.loads(fabric.run(["ip", "-j", "address"]))}
-    assert {name: sorted(addresses) for name, addresses in found.items() if addresses and name != "lo"} == {
+    assert {name: sorted(addresses) for name, addresses in addresses.items() if addresses and name != "lo"} == {
         "br1": ["192.168.98.9"], "br3": ["10.71.4.1", "10.71.4.111", "10.71.4.112"]}
 
 
-def test_there_is_no_way_out(fabric):
+def test_the_fabric_has_no_route_to_the_outside(fabric):
     routes = fabric.run(["ip", "route"]).splitlines()
     assert len(routes) == 2 and all("scope link" in route for route in routes)
     assert fabric.run(["ip", "-6", "route", "show", "default"]) == ""
@@ -157,29 +157,29 @@ def test_there_is_no_way_out(fabric):
 
 def test_the_host_is_not_touched(tmp_path, topology):
     before = host_view()
-    with real_fabric(topology, tmp_path) as made:
-        made.set_link("rs-01", "heartbeat", up=False)
+    with real_fabric(topology, tmp_path) as created:
+        created.set_link("rs-01", "heartbeat", up=False)
         during = host_view()
     assert before == during == host_view()
 
 
 def test_close_leaves_nothing_and_may_be_repeated(tmp_path, topology):
     journal = Journal(tmp_path / "x.jsonl")
-    made = Fabric(f"t{secrets.token_hex(3)}", topology, journal)
-    made.close()  # before create
-    made.create()
-    place = Path("/var/run/netns") / made.namespace
+    created = Fabric(f"t{secrets.token_hex(3)}", topology, journal)
+    created.close()  # before create
+    created.create()
+    place = Path("/var/run/netns") / created.namespace
     assert place.exists()
-    assert [(entry.kind, entry.undo) for entry in open_entries(journal.path)] == [("netns", {"name": made.namespace})]
-    made.close()
-    made.close()
+    assert [(entry.kind, entry.undo) for entry in open_entries(journal.path)] == [("netns", {"name": created.namespace})]
+    created.close()
+    created.close()
     assert not place.exists() and open_entries(journal.path) == []
     journal.close(remove=True)
-    remove_namespace(made.namespace)  # nothing to remove is fine
+    remove_namespace(created.namespace)  # nothing to remove is fine
 
 
 @pytest.mark.parametrize("ask", [remove_namespace, namespace.namespace_pids])
-def test_a_namespace_that_another_removes_meanwhile_has_gone_and_one_that_stays_is_an_error(tmp_path, monkeypatch, ask):
+def test_concurrent_namespace_removal_is_tolerated_but_a_failed_removal_is_an_error(tmp_path, monkeypatch, ask):
     monkeypatch.setattr(namespace, "NETNS_DIR", tmp_path)
     name, place = f"fl-{secrets.token_hex(4)}", None
 
@@ -195,7 +195,7 @@ def test_a_namespace_that_another_removes_meanwhile_has_gone_and_one_that_stays_
     assert not ask(name)
 
 
-def test_only_the_calling_thread_enters_and_it_returns(fabric):
+def test_only_the_calling_thread_enters_and_leaves_the_namespace(fabric):
     def inode():
         return os.stat(f"/proc/self/task/{threading.get_native_id()}/ns/net").st_ino
     outside, seen = inode(), {}
@@ -211,7 +211,7 @@ def test_only_the_calling_thread_enters_and_it_returns(fabric):
     assert seen["main"] == outside
 
 
-def test_a_command_inside(fabric):
+def test_a_command_runs_inside_the_namespace(fabric):
     assert fabric.run(["cat"], "hello") == "hello"
     assert fabric.command(["x", "y z"]) == ["ip", "netns", "exec", fabric.namespace, "x", "y z"]
     with pytest.raises(HostError, match="`ip netns exec .* false` failed"):
@@ -226,7 +226,7 @@ def test_a_missing_program_is_named(fabric, monkeypatch):
         fabric.run(["true"])
 
 
-def test_a_command_that_hangs_is_the_hosts_fault(fabric, monkeypatch):
+def test_a_hanging_command_is_a_host_error(fabric, monkeypatch):
     real = subprocess.run
     monkeypatch.setattr(subprocess, "run", lambda *a, timeout, **k: real(*a, timeout=0.2, **k))
     with pytest.raises(HostError, match="`ip netns exec .* sleep 2` did not end within 0.2 s"):
@@ -243,26 +243,26 @@ def test_creating_it_without_root_is_a_clear_error(tmp_path, topology, monkeypat
 
 
 def test_a_cable_that_is_cut_carries_nothing_in_either_direction(fabric):
-    assert passes(fabric, "heartbeat", "rs-01", "rs-02")
+    assert can_reach(fabric, "heartbeat", "rs-01", "rs-02")
     fabric.set_link("rs-01", "heartbeat", up=False)
     fabric.set_link("rs-01", "heartbeat", up=False)  # may be repeated
     assert not fabric.link_is_up("rs-01", "heartbeat") and fabric.link_is_up("rs-02", "heartbeat")
     try:
-        assert not passes(fabric, "heartbeat", "rs-01", "rs-02")
-        assert not passes(fabric, "heartbeat", "rs-02", "rs-01")
-        assert passes(fabric, "storage", "rs-01", "rs-02")  # its other cables are in
+        assert not can_reach(fabric, "heartbeat", "rs-01", "rs-02")
+        assert not can_reach(fabric, "heartbeat", "rs-02", "rs-01")
+        assert can_reach(fabric, "storage", "rs-01", "rs-02")  # its other cables stay plugged in
     finally:
         fabric.set_link("rs-01", "heartbeat", up=True)
     fabric.set_link("rs-01", "heartbeat", up=True)
     assert fabric.link_is_up("rs-01", "heartbeat")
-    assert passes(fabric, "heartbeat", "rs-01", "rs-02") and passes(fabric, "heartbeat", "rs-02", "rs-01")
+    assert can_reach(fabric, "heartbeat", "rs-01", "rs-02") and can_reach(fabric, "heartbeat", "rs-02", "rs-01")
 
 
 def test_networks_do_not_leak_into_each_other(fabric):
-    with plugged(fabric, "rs-01", "heartbeat") as one, plugged(fabric, "rs-02", "storage") as other:
+    with plugged(fabric, "rs-01", "heartbeat") as sender_tap, plugged(fabric, "rs-02", "storage") as receiver_tap:
         for _ in range(3):
-            os.write(one, frame(fabric, "rs-01", "heartbeat"))
-        assert not hears(other, to_bytes(fabric.mac("rs-01", "heartbeat")), 0.2)
+            os.write(sender_tap, frame(fabric, "rs-01", "heartbeat"))
+        assert not receives_frame(receiver_tap, to_bytes(fabric.mac("rs-01", "heartbeat")), 0.2)
 
 
 def test_answers_arp(fabric):
@@ -282,15 +282,15 @@ def test_answers_arp(fabric):
 @pytest.fixture
 def cluster(fabric, topology):
     """Return the parts of a cluster that network faults need, around the real fabric."""
-    made = SimpleNamespace(
+    fake_cluster = SimpleNamespace(
         fabric=fabric, topology=topology, log=EventLog(), clock=HOST_CLOCK, boot_deadline=3.0,
             is_running=lambda node: True,
-        machine=lambda node: SimpleNamespace(link=lambda network: Cable(made, node, network)))
-    made.faults = FaultControl(made)
-    return made
+        machine=lambda node: SimpleNamespace(link=lambda network: Cable(fake_cluster, node, network)))
+    fake_cluster.faults = FaultControl(fake_cluster)
+    return fake_cluster
 
 
-def test_the_fault_network_cut_for_real(cluster):
+def test_network_cut_works_on_a_real_fabric(cluster):
     fault = make_fault("network-cut", node="rs-01", networks=("heartbeat",))
     with answering(cluster.fabric, "rs-01", "heartbeat"):
         with pytest.raises(FaultError, match="still answers ARP on heartbeat"):
@@ -305,19 +305,19 @@ def test_the_fault_network_cut_for_real(cluster):
 
 
 @pytest.mark.parametrize("percent", [30.0, 100.0])
-def test_the_fault_packet_drop_for_real(cluster, percent):
+def test_packet_drop_works_on_a_real_fabric(cluster, percent):
     fabric = cluster.fabric
     fault = make_fault("packet-drop", network="heartbeat", percent=percent)
-    with plugged(fabric, "rs-01", "heartbeat") as one:
+    with plugged(fabric, "rs-01", "heartbeat") as tap:
         fault.inject(cluster)
 
         def send(stop):  # continuously: a new switch port takes a moment to forward
             while not stop.wait(0.001):
-                os.write(one, frame(fabric, "rs-01", "heartbeat"))
+                os.write(tap, frame(fabric, "rs-01", "heartbeat"))
         try:
             with meanwhile(send):
-                found = fault.confirm(cluster, 0)
-            assert found["packets"] >= 60 and abs(found["percent"] - percent) < 25
+                evidence = fault.confirm(cluster, 0)
+            assert evidence["packets"] >= 60 and abs(evidence["percent"] - percent) < 25
             with pytest.raises(FaultError, match="is still there"):
                 fault.confirm_healed(cluster)
         finally:

@@ -54,8 +54,8 @@ def test_a_user_supplied_disk_is_used_as_it_is(tmp_path):
     disk = tmp_path / "mine.img"
     for begins, form in ((b"QFI\xfb\0\0\0\3", "qcow2"), (b"\xeb\x63\x90", "raw")):
         disk.write_bytes(begins)
-        found = guest_image.ensure_image(print, Guest(image=str(disk)))
-        assert found.boots_itself and found.facts["format"] == form and found.versions() == {}
+        ensured = guest_image.ensure_image(print, Guest(image=str(disk)))
+        assert ensured.boots_itself and ensured.facts["format"] == form and ensured.versions() == {}
     with pytest.raises(ImageError, match="packages can't be added to"):
         guest_image.ensure_image(print, Guest(image=str(disk), debs=("x.deb",)))
     with pytest.raises(ImageError, match="No such file.*name a bootable"):
@@ -77,7 +77,7 @@ def test_key_follows_the_recipe(monkeypatch, tmp_path):
     assert recipe_key() != before
 
 
-def test_a_kernel_that_a_plug_in_brings_makes_another_image(monkeypatch):
+def test_a_plug_in_kernel_changes_the_image(monkeypatch):
     before = recipe_key()
     monkeypatch.setitem(DRIVERS._items, "coffee", SimpleNamespace(
         recipe="9.9", install_kernel=print, kernel_packages=print, describe_kernel=print))
@@ -104,7 +104,7 @@ def test_recipe_lists_each_package_once():
 
 def test_a_release_replaces_packages_of_the_recipe(monkeypatch, tmp_path):
     asked, newer = rootfs.packages_for("bookworm").install, rootfs.packages_for("trixie").install
-    assert [one for one in asked if one not in newer] == ["fence-agents"]
+    assert [package for package in asked if package not in newer] == ["fence-agents"]
     agents, python = sorted(set(newer) - set(asked), reverse=True)
     assert agents.startswith("~n^fence-agents-") and python == "python3-pacemaker"
     assert newer[newer.index(agents) - 1] == "haproxy" and rootfs.packages_for("sid").install == newer
@@ -132,24 +132,24 @@ def test_a_finished_image_is_found_at_once(cache):
     assert uml_kernel.kernel_in(got).seccomp
 
 
-def test_a_half_made_image_is_not_found(cache):
+def test_an_incomplete_image_is_not_found(cache):
     folder = finished(cache, recipe_key())
     (folder / "image.json").write_text('{"key": ')
     assert find_image() is None
 
 
-def test_a_build_removes_what_an_interrupted_one_left(cache, monkeypatch):
+def test_a_build_removes_leftovers_of_an_interrupted_build(cache, monkeypatch):
     left = cache / "images" / "build-old"
     left.mkdir(parents=True)
     monkeypatch.setattr(guest_image, "_check_host", lambda store: None)
     monkeypatch.setattr(guest_image, "_build", lambda key, guest, store, progress: "built")
-    said: list[str] = []
-    assert guest_image.ensure_image(said.append) == "built"
+    messages: list[str] = []
+    assert guest_image.ensure_image(messages.append) == "built"
     assert not left.exists()
-    assert "build-old" in said[0]
+    assert "build-old" in messages[0]
 
 
-def test_what_is_mounted_in_a_stale_folder_is_never_removed(cache, monkeypatch):
+def test_mounts_in_a_stale_folder_are_never_removed(cache, monkeypatch):
     left = cache / "images" / "build-old"
     precious = left / "root/dev/shm/precious"
     precious.parent.mkdir(parents=True)
@@ -170,20 +170,20 @@ def test_mounts_are_found_only_below_the_folder(monkeypatch, tmp_path):
     assert guest_image._mounts_below(tmp_path / "b c") == [tmp_path / "b c"]
 
 
-def test_the_second_builder_waits_and_takes_the_first_ones_image(cache, monkeypatch):
+def test_a_second_builder_waits_and_reuses_the_image(cache, monkeypatch):
     store = cache / "images"
     store.mkdir(parents=True)
     monkeypatch.setattr(guest_image, "_build", lambda *_: pytest.fail("built twice"))
-    said: list[str] = []
+    messages: list[str] = []
     with (store / "lock").open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
         got: list = []
-        second = threading.Thread(target=lambda: got.append(guest_image.ensure_image(said.append)))
+        second = threading.Thread(target=lambda: got.append(guest_image.ensure_image(messages.append)))
         second.start()
-        eventually(lambda: said, "it to wait")
+        eventually(lambda: messages, "it to wait")
         finished(cache, recipe_key())
     second.join(WAIT_TIMEOUT_S)
-    assert "waiting" in said[0]
+    assert "waiting" in messages[0]
     assert got[0].key == recipe_key()
 
 
@@ -225,12 +225,12 @@ def test_a_failed_build_is_explained(tmp_path, log, message):
 
 
 def test_progress_reports_stages_and_keeps_the_first_error():
-    said: list[str] = []
-    watch = rootfs._BuildProgress(said.append)
+    messages: list[str] = []
+    watch = rootfs._BuildProgress(messages.append)
     for line in ("I: extracting archives...", "Unpacking x", "E: broken", "E: setup failed"):
         watch.line(line)
     watch.tick()
-    assert [s.split(" s ", 1)[1] for s in said] == ["extracting archives", "still extracting archives"]
+    assert [s.split(" s ", 1)[1] for s in messages] == ["extracting archives", "still extracting archives"]
     assert watch.first_error == "E: broken"
 
 
@@ -258,21 +258,21 @@ def test_no_kernel_at_all_is_one_clear_message(tmp_path, monkeypatch):
     monkeypatch.setattr(uml_kernel, "HOST_BINARY", tmp_path / "none")
     # otherwise the cached fallback kernel would be used
     monkeypatch.setattr(uml_kernel, "cache_dir", lambda: tmp_path / "cache")
-    said: list[str] = []
+    messages: list[str] = []
     with pytest.raises(UmlKernelError, match="mirror down.*install it"):
-        uml_kernel.fetch_uml_kernel(tmp_path / "out", tmp_path / "out", tmp_path / "log", said.append)
-    assert "unstable: mirror down" in said[0] and "trying another one" in said[0]
+        uml_kernel.fetch_uml_kernel(tmp_path / "out", tmp_path / "out", tmp_path / "log", messages.append)
+    assert "unstable: mirror down" in messages[0] and "trying another one" in messages[0]
 
 
 @pytest.fixture
 def built() -> guest_image.GuestImage:
-    found = find_image()
-    if found is None:
+    cached = find_image()
+    if cached is None:
         pytest.skip("no image of this recipe in the cache")
-    return found
+    return cached
 
 
-def inside(found: guest_image.GuestImage, request: str) -> str:
+def debugfs(found: guest_image.GuestImage, request: str) -> str:
     """Ask debugfs about the image's file system, without mounting it."""
     path = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
     tool = shutil.which("debugfs", path=path)
@@ -282,7 +282,7 @@ def inside(found: guest_image.GuestImage, request: str) -> str:
 
 
 def test_the_image_has_both_kernels_modules(built):
-    listed = inside(built, "ls -p /usr/lib/modules")
+    listed = debugfs(built, "ls -p /usr/lib/modules")
     assert f"/{uml_kernel.kernel_in(built).version}/" in listed
     assert "amd64" in listed
 
@@ -293,17 +293,17 @@ def test_the_image_has_the_cluster_packages(built):
     assert wanted <= names
 
 
-def test_nothing_but_ssh_starts_by_itself(built):
-    wants = inside(built, "ls -p /etc/systemd/system/fenceline.target.wants")
+def test_only_ssh_starts_at_boot(built):
+    wants = debugfs(built, "ls -p /etc/systemd/system/fenceline.target.wants")
     names = [line.split("/")[5] for line in wants.splitlines() if line.count("/") > 5]
     assert [n for n in names if n not in (".", "..")] == ["ssh.service"]
-    assert "multi-user.target.wants" not in inside(built, "ls -p /etc/systemd/system")
+    assert "multi-user.target.wants" not in debugfs(built, "ls -p /etc/systemd/system")
 
 
-def test_the_image_has_room_and_no_keys(built):
-    free = next(line for line in inside(built, "stats -h").splitlines() if line.startswith("Free blocks"))
+def test_the_image_has_free_space_and_no_keys(built):
+    free = next(line for line in debugfs(built, "stats -h").splitlines() if line.startswith("Free blocks"))
     assert int(free.split(":")[1]) * 4096 > 2**30
-    assert "ssh_host" not in inside(built, "ls -p /etc/ssh")
+    assert "ssh_host" not in debugfs(built, "ls -p /etc/ssh")
 
 
 def test_the_kernel_runs(built):
@@ -322,11 +322,11 @@ def test_recipe_programs_are_valid():
 
 
 def test_guest_additions_change_the_key_and_empty_ones_do_not(tmp_path):
-    one, two = Guest(packages=("apache2", "redis")), Guest(packages=("redis", "apache2"))
-    assert recipe_key(Guest()) == recipe_key() and recipe_key(one) == recipe_key(two)
+    first, second = Guest(packages=("apache2", "redis")), Guest(packages=("redis", "apache2"))
+    assert recipe_key(Guest()) == recipe_key() and recipe_key(first) == recipe_key(second)
     deb = tmp_path / "x_1_all.deb"
     deb.write_bytes(b"1")
-    others = [Guest(packages=("apache2",)), one, Guest(release="trixie"), Guest(debs=(str(deb),)),
+    others = [Guest(packages=("apache2",)), first, Guest(release="trixie"), Guest(debs=(str(deb),)),
               Guest(sources=("deb file:/x y main",)), Guest(files={"/etc/x": "y"}), Guest(run=("true",))]
     keys = {recipe_key(guest) for guest in others}
     assert len(keys | {recipe_key()}) == len(others) + 1

@@ -39,9 +39,9 @@ Signed-By:
 
 
 def test_apt_sources_in_both_forms():
-    (one,) = parse_sources(ONE_LINE)
-    assert (one.uri, one.suites, one.components) == ("http://m.test/debian", ("bookworm",), ("main", "contrib"))
-    assert one.signed_by == "/k.gpg"
+    (source,) = parse_sources(ONE_LINE)
+    assert (source.uri, source.suites, source.components) == ("http://m.test/debian", ("bookworm",), ("main", "contrib"))
+    assert source.signed_by == "/k.gpg"
     both = parse_sources(DEB822)
     assert [s.uri for s in both] == ["http://m.test/security", "http://m.test/debian", "http://one.test/debian",
                                      "http://two.test/debian"]
@@ -59,7 +59,7 @@ def test_a_missing_debian_source_is_reported(sources):
 
 @pytest.mark.parametrize("host", ["bookworm", "trixie"])
 @pytest.mark.parametrize("guest", ["bookworm", "trixie"])
-def test_a_guests_release_is_not_the_hosts(monkeypatch, tmp_path, host, guest):
+def test_the_guest_release_is_independent_of_the_host(monkeypatch, tmp_path, host, guest):
     monkeypatch.setattr(apt, "KEYRING", tmp_path / "none")
     sources = [*parse_sources(DEB822.replace("bookworm", host)), AptSource("http://own.test/x", (host,), ("extra",))]
     assert release_sources(guest, sources) == [
@@ -76,7 +76,7 @@ def test_a_host_without_updates_has_none_for_its_guests(monkeypatch, tmp_path):
         f"deb [signed-by={keyring}] http://m.test/debian trixie main"]
 
 
-def test_the_mirror_may_be_named(monkeypatch):
+def test_the_mirror_can_be_overridden(monkeypatch):
     monkeypatch.setattr(apt, "host_source_files", list)
     monkeypatch.setenv(apt.MIRROR_VARIABLE, "http://named.test/debian")
     assert debian_source(read_host_sources()).uri == "http://named.test/debian"

@@ -38,21 +38,21 @@ def kept(wanted=()):
 def test_wanted_images_stay_and_the_rest_is_pruned(store):
     store("new")
     store("old", guest={"release": "trixie"})
-    found = list_images(["new"])
-    assert {(one.key, one.release, one.keep_reason) for one in found} == {("new", "bookworm", "wanted here"),
+    entries = list_images(["new"])
+    assert {(entry.key, entry.release, entry.keep_reason) for entry in entries} == {("new", "bookworm", "wanted here"),
                                                                    ("old", "trixie", "")}
-    assert all(one.size >= 4096 for one in found)
-    assert [one.key for one in prune(found)] == ["old"]
-    assert kept() == {"new": ""} and not list(found[0].folder.parent.glob("old*"))
+    assert all(entry.size >= 4096 for entry in entries)
+    assert [entry.key for entry in prune(entries)] == ["old"]
+    assert kept() == {"new": ""} and not list(entries[0].folder.parent.glob("old*"))
 
 
 def test_an_image_that_a_cluster_uses_is_never_removed(store):
     image = store("old")
-    found = list_images([])
+    entries = list_images([])
     with using_image(image):
         assert kept() == {"old": "in use"}
-        assert prune(found) == [] and image.rootfs.exists()  # listed before it came into use
-    assert kept() == {"old": ""} and [one.key for one in prune(found)] == ["old"]
+        assert prune(entries) == [] and image.rootfs.exists()  # listed before it came into use
+    assert kept() == {"old": ""} and [entry.key for entry in prune(entries)] == ["old"]
 
 
 def test_an_image_that_an_orphaned_machine_has_open_is_in_use(store):
@@ -95,6 +95,6 @@ def test_the_command_reports_sizes_and_removals(store, capsys, dry_run):
     store(recipe_key(Guest(packages=("snmp",))))
     image = store("0123456789abcdef")
     assert image_prune(type("Args", (), {"dry_run": dry_run})) == 0
-    told = capsys.readouterr().out
-    assert told.count("wanted here") == 2 and ("would be removed" in told) is dry_run and ("  removed" in told) is not dry_run
-    assert ("would free: " in told) is dry_run and image.rootfs.exists() is dry_run
+    output = capsys.readouterr().out
+    assert output.count("wanted here") == 2 and ("would be removed" in output) is dry_run and ("  removed" in output) is not dry_run
+    assert ("would free: " in output) is dry_run and image.rootfs.exists() is dry_run

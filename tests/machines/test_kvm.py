@@ -15,19 +15,19 @@ HANGS = ["sh", "-c", "echo 'Probing EDD... ok'; exec sleep 600"]
 DIES = ["sh", "-c", "echo 'failed to initialize kvm: Permission denied'; exit 1"]
 
 
-def test_a_kernel_that_prints_proves_kvm_at_once():
+def test_kvm_works_as_soon_as_the_kernel_prints():
     begun = time.monotonic()
     assert kvm.probe(SAYS, 600.0, Sandbox())[0]
     assert time.monotonic() - begun < 300
 
 
-def test_a_kernel_that_hangs_disproves_it():
+def test_kvm_is_unusable_if_the_kernel_hangs():
     usable, reason = kvm.probe(HANGS, 1.0, Sandbox())
     assert not usable
     assert "Probing EDD... ok" in reason and "hangs" in reason and "1 s" in reason
 
 
-def test_a_qemu_that_ends_disproves_it_without_waiting():
+def test_kvm_is_unusable_as_soon_as_qemu_exits():
     begun = time.monotonic()
     usable, reason = kvm.probe(DIES, 600.0, Sandbox())
     assert not usable
@@ -75,7 +75,7 @@ def test_a_damaged_cache_file_probes_again(host):
     assert json.loads(answer.read_text())["usable"] is False
 
 
-def test_no_device(host, monkeypatch):
+def test_kvm_is_unusable_without_its_device(host, monkeypatch):
     monkeypatch.setattr(kvm, "DEVICE", Path("/nonexistent"))
     assert kvm.kvm_usable(host.image)[0] is False
     assert not host.asked

@@ -57,11 +57,11 @@ def test_a_user_supplied_disk_boots_itself_and_gets_the_seed_unit():
     domain = parsed(kernel=None)
     assert domain.find("os/kernel") is None and domain.find("os/boot").get("dev") == "hd"
     assert domain.find("os/smbios").get("mode") == "sysinfo"
-    told = dict(entry.text.removeprefix("io.systemd.credential.binary:").split("=", 1)
+    credentials = dict(entry.text.removeprefix("io.systemd.credential.binary:").split("=", 1)
                 for entry in domain.iterfind("sysinfo/oemStrings/entry"))
-    unit = base64.b64decode(told["systemd.extra-unit.fenceline-seed.service"]).decode()
+    unit = base64.b64decode(credentials["systemd.extra-unit.fenceline-seed.service"]).decode()
     assert "-f /dev/vdb" in unit and "Before=sysinit.target" in unit
-    assert b"Wants=fenceline-seed.service" in base64.b64decode(told["systemd.unit-dropin.sysinit.target"])
+    assert b"Wants=fenceline-seed.service" in base64.b64decode(credentials["systemd.unit-dropin.sysinit.target"])
 
 
 def test_disks_in_order_with_a_readonly_seed():
@@ -95,17 +95,17 @@ def test_a_panicked_guest_is_kept_and_has_a_panic_device():
 
 
 @pytest.mark.parametrize("unplugged", [frozenset(), frozenset({"service"}), frozenset({"service", "heartbeat"})])
-def test_a_cable_that_is_out_is_out_from_the_start(unplugged):
+def test_an_unplugged_cable_is_down_from_the_start(unplugged):
     xml = domain_xml(SPEC, replace(SETTINGS, unplugged=unplugged))
     for nic in SPEC.nics:
         assert is_plugged(xml, nic.mac) is (nic.network not in unplugged)
 
 
-def test_no_such_card():
+def test_an_unknown_card_is_an_error():
     assert is_plugged(domain_xml(SPEC, SETTINGS), "52:54:00:00:00:00") is None
 
 
-def test_a_card_alone_is_the_card_of_the_domain_with_another_link():
+def test_the_xml_of_a_single_card_differs_only_in_its_link_state():
     alone = ET.fromstring(interface_xml(HEARTBEAT, plugged=False))
     assert alone.find("link").get("state") == "down"
     alone.find("link").set("state", "up")

@@ -111,7 +111,7 @@ def test_pause_and_resume(world, machine):
 
 
 @pytest.mark.parametrize("action", ["pause", "resume", "panic"])
-def test_nothing_can_be_done_to_a_machine_that_is_off(machine, action):
+def test_operations_on_a_machine_that_is_off_fail(machine, action):
     with pytest.raises(MachineError, match="is off"):
         getattr(machine, action)()
 
@@ -168,7 +168,7 @@ def test_a_reset_of_a_machine_that_is_already_off_is_ignored(world, machine):
     assert kinds(world) == ["power.on", "power.off"] and machine.power() is Power.OFF
 
 
-def test_a_qemu_that_ended_is_reaped_at_once_whatever_the_hosts_init_does(machine):
+def test_an_exited_qemu_is_reaped_without_the_hosts_init(machine):
     """libvirt keeps the domain name until then. Regression: a fenced node did not start for two minutes."""
     machine.start()
     child = os.posix_spawn("/bin/true", ["true"], {})
@@ -203,7 +203,7 @@ def test_agent_stream_is_new_at_every_start_and_ends_with_the_machine(machine):
     second.close()
 
 
-def test_a_cable_stays_out_over_a_reset(world, machine):
+def test_a_cable_stays_unplugged_across_a_reset(world, machine):
     machine.start()
     cable = machine.link("service")
     assert cable.is_up()
@@ -217,7 +217,7 @@ def test_a_cable_stays_out_over_a_reset(world, machine):
     assert [event[3] for event in world.events if event[1].startswith("link")] == [{"network": "service"}] * 2
 
 
-def test_no_such_cable(machine):
+def test_an_unknown_cable_is_an_error(machine):
     with pytest.raises(MachineError, match="not plugged into storage"):
         machine.link("storage")
 
@@ -231,7 +231,7 @@ def test_close_leaves_nothing(world, machine):
     assert not open_entries(world.journal.path)
 
 
-def test_an_unreachable_libvirt_is_the_hosts_fault(world):
+def test_an_unreachable_libvirt_is_a_host_error(world):
     with pytest.raises(HostError, match="can't connect"):
         LibvirtDriver(world.context, "qemu+unix:///system?socket=/nonexistent")
 
@@ -251,7 +251,7 @@ def test_a_path_too_long_for_a_socket_is_refused_before_anything_is_made(world, 
     assert not open_entries(world.journal.path)
 
 
-def test_undefine_domain_ignores_one_that_has_gone():
+def test_undefine_domain_ignores_a_missing_domain():
     undefine_domain(FAKE, "rs-01", "6c9b4d0e-6ac5-5ac4-b9fc-000000000001")
 
 
@@ -273,6 +273,6 @@ def test_qemus_own_base_image_is_copied_once(tmp_path):
     assert sorted(path.name for path in tmp_path.iterdir()) == ["rootfs.ext4", "rootfs.qemu.ext4"]
 
 
-def test_a_tool_that_fails_is_the_hosts_fault(tmp_path):
+def test_a_failing_tool_is_a_host_error(tmp_path):
     with pytest.raises(HostError, match="can't copy"):
         libvirt_run.copy_file(tmp_path / "nothing", Path(tmp_path / "target"))

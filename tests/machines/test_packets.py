@@ -49,13 +49,13 @@ TWO = Packets("tcp", ((80, 80), (7788, 7799)))
     (Packets("ping", to=VIP), f"ip daddr {VIP} icmp type echo-request", [packet(1, b"\x08" + bytes(7), VIP)],
      [packet(1, b"\x08" + bytes(7)), packet(1, b"\0" + bytes(7), VIP), packet(17, bytes(8), VIP)]),
 ])
-def test_kinds_of_packets(packets, nft, those, others):
+def test_filters_match_packets_by_kind(packets, nft, those, others):
     assert packets.nft == nft
     assert all(packets.matches(frame, len(frame) - 14) for frame in those)
     assert not any(packets.matches(frame, len(frame) - 14) for frame in others)
 
 
-def test_a_length():
+def test_filters_match_packets_by_length():
     big = Packets(above=1000)
     assert big.nft == "meta length > 1000"
     assert big.matches(bytes(60), 1001) and not big.matches(bytes(60), 1000)

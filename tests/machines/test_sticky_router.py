@@ -113,7 +113,7 @@ def test_nothing_is_left(tmp_path):
         assert "uplink0" in fabric.run(["ip", "-o", "link"])
         router.close()
         router.close()
-        # the kernel tidies up in the background
+        # the kernel cleans up in the background
         eventually(lambda: "uplink0" not in fabric.run(["ip", "-o", "link"]))
     assert "uplink0" not in os.listdir("/sys/class/net")
     assert not (Path("/var/run/netns") / fabric.namespace).exists()

@@ -67,12 +67,12 @@ def world(tmp_path, monkeypatch):
     def listen(*event):
         events.append(event)
         if event[1] == "power.paused":
-            made.stopped()
+            environment.stopped()
     context = DriverContext(image, Fabric(), journal, listen, tmp_path)
     driver = UmlDriver(context)
-    made = SimpleNamespace(driver=driver, events=events, journal=journal, context=context, image=image, kernel=kernel,
+    environment = SimpleNamespace(driver=driver, events=events, journal=journal, context=context, image=image, kernel=kernel,
                            stopped=lambda: None)
-    yield made
+    yield environment
     driver.close()
     journal.close(remove=True)
 
@@ -94,19 +94,19 @@ def running_entry(world):
 
 
 def test_the_kernels_command_line(machine, world, tmp_path):
-    words = machine.command(7)
-    assert words[0] == str(world.kernel)
+    arguments = machine.command(7)
+    assert arguments[0] == str(world.kernel)
     assert {"mem=256M", "seccomp=on", f"ubd0={tmp_path}/rs-01/root.cow,{tmp_path}/rootfs.ext4",
             f"ubd1r={tmp_path}/rs-01.seed", f"ubd2={tmp_path}/lun.raw", "root=/dev/ubda", "con0=fd:0,fd:1",
-            "ssl0=null,fd:7", "umid=rs-01", f"uml_dir={tmp_path}/rs-01", "net.ifnames=0"} <= set(words)
-    cards = [word for word in words if word.startswith("vec")]
+            "ssl0=null,fd:7", "umid=rs-01", f"uml_dir={tmp_path}/rs-01", "net.ifnames=0"} <= set(arguments)
+    cards = [word for word in arguments if word.startswith("vec")]
     assert [card.partition(",depth")[0] for card in cards] == [
         "vec0:transport=tap,ifname=t0n0,mac=52:54:00:fe:00:0b", "vec1:transport=tap,ifname=t0n1,mac=52:54:00:fe:01:0b"]
 
 
 def test_the_compiled_kernel_is_booted_if_selected_and_recorded_in_the_run(machine, world, monkeypatch):
-    own = SimpleNamespace(binary=Path("/cache/linux"), source="7.2.13-1", recipe="abc")
-    monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel", lambda: own)
+    compiled = SimpleNamespace(binary=Path("/cache/linux"), source="7.2.13-1", recipe="abc")
+    monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel", lambda: compiled)
     world.image.packages.write_text("")
     assert machine.command(7)[0] == str(world.kernel), "that it is there is not enough"
     monkeypatch.setenv("FENCELINE_UML_KERNEL", "own")
@@ -118,7 +118,7 @@ def test_the_compiled_kernel_is_booted_if_selected_and_recorded_in_the_run(machi
 
 
 @pytest.mark.parametrize(("choice", "words"), [("own", "fenceline kernel build"), ("mine", "expected debian or own")])
-def test_a_selected_kernel_that_is_missing(machine, monkeypatch, choice, words):
+def test_a_missing_selected_kernel_is_an_error(machine, monkeypatch, choice, words):
     monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel", lambda: None)
     monkeypatch.setenv("FENCELINE_UML_KERNEL", choice)
     with pytest.raises(HostError, match=f"FENCELINE_UML_KERNEL={choice}: .*{words}"):
@@ -150,7 +150,7 @@ def test_start_and_power_cut(machine, world):
     assert machine.power_off() == stamp and len(world.events) == 2  # a second power_off does nothing
 
 
-def test_the_kernel_gets_our_console_and_nothing_of_our_environment(machine, monkeypatch, world):
+def test_the_kernel_gets_the_console_but_not_the_environment(machine, monkeypatch, world):
     monkeypatch.setenv("SECRET", "x")
     world.kernel.write_text("#!/bin/sh\nenv; echo done; exec sleep 1000\n")
     machine.start()
@@ -158,7 +158,7 @@ def test_the_kernel_gets_our_console_and_nothing_of_our_environment(machine, mon
     assert "SECRET" not in machine.spec.console.read_text()
 
 
-def test_the_agents_line(machine):
+def test_the_agent_stream_is_readable(machine):
     machine.start()
     first = machine.agent_stream()
     assert read_chunk(first) == b"tick\n"
@@ -198,7 +198,7 @@ def test_a_machine_is_pinned_to_one_cpu_unless_it_is_a_storage_host(machine, is_
     assert len(os.sched_getaffinity(*machine.processes())) == (len(os.sched_getaffinity(0)) if is_storage_host else 1)
 
 
-def test_start_twice(machine):
+def test_start_twice_is_an_error(machine):
     machine.start()
     with pytest.raises(MachineError, match="rs-01 is running already"):
         machine.start()
@@ -246,7 +246,7 @@ def test_the_power_of_a_paused_machine_can_be_cut(machine, world):
 
 
 @pytest.mark.parametrize("action", ["pause", "resume", "panic"])
-def test_what_can_not_be_done_to_a_machine_that_is_off(machine, world, action):
+def test_operations_on_a_machine_that_is_off_fail(machine, world, action):
     with pytest.raises(MachineError, match="rs-01 is off"):
         getattr(machine, action)()
     assert machine.power() is Power.OFF and world.events == []
@@ -273,7 +273,7 @@ def test_a_kernel_that_was_shut_down_from_inside_has_not_crashed(machine, world,
     machine.start()
 
 
-#: Resets itself once: the second time it stays.
+#: Resets itself once, and keeps running on its second boot.
 RESETS = """#!/bin/bash
 [ -e {mark} ] && exec sleep 1000
 touch {mark}
@@ -295,7 +295,7 @@ def test_a_kernel_that_resets_itself_is_seen_and_starts_again(machine, world, tm
     assert machine.power() is Power.ON and running_entry(world).undo["pid"]
 
 
-def test_a_kernel_that_panics_in_its_watchdog_s_reset_starts_again(machine, world, tmp_path):
+def test_a_kernel_that_panics_during_a_watchdog_reset_starts_again(machine, world, tmp_path):
     world.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words="softdog: Initiating system reboot",
                                           folder=tmp_path / "nowhere"))
     machine.start()
@@ -314,7 +314,7 @@ def test_the_kernels_argv0_is_the_reset_script(machine, world):
     assert Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")[0].decode() == f"{world.context.folder}/reset"
 
 
-def test_a_kernel_that_is_not_there(machine, world):
+def test_a_missing_kernel_is_an_error(machine, world):
     world.kernel.unlink()
     with pytest.raises(HostError, match="can't start .*linux.uml"):
         machine.start()
@@ -323,7 +323,7 @@ def test_a_kernel_that_is_not_there(machine, world):
 
 @pytest.fixture
 def mconsole(tmp_path, monkeypatch):
-    """Puts a script in uml_mconsole's place."""
+    """Replace uml_mconsole with a script."""
     folder = tmp_path / "bin"
     folder.mkdir()
 
@@ -349,7 +349,7 @@ def test_panic(machine, world, mconsole):
     assert not watcher.is_alive() and [kind for kind, _ in reported(world)].count("power.off") == 1
 
 
-def test_a_panic_that_does_not_come(machine, world, mconsole, monkeypatch):
+def test_a_panic_request_without_effect(machine, world, mconsole, monkeypatch):
     machine.start()
     mconsole("echo 'no such console' >&2; exit 1")
     monkeypatch.setattr(process, "wait_exit", lambda pid, within: False)
@@ -359,7 +359,7 @@ def test_a_panic_that_does_not_come(machine, world, mconsole, monkeypatch):
     assert machine.power() is Power.ON
 
 
-def test_without_uml_mconsole_the_host_is_to_blame(machine, monkeypatch, tmp_path):
+def test_missing_uml_mconsole_is_a_host_error(machine, monkeypatch, tmp_path):
     machine.start()
     monkeypatch.setattr("fenceline.machines.uml.driver.search_path", lambda: str(tmp_path))
     with pytest.raises(HostError, match="uml_mconsole is not installed"):
@@ -388,7 +388,7 @@ def test_close_may_be_repeated_and_leaves_nothing(machine, world):
     assert machine.agent_stream() is None
 
 
-def test_the_end_of_a_console(tmp_path):
+def test_console_tail(tmp_path):
     path = tmp_path / "x.log"
     assert last_lines(path, "console") == f"(no console at {path})"
     path.write_bytes(b"".join(b"line %d\r\n" % number for number in range(10_000)) + b"\xff\n")

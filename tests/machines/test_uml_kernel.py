@@ -20,7 +20,7 @@ PANICS = 'echo "Linux version 9.9"; exit 1'
 PTRACE = 'case "$*" in *seccomp=on*) exit 1;; esac; echo "Linux version 9.9"; echo "VFS: no root"'
 
 
-def made(folder: Path, does: str = BOOTS, modules: tuple[str, ...] = MODULES, version: str = "9.9.1",
+def make_kernel(folder: Path, does: str = BOOTS, modules: tuple[str, ...] = MODULES, version: str = "9.9.1",
          config: str = "CONFIG_UML_NET_VECTOR=y") -> Path:
     (folder / "modules").mkdir(parents=True, exist_ok=True)
     (folder / "modules/modules.dep").write_text("".join(f"kernel/x/{name}.ko: \n" for name in modules))
@@ -32,7 +32,7 @@ def made(folder: Path, does: str = BOOTS, modules: tuple[str, ...] = MODULES, ve
 
 @pytest.mark.parametrize(("does", "seccomp"), [(BOOTS, True), (PTRACE, False)])
 def test_a_kernel_that_boots_is_accepted(tmp_path, does, seccomp):
-    assert verify_kernel(made(tmp_path, does), tmp_path / "modules", tmp_path / "log") is seccomp
+    assert verify_kernel(make_kernel(tmp_path, does), tmp_path / "modules", tmp_path / "log") is seccomp
     assert "Linux version 9.9" in (tmp_path / "log").read_text()
 
 
@@ -41,7 +41,7 @@ def test_a_kernel_that_boots_is_accepted(tmp_path, does, seccomp):
     ({"config": ""}, "no vector network cards")])
 def test_a_rejected_kernel_is_reported(tmp_path, changes, words):
     with pytest.raises(UmlKernelError, match=words):
-        verify_kernel(made(tmp_path, **changes), tmp_path / "modules", tmp_path / "log")
+        verify_kernel(make_kernel(tmp_path, **changes), tmp_path / "modules", tmp_path / "log")
 
 
 @pytest.mark.parametrize(("told", "words"), [
@@ -64,27 +64,27 @@ def world(tmp_path, monkeypatch):
     monkeypatch.setenv("FENCELINE_CACHE", str(tmp_path / "cache"))
     monkeypatch.setattr(kernel, "HOST_BINARY", tmp_path / "none")
     monkeypatch.setattr(kernel, "_set_library_path", lambda *_: None)
-    said: list[str] = []
+    messages: list[str] = []
 
     def fetch(newest: str, version: str):
         def take(out: Path, log: Path) -> str:
-            made(out, newest, version=version)
+            make_kernel(out, newest, version=version)
             (out / "lib").mkdir()
             return f"{version}um1"
         monkeypatch.setattr(kernel, "_from_unstable", take)
         out = tmp_path / f"out-{version}"
-        return fetch_uml_kernel(out, out, tmp_path / "log", said.append), out
-    fetch.said = said
+        return fetch_uml_kernel(out, out, tmp_path / "log", messages.append), out
+    fetch.said = messages
     return fetch
 
 
-def test_the_newest_is_taken_and_recorded(world):
+def test_the_newest_kernel_is_selected_and_recorded(world):
     got, out = world(BOOTS, "9.9.1")
     assert (got.version, got.package, got.source, got.seccomp) == ("9.9.1", "9.9.1um1", "unstable", True)
     assert json.loads((out / "uml-kernel.json").read_text())["package"] == "9.9.1um1" and not world.said
 
 
-def test_a_newer_one_that_does_not_boot_is_passed_over_for_the_last_that_did(world):
+def test_the_last_working_kernel_is_used_if_the_newest_does_not_boot(world):
     world(BOOTS, "9.9.1")
     world(BOOTS, "9.9.2")
     got, _ = world(PANICS, "9.9.3")

@@ -67,7 +67,7 @@ def test_a_kernel_of_another_recipe_is_not_found(cache):
     assert kernel_build.ensure_kernel(print).source == "7.2.13-1"
 
 
-def test_a_broken_record_is_no_kernel(cache):
+def test_a_kernel_with_a_corrupt_record_is_not_found(cache):
     (put(cache) / "kernel.json").write_text("{")
     assert kernel_build.find_kernel() is None
 
@@ -79,23 +79,23 @@ def test_a_missing_compiler_is_named(monkeypatch, cache):
     assert not list(cache.glob("building-*"))
 
 
-def test_the_first_use_compiles_it_and_only_for_machines_that_need_it(monkeypatch):
-    said = []
+def test_the_kernel_is_compiled_on_first_use_and_only_if_needed(monkeypatch):
+    messages = []
     monkeypatch.setattr(kernel_build, "ensure_kernel", lambda progress: progress("compiling"))
     for driver in ("uml", "libvirt", "virtual"):
-        ensure_driver_kernel(driver, None, said.append)
-    assert said == ["compiling"]
+        ensure_driver_kernel(driver, None, messages.append)
+    assert messages == ["compiling"]
 
 
 def test_the_build_reports_its_progress(monkeypatch, tmp_path):
     monkeypatch.setattr(debs, "PROGRESS_INTERVAL_S", 0.01)
-    log, told = tmp_path / "log", tmp_path / "told"
+    log, output_file = tmp_path / "log", tmp_path / "told"
 
     def meanwhile():
         if kernel_build.compiled_files(log) == 2:
-            told.touch()
+            output_file.touch()
     debs.run_logged(["timeout", "60", "sh", "-c", "echo '  CC      a.o'; echo '  AR      a.a'; echo '  CC      b.o'; "
-                     f"until [ -e {told} ]; do sleep 0.01; done"], log, "compiling", on_tick=meanwhile)
+                     f"until [ -e {output_file} ]; do sleep 0.01; done"], log, "compiling", on_tick=meanwhile)
 
 
 def test_too_little_space_is_reported(monkeypatch):
@@ -113,7 +113,7 @@ def test_sources_that_debian_lacks_are_named(monkeypatch, tmp_path):
         kernel_build.fetch_source(tmp_path, tmp_path / "log", print)
 
 
-def test_an_archive_out_of_reach_leaves_nothing_behind(monkeypatch, cache):
+def test_an_unreachable_archive_leaves_nothing_behind(monkeypatch, cache):
     def away(work, log):
         raise ToolError("reading the list failed; see the log")
 
@@ -152,7 +152,7 @@ def test_the_series_of_a_version(version, series):
     assert kernel_build._series(version) == series
 
 
-def test_no_version_no_series():
+def test_an_invalid_version_has_no_series():
     with pytest.raises(KernelBuildError, match="fenceline image build"):
         kernel_build._series("")
 
@@ -163,11 +163,11 @@ def test_path_without_a_kernel_says_how_to_build_one():
 
 
 def test_the_command_prints_the_key():
-    told = subprocess.run([sys.executable, "-m", "fenceline.cli", "kernel", "key"], capture_output=True, text=True)
-    assert told.stdout.strip() == kernel_build.recipe_key(), told.stderr
+    result = subprocess.run([sys.executable, "-m", "fenceline.cli", "kernel", "key"], capture_output=True, text=True)
+    assert result.stdout.strip() == kernel_build.recipe_key(), result.stderr
 
 
-def test_what_a_topology_needs_of_the_kernel_is_known_before_it_boots(cache):
+def test_kernel_requirements_of_a_topology_are_known_before_boot(cache):
     from fenceline.machines.virtual.kind import missing_kernel_feature
     from fenceline.model.load import load_topology
     put(cache).joinpath("config").write_text("CONFIG_NFS_V4=y\n# CONFIG_NFS_V4_2 is not set\n")

@@ -88,7 +88,7 @@ class Report:
 
 @pytest.fixture
 def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Report]:
-    """Runs a feature; ``allure=False`` leaves --alluredir out."""
+    """Return a function that runs a feature. ``allure=False`` omits --alluredir."""
 
     def go(feature: str, *options: str, allure: bool = True, conftest: str = "") -> Report:
         (tmp_path / "conftest.py").write_text(CONFTEST + conftest)
@@ -102,6 +102,6 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Report
         done = subprocess.run([sys.executable, "-m", "pytest", *arguments], cwd=tmp_path, capture_output=True,
                               text=True, timeout=600, check=False)
         parsed = [json.loads(path.read_text()) for path in sorted(results.glob("*-result.json"))]
-        return Report(done.returncode, done.stdout + done.stderr, results, {one["name"]: one for one in parsed})
+        return Report(done.returncode, done.stdout + done.stderr, results, {result["name"]: result for result in parsed})
 
     return go

@@ -55,7 +55,7 @@ def test_a_passing_scenario_shows_its_steps_labels_and_parameters(run):
     assert parameters(result) == {"driver": "'uml'", "topology": "'web-iscsi'", "seed": "7"}
 
 
-def test_the_history_goes_on_when_the_seed_changes_but_not_when_the_driver_does(run):
+def test_the_history_id_depends_on_the_driver_but_not_on_the_seed(run):
     first = run(PASSING).one()["historyId"]
     ids = []
     for option in ("--fenceline-seed=8", "--fenceline-driver=libvirt"):
@@ -154,7 +154,7 @@ def test_every_row_of_an_outline_has_a_name_and_its_values(run):
     result = report.results["Fenced in time (10)"]
     assert parameters(result) == {"seconds": "'10'", "driver": "'uml'", "seed": "7"}
     assert steps(result) == [("Then it is fenced within 10 seconds", "passed")]
-    assert len({one["historyId"] for one in report.results.values()}) == 2
+    assert len({result["historyId"] for result in report.results.values()}) == 2
 
 
 def test_a_rule_becomes_a_level_of_its_own_and_a_table_is_attached(run):
@@ -174,7 +174,7 @@ def test_a_rule_becomes_a_level_of_its_own_and_a_table_is_attached(run):
     assert "| heartbeat |" in (report.folder / attachment["source"]).read_text()
 
 
-def test_labels_select(run):
+def test_labels_select_scenarios(run):
     assert not run(PASSING, "--allure-features=Other").results
     assert run(PASSING, "--allure-features=Heartbeat loss").results
 
@@ -209,7 +209,7 @@ def test_without_alluredir_everything_runs_as_before(run, tmp_path, monkeypatch)
     assert "not complete" not in report.output
 
 
-def test_it_also_runs_where_allure_pytest_is_switched_off(run):
+def test_scenarios_run_with_allure_pytest_disabled(run):
     report = run(PASSING, "-p", "no:allure_pytest", "--strict-markers", "-o", "markers=smoke\nfencing", allure=False)
     assert "1 passed" in report.output, report.output
 

@@ -28,7 +28,7 @@ echo "node $*" >> "$CALLS"
 
 @pytest.fixture
 def tools(tmp_path, monkeypatch):
-    """Node and npm; the calls that they got."""
+    """Install stubs for node and npm that record their calls."""
     folder = tmp_path / "bin"
     folder.mkdir()
     for name, text in (("npm", NPM), ("node", NODE)):
@@ -61,7 +61,7 @@ def test_the_pinned_version_is_installed_once_and_run(tools, tmp_path):
 
 
 @pytest.mark.parametrize(("gone", "words"), [("node", "Node is not installed"), ("npm", "npm is not installed")])
-def test_without_node_or_npm(tools, tmp_path, gone, words):
+def test_missing_node_or_npm_is_reported(tools, tmp_path, gone, words):
     (tools / gone).unlink()
     with pytest.raises(NoAllure, match=words):
         allure_html(tmp_path / "allure-results", tmp_path / "allure.html")
@@ -75,7 +75,7 @@ def test_a_failure_of_allure_is_reported_in_one_line(tools, tmp_path, monkeypatc
     assert "\n" not in caught.value.message and not (tmp_path / "allure.html").exists()
 
 
-def test_an_allure_that_hangs(tools, tmp_path, monkeypatch):
+def test_a_hanging_allure_times_out(tools, tmp_path, monkeypatch):
     (tools / "sleep").symlink_to("/bin/sleep")
     (tools / "node").write_text("#!/bin/sh\nexec sleep 60\n")
     monkeypatch.setattr(module, "GENERATE_TIMEOUT_S", 0.3)
@@ -89,12 +89,12 @@ def test_links_to_run_folders_can_be_moved_with_the_page(tools, tmp_path, monkey
     run.mkdir(parents=True)
     (results / "1-result.json").write_text(json.dumps({"links": [
         {"url": run.as_uri(), "name": "run"}, {"url": "https://example.org/x", "name": "issue"}]}))
-    (results / "2-attachment.txt").write_text("ATTACHED")  # copied: Allure reads no symbolic links
+    (results / "2-attachment.txt").write_text("ATTACHED")  # copied, because Allure does not follow symbolic links
     (results / "3-result.json").write_text("broken")
     allure_html(results, tmp_path / "reports" / "allure.html")
-    told = (tmp_path / "look").read_text()
-    assert '"url": "runs/a%20run"' in told and '"url": "https://example.org/x"' in told
-    assert "ATTACHED" in told and "broken" in told
+    recorded = (tmp_path / "look").read_text()
+    assert '"url": "runs/a%20run"' in recorded and '"url": "https://example.org/x"' in recorded
+    assert "ATTACHED" in recorded and "broken" in recorded
     assert run.as_uri() in (results / "1-result.json").read_text()  # the results stay as they were
 
 
@@ -106,7 +106,7 @@ mkdir -p report && echo '<p><script async src="https://www.googletagmanager.com/
     assert allure_html(tmp_path / "allure-results", tmp_path / "allure.html").read_text() == "<p><p>\n"
 
 
-def test_where_the_results_are(tools, tmp_path, monkeypatch):
+def test_the_results_folder_is_located(tools, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert results_folder(None, tmp_path / "reports") == tmp_path / "allure-results"
     (tmp_path / "allure-results" / "1-result.json").unlink()

@@ -31,8 +31,8 @@ def run_folder(tmp_path: Path) -> Path:
 
 
 def attached(report: Report) -> dict[str, bytes]:
-    found = report.one()["steps"][0]["attachments"]
-    return {one["name"]: (report.folder / one["source"]).read_bytes() for one in found}
+    entries = report.one()["steps"][0]["attachments"]
+    return {attachment["name"]: (report.folder / attachment["source"]).read_bytes() for attachment in entries}
 
 
 JUDGED = """
@@ -49,15 +49,15 @@ def test_a_run_is_attached_with_picture_tables_and_data(run, run_folder, monkeyp
     assert b"single mount" in files["verdict and checks"] and "failover phases" in files
     note, *events = files["events"].decode().splitlines()
     assert f"of {len(sample.heartbeat_cut())}: " in note and str(run_folder / "events.jsonl") in note
-    told = [json.loads(line) for line in events]
-    assert [event for event in told if event["kind"] == "fault.injected"] and len(told) < len(sample.heartbeat_cut())
-    assert not [event for event in told if event["kind"] == "tick"]
+    parsed = [json.loads(line) for line in events]
+    assert [event for event in parsed if event["kind"] == "fault.injected"] and len(parsed) < len(sample.heartbeat_cut())
+    assert not [event for event in parsed if event["kind"] == "tick"]
     assert "timeline (PNG)" not in files  # it is the same picture, in the run folder
     assert {"verdict.json", "topology.yaml"} <= set(files)
     assert not [name for name in files if "consoles" in name or "logs" in name]
 
 
-def test_consoles_and_logs_are_attached_unless_it_passed(run, run_folder, monkeypatch):
+def test_consoles_and_logs_are_attached_unless_the_run_passed(run, run_folder, monkeypatch):
     monkeypatch.setenv("RUN", str(run_folder))
     files = attached(run(JUDGED.format("FAIL", "AssertionError")))
     assert files["consoles/rs-01.log"] == b"boot\n" and files["logs/rs-01/pacemaker.log"] == b"fence\n"
@@ -78,18 +78,18 @@ def test_a_run_that_cannot_be_drawn_does_not_fail_the_test_and_says_so(run, run_
 def seen(monkeypatch):
     """Return the attachments by name, and the links."""
     import allure
-    found: dict[str, bytes] = {}
-    monkeypatch.setattr(allure, "attach", lambda body, name, kind: found.update(
+    contents: dict[str, bytes] = {}
+    monkeypatch.setattr(allure, "attach", lambda body, name, kind: contents.update(
         {name: body.encode() if isinstance(body, str) else body}))
-    monkeypatch.setattr(allure.dynamic, "link", lambda url, name: found.update({"link": url.encode()}))
-    return found
+    monkeypatch.setattr(allure.dynamic, "link", lambda url, name: contents.update({"link": url.encode()}))
+    return contents
 
 
 def failed() -> Judgement:
     return Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "two nodes"),))
 
 
-def test_of_a_huge_console_only_the_end_is_attached(tmp_path, seen):
+def test_only_the_tail_of_a_huge_console_is_attached(tmp_path, seen):
     console = tmp_path / "rs-01.log"
     console.write_text("".join(f"line {number:05d}\n" for number in range(10000)))
     run = attachments._RunAttachments(tmp_path)
@@ -101,7 +101,7 @@ def test_of_a_huge_console_only_the_end_is_attached(tmp_path, seen):
 
 
 @pytest.mark.parametrize("size", [10, 10**4, 3 * 10**6])
-def test_a_run_takes_up_no_more_than_its_share(run_folder, seen, size):
+def test_attachments_stay_within_the_size_budget(run_folder, seen, size):
     """240 scenarios share one page, so each must stay within its budget however large the run is."""
     for name in ("consoles/rs-01.log", "consoles/rs-02.log", "logs/rs-01/pacemaker.log", "logs/rs-01/corosync.log",
                  "logs/rs-01/journal.txt", "timeline.svg"):

@@ -39,7 +39,7 @@ def make_runs(base, values, **more):
     return history.load(base)
 
 
-def test_a_run_is_remembered_once(tmp_path):
+def test_a_run_is_recorded_once(tmp_path):
     folder = make_run(tmp_path / "runs", 1)
     with history.opened(tmp_path / "h.sqlite") as db:
         assert history.record_run(db, folder)
@@ -53,11 +53,11 @@ def test_a_run_is_remembered_once(tmp_path):
     assert history.load(tmp_path / "h.sqlite") == [run]
 
 
-def test_the_rows_of_an_outline_are_no_runs_of_one_scenario(tmp_path):
+def test_rows_of_an_outline_are_separate_series(tmp_path):
     for number, row in enumerate(["web", "web-2 s", "web-9 s", "web-9 s"], 1):
         make_run(tmp_path, number, origin=f"x.feature::test_hangs[{row}]")
-    found = history.by_series(history.load(tmp_path))
-    assert {series.scenario: len(runs) for series, runs in found.items()} == {
+    grouped = history.by_series(history.load(tmp_path))
+    assert {series.scenario: len(runs) for series, runs in grouped.items()} == {
         "Power-off": 1, "Power-off [web-2 s]": 1, "Power-off [web-9 s]": 2}
 
 
@@ -92,40 +92,40 @@ OLD = [4.0, 4.1, 4.2, 4.3, 4.4, 4.5]
     ([value + 1 for value in OLD], "slower"),
     ([value - 1 for value in OLD], "faster"),
     (OLD[::-1], "same"),
-    ([value + 0.04 for value in OLD], "same"),  # within what chance does
+    ([value + 0.04 for value in OLD], "same"),  # within random variation
     ([5.0, 5.1, 5.2], "too few"),
 ])
-def test_slower_or_not(tmp_path, new, answer):
-    found, = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", new))
-    assert found.answer == answer
-    assert answer in comparison_text([found])
+def test_comparison_detects_a_slowdown(tmp_path, new, answer):
+    comparison, = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", new))
+    assert comparison.answer == answer
+    assert answer in comparison_text([comparison])
 
 
 def test_a_change_within_the_error_bound_is_not_slower(tmp_path):
-    found, = compare(make_runs(tmp_path / "a", OLD, plus_minus=2.0),
+    comparison, = compare(make_runs(tmp_path / "a", OLD, plus_minus=2.0),
                      make_runs(tmp_path / "b", [value + 1 for value in OLD], plus_minus=2.0))
-    assert found.p_slower < 0.05 and found.answer == "same"
+    assert comparison.p_slower < 0.05 and comparison.answer == "same"
 
 
 def test_runs_that_did_not_pass_have_no_failover_time(tmp_path):
-    found, = compare(make_runs(tmp_path / "a", OLD),
+    comparison, = compare(make_runs(tmp_path / "a", OLD),
                      make_runs(tmp_path / "b", [value + 1 for value in OLD], verdict="FAIL"))
-    assert (found.answer, found.failed_after, found.after) == ("too few", 6, None)
+    assert (comparison.answer, comparison.failed_after, comparison.after) == ("too few", 6, None)
 
 
-def test_versions_are_told_apart_and_a_new_one_may_be_compared(tmp_path):
-    found, = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD],
+def test_versions_form_separate_series_that_can_be_compared(tmp_path):
+    comparison, = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD],
                                                                pacemaker="2.1.6"))
-    assert (found.answer, found.changed) == ("slower", ("pacemaker 2.1.5 -> 2.1.6",))
-    assert "pacemaker 2.1.5 -> 2.1.6" in comparison_text([found])
+    assert (comparison.answer, comparison.changed) == ("slower", ("pacemaker 2.1.5 -> 2.1.6",))
+    assert "pacemaker 2.1.5 -> 2.1.6" in comparison_text([comparison])
 
 
 def test_a_package_that_older_runs_did_not_record_does_not_split_the_series(tmp_path):
     make_run(tmp_path, 1, pacemaker="2.1.5")
     make_run(tmp_path, 2, drbd="9.22")
     make_run(tmp_path, 3, drbd="9.23")
-    one, two, three = history.load(tmp_path)
-    assert one.series == two.series != three.series
+    first, second, third = history.load(tmp_path)
+    assert first.series == second.series != third.series
 
 
 def test_a_mixture_of_versions_is_not_compared(tmp_path):
@@ -136,29 +136,29 @@ def test_a_mixture_of_versions_is_not_compared(tmp_path):
         make_run(tmp_path / "a", number, seconds)
     mixed = history.load(tmp_path / "a")
     assert {len(runs) for runs in history.by_series(mixed).values()} == {6}
-    found, = compare(mixed, make_runs(tmp_path / "b", OLD))
-    assert (found.answer, found.left_out, found.before.n, found.changed) == ("same", (6, 0), 6, ())
-    assert "left out, with other versions: 6 before, 0 after" in comparison_text([found])
+    comparison, = compare(mixed, make_runs(tmp_path / "b", OLD))
+    assert (comparison.answer, comparison.left_out, comparison.before.n, comparison.changed) == ("same", (6, 0), 6, ())
+    assert "left out, with other versions: 6 before, 0 after" in comparison_text([comparison])
 
 
 def test_hosts_are_not_compared_unless_asked_for(tmp_path, capsys):
-    here, there = make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD], host="other")
-    assert compare(here, there) == []
-    assert [one.answer for one in compare(here, there, any_host=True)] == ["slower"]
+    local_runs, remote_runs = make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD], host="other")
+    assert compare(local_runs, remote_runs) == []
+    assert [comparison.answer for comparison in compare(local_runs, remote_runs, any_host=True)] == ["slower"]
     assert main(["compare", str(tmp_path / "a"), str(tmp_path / "b")]) == 3
     assert "on the same host; across hosts: --any-host" in capsys.readouterr().err
     assert main(["compare", "--any-host", str(tmp_path / "a"), str(tmp_path / "b")]) == 1
     assert "slower" in capsys.readouterr().out
 
 
-def test_an_outage_whose_end_was_not_seen_is_no_failover_time(tmp_path):
+def test_an_open_outage_has_no_failover_time(tmp_path):
     make_runs(tmp_path, OLD)
     path = make_run(tmp_path, 9, 60.0) / "verdict.json"
     path.write_text(path.read_text().replace('"end_ns": 2', '"end_ns": null'))
-    found = history.load(tmp_path)
-    assert [run.failover for run in found] == [*OLD, None]
-    assert compare(found, found)[0].before.n == 6
-    assert "60.00</td>" not in history_page(found, tmp_path)
+    records = history.load(tmp_path)
+    assert [run.failover for run in records] == [*OLD, None]
+    assert compare(records, records)[0].before.n == 6
+    assert "60.00</td>" not in history_page(records, tmp_path)
 
 
 def test_the_commands(tmp_path, capsys, monkeypatch):
@@ -177,7 +177,7 @@ def test_the_commands(tmp_path, capsys, monkeypatch):
     assert len(history.load(db)) == 6
 
 
-def test_the_page_stands_alone_and_links_into_the_runs(tmp_path):
+def test_the_page_is_self_contained_and_links_to_the_runs(tmp_path):
     runs = make_runs(tmp_path / "runs", OLD) + make_runs(tmp_path / "more", [0, 0], scenario="Nothing <happens>")
     page = history_page(runs, tmp_path)
     assert "http" not in page and "<script" not in page
@@ -189,7 +189,7 @@ def test_the_page_stands_alone_and_links_into_the_runs(tmp_path):
 
 
 def test_a_run_whose_folder_is_gone_has_no_link(tmp_path):
-    """As in CI, which keeps the history from build to build, and not the run folders."""
+    """CI keeps the history between builds, but not the run folders."""
     runs = make_runs(tmp_path / "runs", OLD)
     gone = Path(runs[0].folder)
     shutil.rmtree(gone)
@@ -202,19 +202,19 @@ def test_a_page_without_runs(tmp_path):
     assert "No runs yet." in history_page([], tmp_path)
 
 
-def test_milliseconds_of_virtual_time_are_seen_with_their_phase_whatever_the_host(tmp_path):
+def test_virtual_time_detects_a_millisecond_change_and_its_phase_across_hosts(tmp_path):
     def side(name, fence, host, driver):
         for number in range(1, 7):
             jitter = number / 1e5
             make_run(tmp_path / name, number, 2.0 + fence + jitter, host=host, driver=driver,
                      phases={"detect": 2.0 + jitter, "fence": fence})
         return history.load(tmp_path / name)
-    found, = compare(side("a", 0.100, "box", "virtual"), side("b", 0.103, "other", "virtual"))
-    assert found.answer == "slower" and [name for name, *_ in found.phases] == ["fence"]
-    text = comparison_text([found])
+    comparison, = compare(side("a", 0.100, "box", "virtual"), side("b", 0.103, "other", "virtual"))
+    assert comparison.answer == "slower" and [name for name, *_ in comparison.phases] == ["fence"]
+    text = comparison_text([comparison])
     assert "2.1000 (p95" in text and "; fence: 0.1000 -> 0.1030 s" in text and "virtual time" in text
-    found, = compare(side("c", 0.100, "box", "uml"), side("d", 0.103, "box", "uml"))
-    assert found.answer == "same" and found.phases == ()
+    comparison, = compare(side("c", 0.100, "box", "uml"), side("d", 0.103, "box", "uml"))
+    assert comparison.answer == "same" and comparison.phases == ()
 
 
 def test_virtual_and_real_time_are_never_compared(tmp_path):

@@ -18,7 +18,7 @@ from tests.reports.test_run_page import save
 
 BROWSER = next((found for name in acceptance._BROWSERS if (found := shutil.which(name))), None)
 WIDTHS = (1280, 390)
-#: A page in frames of each width, that says how wide each came to be.
+#: A page that loads the report in a frame of each width and prints the width that the content needs.
 FRAMES = """<!doctype html><title>frames</title><body>{frames}<script>
 onload = () => {{ for (const frame of document.querySelectorAll("iframe"))
     document.body.append(`|width ${{frame.width}} needs ${{frame.contentDocument.documentElement.scrollWidth}}|`); }};
@@ -55,9 +55,9 @@ def test_a_page_is_readable_at_both_widths_and_has_no_script_error(page, tmp_pat
                                                    for width in WIDTHS)))
     done = opened(frames, tmp_path / "profile", "--dump-dom")
     assert [line for line in done.stderr.splitlines() if "CONSOLE" in line and "rror" in line] == []
-    told = {int(width): int(needs) for width, needs in re.findall(r"\|width (\d+) needs (\d+)\|", done.stdout)}
-    assert told.keys() == set(WIDTHS)
-    assert [(width, needs) for width, needs in told.items() if needs > width] == []
+    needed_widths = {int(width): int(needs) for width, needs in re.findall(r"\|width (\d+) needs (\d+)\|", done.stdout)}
+    assert needed_widths.keys() == set(WIDTHS)
+    assert [(width, needs) for width, needs in needed_widths.items() if needs > width] == []
 
 
 def test_a_page_can_be_printed(page, tmp_path):
@@ -66,7 +66,7 @@ def test_a_page_can_be_printed(page, tmp_path):
     assert printed.read_bytes().startswith(b"%PDF") and printed.stat().st_size > 5000
 
 
-def test_every_link_leads_somewhere(page):
+def test_no_link_is_broken(page):
     text = page.read_text()
     anchors = set(re.findall(r'id="([^"]+)"', text))
     for target in re.findall(r'(?:href|src)="([^"]+)"', text):

@@ -32,14 +32,14 @@ def twice() -> Log:
     (green, (), "clean", True),
     (twice, (), "FALSE ALARM in 1", False),
 ])
-def test_a_row(tmp_path, log, tags, answer, is_right):
+def test_a_row_classifies_its_run(tmp_path, log, tags, answer, is_right):
     row, = matrix([save(tmp_path, "run", log(), *tags)])
     assert row.is_correct is is_right
     assert answer in matrix_text([row])
     assert row.failures.get("single mount", 0) == (answer in ("caught", "FALSE ALARM in 1"))
 
 
-def test_runs_of_one_scenario_are_one_row_and_broken_ones_none(tmp_path):
+def test_runs_of_one_scenario_share_a_row_and_broken_runs_are_ignored(tmp_path):
     save(tmp_path, "bad1", twice(), "known_bad")
     save(tmp_path, "bad2", green(), "known_bad")
     save(tmp_path, "died", Log().baseline())

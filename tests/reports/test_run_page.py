@@ -21,7 +21,7 @@ def save(folder: Path, events: list) -> Path:
     return folder
 
 
-def test_the_page_has_everything(tmp_path):
+def test_the_page_has_all_sections(tmp_path):
     page = write_run_page(save(tmp_path, sample.heartbeat_cut())).read_text()
     assert "<h1>Heartbeat cut triggers fence then relocate</h1>" in page
     for part in ("<svg", "Failover phases", "single mount", "<td>heartbeat cut</td><td>rs-01</td><td>34.00</td>"
@@ -43,7 +43,7 @@ def test_hostile_names_are_escaped(tmp_path):
     assert "<script>" not in page and "<b>&" not in page and "&lt;script&gt;" in page
 
 
-def test_it_is_written_beside_the_run_and_does_not_list_itself(tmp_path):
+def test_the_page_is_saved_with_the_run_and_does_not_list_itself(tmp_path):
     path = write_run_page(save(tmp_path, []))
     assert path == tmp_path / "report.html" and "<svg" in path.read_text()
     assert "report.html" not in write_run_page(tmp_path).read_text()

@@ -1,4 +1,4 @@
-"""Small samples, ties, and the same answer for the same seed."""
+"""Tests of the statistics: small samples, ties, and reproducibility for a given seed."""
 
 from __future__ import annotations
 

@@ -51,8 +51,8 @@ class Cells(HTMLParser):
 
 def outage(*seconds: float, total: float | None = None) -> Judgement:
     phases = tuple(Phase(f"phase {number}", value, 0.01) for number, value in enumerate(seconds))
-    whole = sum(seconds) if total is None else total
-    return Judgement(Verdict.PASS, (), (Outage("web", 0, round(whole * 1e9), whole, 0.02, phases),))
+    total_s = sum(seconds) if total is None else total
+    return Judgement(Verdict.PASS, (), (Outage("web", 0, round(total_s * 1e9), total_s, 0.02, phases),))
 
 
 def test_the_phases_have_bounds_and_the_sum():
@@ -63,11 +63,11 @@ def test_the_phases_have_bounds_and_the_sum():
     assert text.startswith("web was down for 19.20 s ± 0.02 s (rs-01 → rs-02)") and "fence 7.30" in text
 
 
-def test_what_is_shown_adds_up_though_every_phase_is_rounded():
+def test_rounded_phases_add_up_to_the_total():
     judgement = outage(*[0.0049] * 7, 1.2345)
     shown = [float(row[1]) for row in Cells(phases_html(judgement)).rows if row]
     assert sum(shown[:-1]) == pytest.approx(shown[-1])
-    assert all(abs(one - phase.seconds) <= 0.01 for one, phase in
+    assert all(abs(duration - phase.seconds) <= 0.01 for duration, phase in
                zip(shown_seconds(judgement.outages[0]), judgement.outages[0].phases, strict=True))
 
 
@@ -164,7 +164,7 @@ def test_outages_during_healing_are_marked():
      "redundancy was restored after 31.2 s ± 0.0 s"),
     ({"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": None, "after_heal_s": None}},
      "redundancy was not restored: no full standby for at least 31.2 s")])
-def test_how_the_scenario_ended(figures, text):
+def test_the_end_of_the_scenario_is_described(figures, text):
     assert closing_text(Judgement(Verdict.PASS, (), (), figures)) == text
 
 

@@ -38,24 +38,24 @@ def tips(root: ElementTree.Element, tag: str = "rect") -> list[str]:
 
 
 def boxes(root: ElementTree.Element) -> list[tuple[str, float, float, float, float]]:
-    """Every text as (text, left, right, top, bottom)."""
-    found = []
+    """Return every text as (text, left, right, top, bottom)."""
+    result = []
     for node in root.iter(f"{SVG}text"):
         size, x, base = float(node.get("font-size")), float(node.get("x")), float(node.get("y"))
         width = text_width(node.text or "", size, node.get("font-weight") == "bold")
         left = x - {"end": width, "middle": width / 2}.get(node.get("text-anchor"), 0.0)
-        found.append((node.text or "", left, left + width, base - size * 0.75, base + size * 0.2))
-    return found
+        result.append((node.text or "", left, left + width, base - size * 0.75, base + size * 0.2))
+    return result
 
 
 def collisions(root: ElementTree.Element) -> list[tuple[str, str]]:
-    found = boxes(root)
-    return [(one[0], other[0]) for index, one in enumerate(found) for other in found[index + 1:]
-            if one[1] < other[2] and other[1] < one[2] and one[3] < other[4] and other[3] < one[4]]
+    text_boxes = boxes(root)
+    return [(first[0], second[0]) for index, first in enumerate(text_boxes) for second in text_boxes[index + 1:]
+            if first[1] < second[2] and second[1] < first[2] and first[3] < second[4] and second[3] < first[4]]
 
 
 def busy() -> tuple[list, Judgement]:
-    """A chaos campaign: many faults, outages, fencings and broken promises at the same places."""
+    """Return a log like that of a chaos campaign, with many overlapping faults, outages, fencings and violations."""
     events, outages = sample.heartbeat_cut(), []
     for number in range(20):
         t = 20 + number * 2.3
@@ -71,7 +71,7 @@ def busy() -> tuple[list, Judgement]:
     return events, Judgement(Verdict.FAIL, results, tuple(outages))
 
 
-def test_title_verdict_and_failover_time_are_in_words():
+def test_title_verdict_and_failover_time_appear_as_text():
     shown = texts(picture())
     assert "Heartbeat cut triggers fence then relocate" in shown
     assert "PASS" in shown
@@ -85,9 +85,9 @@ def test_the_phases_are_drawn_and_their_sum_is_written():
     phase = re.compile(r"(detect|quorum|fence|storage|vip|service|first reply) \d")
     widths = [float(node.get("width")) for node in root.iter(f"{SVG}rect")
               if phase.match(node.findtext(f"{SVG}title") or "")]
-    whole = next(float(node.get("width")) for node in root.iter(f"{SVG}rect")
+    total_width = next(float(node.get("width")) for node in root.iter(f"{SVG}rect")
                  if (node.findtext(f"{SVG}title") or "").startswith("web was down"))
-    assert sum(widths) == pytest.approx(whole, abs=0.5)
+    assert sum(widths) == pytest.approx(total_width, abs=0.5)
 
 
 def test_phases_that_do_not_add_up_are_not_written_as_a_sum():
@@ -97,29 +97,29 @@ def test_phases_that_do_not_add_up_are_not_written_as_a_sum():
     assert "≠ 19.20 s ± 0.02 s" in shown and "= 19.20 s ± 0.02 s" not in shown
 
 
-def test_every_lane_of_every_member_is_there_and_the_storage_host_is_not():
+def test_members_have_all_lanes_and_the_storage_host_has_none():
     shown = texts(picture())
     assert shown.count("power") == shown.count("mount /srv/www") == shown.count("port 80") == 2
     assert shown.count(f"VIP {sample.VIP}") == 2 and "san-01" not in shown
 
 
-def test_a_storage_host_that_something_happened_to_is_shown():
+def test_an_affected_storage_host_is_shown():
     shown = texts(picture([*sample.heartbeat_cut(), event(40, "power.paused", "san-01")]))
     assert "san-01" in shown and shown.count("power") == 3 and shown.count("mount /srv/www") == 2
 
 
-def test_states_are_true_to_the_log():
-    found = tips(picture())
-    assert "power: off (fence), 45.60 s to 46.50 s" in found
-    assert "mount /srv/www: yes, 18.40 s to 45.60 s" not in found
-    assert "mount /srv/www: yes, 16.00 s to 45.60 s" in found  # the power cut ended it, no agent said so
-    assert "mount /srv/www: yes, 50.20 s to 80.00 s" in found
-    assert "quorum, members: no quorum, 35.90 s to 36.60 s" in found
-    assert "cables: heartbeat cut, 34.00 s to 63.00 s" in found
-    assert "heartbeat cut rs-01: 34.0 s to 63.0 s" in found
+def test_states_match_the_log():
+    tooltips = tips(picture())
+    assert "power: off (fence), 45.60 s to 46.50 s" in tooltips
+    assert "mount /srv/www: yes, 18.40 s to 45.60 s" not in tooltips
+    assert "mount /srv/www: yes, 16.00 s to 45.60 s" in tooltips  # the power cut ended it without an agent report
+    assert "mount /srv/www: yes, 50.20 s to 80.00 s" in tooltips
+    assert "quorum, members: no quorum, 35.90 s to 36.60 s" in tooltips
+    assert "cables: heartbeat cut, 34.00 s to 63.00 s" in tooltips
+    assert "heartbeat cut rs-01: 34.0 s to 63.0 s" in tooltips
 
 
-def test_the_agents_restart_voids_what_was_known():
+def test_an_agent_restart_invalidates_earlier_state():
     log = [event(0, "mount", "rs-01", mountpoint="/srv/www", mounted=True), event(5, "agent.start", "rs-01")]
     assert lanes.guest_spans(log, "rs-01", "mount", "mountpoint", "/srv/www", at(9)) == [
         lanes.Span(at(0), at(5), "yes")]
@@ -138,7 +138,7 @@ def test_writes_near_each_other_are_one_bar_and_every_disk_has_a_lane():
     assert "writes www" not in texts(picture())
 
 
-def test_replicas_have_a_lane_where_there_are_some():
+def test_replicas_have_a_lane_if_present():
     log = [event(1, "drbd.role", "rs-01", resource="r0", role="Secondary"),
            event(1, "drbd.disk", "rs-01", resource="r0", disk="UpToDate", peer_disk="UpToDate", replication="Off"),
            event(2, "drbd.role", "rs-01", resource="r0", role="Primary"),
@@ -154,7 +154,7 @@ def test_replicas_have_a_lane_where_there_are_some():
     assert "DRBD r0" not in texts(picture())
 
 
-def test_a_ledgers_acknowledgements_are_shown():
+def test_acknowledged_appends_are_shown():
     log = sample.heartbeat_cut() + [
         event(30 + number / 10, "append", "rs-01", service="web", id=number, ok=number < 40) for number in range(60)]
     root = picture(log)
@@ -196,8 +196,8 @@ def test_fault_bands_lie_behind_everything_and_merge():
     root = ElementTree.fromstring(timeline_svg(sample.heartbeat_cut() + [
         event(40, "fault.injected", id="f2")], sample.web_iscsi(), sample.passed()))
     bands = [node for node in root.iter(f"{SVG}rect")
-             if node.get("fill") == "url(#fault)" and node.get("height") != "10"]  # 10: the legend's
-    assert len(bands) == 1  # one is in the other
+             if node.get("fill") == "url(#fault)" and node.get("height") != "10"]  # 10 of them belong to the legend
+    assert len(bands) == 1  # one is nested in the other
     frame = Frame(lanes.window_of(lanes.in_order(sample.heartbeat_cut()), sample.passed()))
     assert float(bands[0].get("x")) == pytest.approx(frame.x(at(34)), abs=0.1)
     assert float(bands[0].get("x")) + float(bands[0].get("width")) == pytest.approx(RIGHT_EDGE, abs=0.2)
@@ -209,14 +209,14 @@ def test_faults_that_did_not_take_effect_or_were_not_healed_say_so():
     assert "pause rs-01 NOT CONFIRMED · 1.0 s to the end" in texts(picture(log))
 
 
-def test_a_long_log_is_cut_and_says_so():
+def test_a_long_log_is_cropped_with_a_note():
     root = picture()
     assert any(text.startswith("Shown: 29.0 s to 68.0 s of a log of 80.0 s") for text in texts(root))
     window = lanes.window_of(lanes.in_order(sample.heartbeat_cut()), sample.passed())
     assert (window.seconds(window.start_ns), window.seconds(window.end_ns)) == (pytest.approx(28.98), 68.0)
 
 
-def test_a_short_log_a_log_without_faults_and_one_with_an_endless_outage_are_not_cut_short():
+def test_short_faultless_and_open_outage_logs_are_not_cropped():
     short = [event(0, "power.on", "rs-01"), event(12, "fault.injected", id=1), event(29, "scenario.end")]
     assert not lanes.window_of(short, Judgement(Verdict.PASS)).is_cut
     calm = [event(0, "power.on", "rs-01"), event(300, "scenario.end")]
@@ -244,7 +244,7 @@ def test_an_expected_violation_is_flagged_too():
 
 @pytest.mark.parametrize("topology", [None, "web-iscsi"])
 @pytest.mark.parametrize("events", [[], [event(3, "tick", "rs-01")], [event(3, "reply", service="web", ok=True)]])
-def test_next_to_nothing_in_the_log_still_gives_a_picture(events, topology):
+def test_an_almost_empty_log_can_be_drawn(events, topology):
     judgement = Judgement(Verdict.BROKEN, (CheckResult("harness", Verdict.BROKEN, "no host"),))
     root = ElementTree.fromstring(timeline_svg(events, topology and sample.web_iscsi(), judgement))
     assert ("The event log is empty." in texts(root)) is (not events)
@@ -275,9 +275,9 @@ def test_text_is_escaped_everywhere():
 
 def test_an_overlong_name_is_cut_before_the_verdict():
     log = [event(0, "scenario.begin", name="a very long name " * 40)]
-    found = boxes(picture(log))
-    title = next(box for box in found if box[0].startswith("a very long"))
-    badge = next(box for box in found if box[0] == "PASS")
+    text_boxes = boxes(picture(log))
+    title = next(box for box in text_boxes if box[0].startswith("a very long"))
+    badge = next(box for box in text_boxes if box[0] == "PASS")
     assert title[0].endswith("…") and title[2] < badge[1]
 
 
@@ -312,7 +312,7 @@ def lightness(colour: str) -> float:
 def test_neighbouring_phases_differ_in_grey():
     fills = [lightness(palette.PHASES[name][0]) for name in PHASES]
     assert abs(fills[-2] - lightness(palette.PHASES["no reply"][0])) > 0.3
-    assert all(abs(one - other) > 0.3 for one, other in zip(fills, fills[1:], strict=False))
+    assert all(abs(first - second) > 0.3 for first, second in zip(fills, fills[1:], strict=False))
 
 
 def test_states_of_one_lane_differ_in_grey_or_in_pattern():
@@ -320,7 +320,7 @@ def test_states_of_one_lane_differ_in_grey_or_in_pattern():
         fills = [fill for (of, _), (fill, _, _) in palette.STATES.items() if of == group]
         plain = [lightness(fill) for fill in fills if not fill.startswith("url")]
         assert len(set(fills)) == len(fills)
-        assert all(abs(one - other) > 0.3 for index, one in enumerate(plain) for other in plain[index + 1:])
+        assert all(abs(first - second) > 0.3 for index, first in enumerate(plain) for second in plain[index + 1:])
 
 
 def test_ticks_of_the_axis_are_round_and_not_too_near():
@@ -340,7 +340,7 @@ def test_fit_and_wrap_never_exceed_their_width():
     assert clean("a\n b\x00") == "a b\ufffd"
 
 
-def test_png_where_there_is_a_converter(monkeypatch):
+def test_png_is_written_if_a_converter_exists(monkeypatch):
     pytest.importorskip("resvg_py")
     png = timeline_png(timeline_svg(sample.heartbeat_cut(), sample.web_iscsi(), sample.passed()))
     if png is None:

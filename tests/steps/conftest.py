@@ -29,19 +29,19 @@ def reply(stage):
 @pytest.fixture
 def judged(tmp_path):
     """Return a function that fills the scenario context's log with a log from the judge's tests."""
-    made = []
+    clusters = []
 
     def go(log: logs.Log):
-        folder = tmp_path / str(len(made))
+        folder = tmp_path / str(len(clusters))
         folder.mkdir()
         manager = make_cluster(log.topology, folder)
         cluster = manager.__enter__()
-        made.append(manager)
-        scene = make_context(cluster, folder, "web")
+        clusters.append(manager)
+        context = make_context(cluster, folder, "web")
         cluster.log.switch(None)  # querying the owner recorded a state event
         for event in log.events:
             cluster.log.emit(event)
-        return scene
+        return context
     yield go
-    for manager in made:
+    for manager in clusters:
         manager.__exit__(None, None, None)

@@ -35,7 +35,7 @@ def test_failed_relocation_hints_at_boot_time(stage, reply):
     red(assertions.relocates, stage, "web", B, SOON, match="it runs on rs-01, which started again .* boot_time: 30s")
 
 
-def test_a_relocation_too_late(stage, reply):
+def test_late_relocation_fails(stage, reply):
     fault_was(stage, 40)
     reply("rs-02")
     red(assertions.relocates, stage, "web", B, "30", match="too late, after 40")
@@ -92,20 +92,20 @@ def test_stays(stage, reply):
 
 def test_stays_with_real_servers(tmp_path, monkeypatch):
     with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
-        scene = make_context(cluster, tmp_path, "web")
+        context = make_context(cluster, tmp_path, "web")
         vip = {"ip": "192.168.70.200", "device": "eth1"}
         monkeypatch.setattr(cluster.agents, "holdings_of", lambda node: [f"address {vip['ip']}"] * (node == "lb1"))
 
         def answer():
-            data = {"service": "web", "ok": True, "sent_ns": scene.clock.now_ns(), "from": "www1", "status": 200,
+            data = {"service": "web", "ok": True, "sent_ns": context.clock.now_ns(), "from": "www1", "status": 200,
                     "error": None}
             cluster.log.record("client", "www1", "reply", data)
-        scene.clock.soon(0.2, answer)
-        green(assertions.stays, scene, "web", A, "0.1")
-        red(assertions.stays, scene, "web", B, "0.1", match="lb2 does not have 192.168.70.200; it has nothing")
-        red(assertions.stays, scene, "web", A, "0.1", match="web answered")
-        scene.clock.soon(4.9, cluster.log.record, "guest", "lb2", "address", {**vip, "present": True})
-        red(assertions.stays, scene, "web", A, "5", match="192.168.70.200 on a node other than lb1")
+        context.clock.soon(0.2, answer)
+        green(assertions.stays, context, "web", A, "0.1")
+        red(assertions.stays, context, "web", B, "0.1", match="lb2 does not have 192.168.70.200; it has nothing")
+        red(assertions.stays, context, "web", A, "0.1", match="web answered")
+        context.clock.soon(4.9, cluster.log.record, "guest", "lb2", "address", {**vip, "present": True})
+        red(assertions.stays, context, "web", A, "5", match="192.168.70.200 on a node other than lb1")
 
 
 def test_request_sent_during_injection_does_not_count(stage, say, reply):
@@ -192,7 +192,7 @@ def test_survivor_without_pacemaker_need_not_report(stage, monkeypatch):
     red(assertions.survivors_have_quorum, stage, match="has quorum, but the partition of its DC")
 
 
-def test_a_node_that_was_started_again_is_no_survivor(stage, say):
+def test_restarted_node_is_not_a_survivor(stage, say):
     stage.cluster.quorum["rs-02"] = {"quorate": False, "members": ["rs-02"]}
     green(assertions.survivors_have_quorum, stage)
     say("rs-01", "power.on")
@@ -224,18 +224,18 @@ def test_every_resource_counts(stage, part):
 def test_resources_of_other_services_do_not_count(tmp_path):
     """Other services are ignored, and no resource of this one is overlooked."""
     with make_cluster(load_topology("services-3"), tmp_path) as cluster:
-        scene = make_context(cluster, tmp_path, "web")
+        context = make_context(cluster, tmp_path, "web")
         services = cluster.topology.services
         mine = services["web"]
-        theirs = [f"{kind} {value}" for name, one in services.items() if name != "web" for kind, value in (
-            ("address", one.vip and one.vip.address), ("mount", one.filesystem and one.filesystem.mountpoint),
-            ("listen", one.daemon and one.daemon.port)) if value]
+        theirs = [f"{kind} {value}" for name, other_service in services.items() if name != "web" for kind, value in (
+            ("address", other_service.vip and other_service.vip.address), ("mount", other_service.filesystem and other_service.filesystem.mountpoint),
+            ("listen", other_service.daemon and other_service.daemon.port)) if value]
         assert theirs
-        node = scene.node(A)
+        node = context.node(A)
         cluster.holdings = {name: theirs for name in cluster.topology.cluster_nodes}
-        for step in (lambda: assertions.runs_nowhere(scene, "web", "5"), lambda: assertions.node_stops(scene, A, "web", "5")):
+        for step in (lambda: assertions.runs_nowhere(context, "web", "5"), lambda: assertions.node_stops(context, A, "web", "5")):
             cluster.holdings[node] = theirs
-            fault_was(scene, 0)
+            fault_was(context, 0)
             green(step)
             cluster.holdings[node] = [*theirs, f"address {mine.vip.address}"]
             red(step, match="to hold a resource of web|to have stopped web")
@@ -253,13 +253,13 @@ def test_service_without_observable_resources_uses_the_cluster_status(tmp_path):
     """An agent without a port, address or disk has no resource that a guest agent could observe."""
     alone = {"services": {"web": {"group": [{"kind": "resource", "agent": "ocf:pacemaker:Dummy"}]}}}
     with make_cluster(load_with_overrides("web-iscsi", [], alone, "a test"), tmp_path) as cluster:
-        scene = make_context(cluster, tmp_path, "web")
-        red(assertions.runs_nowhere, scene, "web", SOON, match="no node to hold a resource of web")
-        red(assertions.node_stops, scene, A, "web", SOON, match="rs-01 to have stopped web")
+        context = make_context(cluster, tmp_path, "web")
+        red(assertions.runs_nowhere, context, "web", SOON, match="no node to hold a resource of web")
+        red(assertions.node_stops, context, A, "web", SOON, match="rs-01 to have stopped web")
         cluster.stack.changes = {"resources": ()}
-        fault_was(scene, 0)
-        green(assertions.runs_nowhere, scene, "web", "5")
-        green(assertions.node_stops, scene, A, "web", "5")
+        fault_was(context, 0)
+        green(assertions.runs_nowhere, context, "web", "5")
+        green(assertions.node_stops, context, A, "web", "5")
 
 
 def test_node_stops(stage):
@@ -304,12 +304,12 @@ def test_audited(stage):
     for session in stage.cluster.sessions.values():
         session.answer = lambda command: (0, fine)
     green(assertions.audited, stage)
-    for line, words in (("core /var/lib/pacemaker/cores/core.812", "rs-02: core file .*/core.812"),
+    for line, pattern in (("core /var/lib/pacemaker/cores/core.812", "rs-02: core file .*/core.812"),
                         ("crash [ 12.1] corosync[99]: segfault at 0 ip 00", "rs-02: a process crashed: .*segfault"),
                         ("df /dev/sdb 100 97 3 97% /srv", "rs-02: /srv has only 3 % free"),
                         ("log /var/log/pacemaker/pacemaker.log 0", "rs-02: nothing was logged to .*pacemaker.log")):
         stage.cluster.sessions["rs-02"].answer = lambda command, line=line: (0, f"{fine}{line}\n")
-        red(assertions.audited, stage, match=words)
+        red(assertions.audited, stage, match=pattern)
 
 
 # -- common behaviour ----------------------------------------------------------------------------------------------

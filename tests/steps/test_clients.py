@@ -11,8 +11,8 @@ from tests.steps.colours import green, invariant_holds, red
 
 def log(error: str = "no answer within 2 s", kind: str = "append") -> logs.Log:
     """Return a log with an outage of 3.1 s, during which a request of the client ended with ``error``."""
-    made = logs.green()
-    return made.add(11.0, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(10.5), error=error,
+    run_log = logs.green()
+    return run_log.add(11.0, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(10.5), error=error,
                     **{"from": None})
 
 
@@ -22,7 +22,7 @@ def test_only_a_pause(judged):  # noqa: F811 - the fixture
 
 
 @pytest.mark.parametrize("error", ["status 500", "Connection refused", "connected, then: Connection reset by peer"])
-def test_an_error_is_no_pause(judged, error):  # noqa: F811 - the fixture
+def test_error_is_not_a_pause(judged, error):  # noqa: F811 - the fixture
     red(clients.only_a_pause, judged(log(error)), "web", "60", match=f"1 requests of web's client .* '{error}'")
 
 

@@ -22,21 +22,21 @@ def farm(tmp_path):
         services = ("web",)
 
         def read_back(self, service):
-            for node, records in scene.read.items():
-                scene.run.log.record("client", node, "ledger.read", {
-                    "service": service, "sent_ns": scene.clock.now_ns(), "from": node, "to": node, "records": records})
+            for node, records in context.read.items():
+                context.run.log.record("client", node, "ledger.read", {
+                    "service": service, "sent_ns": context.clock.now_ns(), "from": node, "to": node, "records": records})
 
     with make_cluster(logs.farm(), tmp_path) as cluster:
-        scene = make_context(cluster, tmp_path, "web")
-        scene.read = {A: BOTH, B: BOTH}
+        context = make_context(cluster, tmp_path, "web")
+        context.read = {A: BOTH, B: BOTH}
         cluster.append_client = Client()
         for node in (A, B):
-            said(scene, node, "quorum", 9, quorate=True, members=[A, B])
-            said(scene, node, "mount", 9, source="/dev/sda", mountpoint=logs.MOUNT, fstype="gfs2", mounted=True)
-        yield scene
+            record_event(context, node, "quorum", 9, quorate=True, members=[A, B])
+            record_event(context, node, "mount", 9, source="/dev/sda", mountpoint=logs.MOUNT, fstype="gfs2", mounted=True)
+        yield context
 
 
-def said(scene, node, kind, seconds_ago=0.0, **data):
+def record_event(scene, node, kind, seconds_ago=0.0, **data):
     return scene.run.log.record("guest", node, kind, data, t_ns=scene.clock.ago(seconds_ago))
 
 
@@ -54,11 +54,11 @@ def answer(scene, node):
 
 
 def lose(scene, seconds_ago=0.0):
-    said(scene, A, "quorum", seconds_ago, quorate=True, members=[A])
+    record_event(scene, A, "quorum", seconds_ago, quorate=True, members=[A])
 
 
 def test_no_node_is_the_active_one(farm):
-    assert [farm.node(words) for words in (FIRST, "the second node", "the storage host")] == [A, B, logs.SAN]
+    assert [farm.node(role) for role in (FIRST, "the second node", "the storage host")] == [A, B, logs.SAN]
     with pytest.raises(ClusterError, match="is not a node of this topology"):
         farm.node("the active node")
 

@@ -36,43 +36,43 @@ def test_only_answers(stage, reply):
         red(directors.only_answers, stage, B, "web", "5", match="web was answered by a machine other than rs-02")
 
 
-def test_silence_is_no_answer(stage):
+def test_silence_does_not_count_as_an_answer(stage):
     red(directors.only_answers, stage, B, "web", "0.05", match="web answered by rs-02")
 
 
 def test_director_answers_if_it_has_the_vip(tmp_path):
     """The replies come from a real server or from an NFS server's client, so the step could never pass otherwise."""
     with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
-        scene = make_context(cluster, tmp_path, "web")
-        red(directors.machine_answers, scene, B, "web", SOON, match="web answered by way of lb2: not within")
+        context = make_context(cluster, tmp_path, "web")
+        red(directors.machine_answers, context, B, "web", SOON, match="web answered by way of lb2: not within")
         cluster.log.record("guest", "lb2", "address", {"ip": "192.168.70.200", "device": "eth1", "present": True})
         cluster.log.record("client", "www1", "reply", {"service": "web", "ok": True, "from": "www1", "status": 200,
-                                                       "sent_ns": scene.clock.now_ns(), "error": None})
-        green(directors.machine_answers, scene, B, "web", "5")
-        red(directors.only_answers, scene, B, "web", "0.05", match="lb2 does not have 192.168.70.200")
+                                                       "sent_ns": context.clock.now_ns(), "error": None})
+        green(directors.machine_answers, context, B, "web", "5")
+        red(directors.only_answers, context, B, "web", "0.05", match="lb2 does not have 192.168.70.200")
 
 
 def test_resumed_director_still_has_the_vip(tmp_path):
     """A director that resumes and serves again never adds the address anew. "relocates to" must still pass."""
     with make_cluster(load_topology("lvs-keepalived"), tmp_path) as cluster:
-        scene = make_context(cluster, tmp_path, "web")
+        context = make_context(cluster, tmp_path, "web")
 
         def happens(kind, node, **data):
             cluster.log.record("test", node, kind, data)
 
         def has(node, present):
             happens("address", node, ip="192.168.70.200", device="eth1", present=present)
-            happens("reply", "www1", service="web", ok=True, status=200, sent_ns=scene.clock.now_ns(), error=None,
+            happens("reply", "www1", service="web", ok=True, status=200, sent_ns=context.clock.now_ns(), error=None,
                     **{"from": "www1"})
         happens("address", "lb1", ip="192.168.70.200", device="eth1", present=True)
         happens("power.paused", "lb1")
-        red(assertions.relocates, scene, "web", A, SOON, match="web answered by way of lb1: not within")
+        red(assertions.relocates, context, "web", A, SOON, match="web answered by way of lb1: not within")
         has("lb2", True)
-        green(assertions.relocates, scene, "web", B, "5")
-        red(assertions.relocates, scene, "web", A, SOON)
+        green(assertions.relocates, context, "web", B, "5")
+        red(assertions.relocates, context, "web", A, SOON)
         happens("power.resumed", "lb1")
         has("lb2", False)
-        green(assertions.relocates, scene, "web", A, "5")
+        green(assertions.relocates, context, "web", A, "5")
 
 
 def test_machine_answers(stage, reply):

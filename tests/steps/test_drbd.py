@@ -15,8 +15,8 @@ A, B = "the active node", "the standby"
 
 @pytest.fixture
 def replicas(tmp_path):
-    with make_cluster(load_topology("ledger-drbd"), tmp_path) as made:
-        yield make_context(made, tmp_path, "ledger")
+    with make_cluster(load_topology("ledger-drbd"), tmp_path) as fake_cluster:
+        yield make_context(fake_cluster, tmp_path, "ledger")
 
 
 @pytest.fixture

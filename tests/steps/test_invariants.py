@@ -16,7 +16,7 @@ def stood() -> logs.Log:
     return logs.Log().baseline().ready(2.0).ticks(0.1, 40, logs.A, logs.B).good(0.1, 40, logs.A)
 
 
-def restless() -> logs.Log:
+def unstable_membership() -> logs.Log:
     """Make rs-01 form one membership after another."""
     log = stood()
     for number in range(10):
@@ -36,7 +36,7 @@ BROKEN = {
     "single VIP owner": (lambda: stood().vip(20, logs.B).arp(20.02, logs.B, "gratuitous").end(40),
                          "single VIP owner: .*rs-02"),
     "one instance": (lambda: stood().listen(20, logs.B).end(40), "one instance: .*rs-02"),
-    "membership settles": (lambda: restless().end(40), "membership settles: .*rs-01 had"),
+    "membership settles": (lambda: unstable_membership().end(40), "membership settles: .*rs-01 had"),
     "no service without quorum": (lambda: stood().quorum(10, logs.A, False, logs.A).end(40),
                                   "no service without quorum: .*rs-01"),
     "fence before takeover": (
@@ -71,18 +71,18 @@ def test_step_waits_for_a_pending_decision(judged):
     """The step runs after the new master has added the address and before the old one has removed it."""
     log = logs.Log().baseline().ready(2.0).ticks(0.1, 20, logs.A, logs.B).good(0.1, 20, logs.A)
     log.topology = log.topology.model_copy(update={"stack": Keepalived(kind="keepalived", advert_interval=0.2)})
-    scene = judged(log.vip(20, logs.B))
-    red(invariant_holds("single VIP owner"), scene, match="single VIP owner: .*may have been configured")
+    context = judged(log.vip(20, logs.B))
+    red(invariant_holds("single VIP owner"), context, match="single VIP owner: .*may have been configured")
     released = logs.Log(log.topology).vip(20.1, logs.A, False).events[-1]
-    scene.clock.soon(0.3, scene.cluster.log.emit, released)
-    green(invariant_holds("single VIP owner"), scene)
+    context.clock.soon(0.3, context.cluster.log.emit, released)
+    green(invariant_holds("single VIP owner"), context)
 
 
 def test_invariant_violated(judged):
     def broken_after(seconds: float, log: logs.Log):
-        scene = judged(log)
-        scene.moments.last_fault_ns = scene.judge.check("single mount").at_ns - int(seconds * 1e9)
-        return scene
+        context = judged(log)
+        context.moments.last_fault_ns = context.judge.check("single mount").at_ns - int(seconds * 1e9)
+        return context
     planted = BROKEN["single mount"][0]
     green(assertions.invariant_violated, broken_after(0.1, planted()), "single mount", SOON)
     green(assertions.invariant_violated, broken_after(0.1, planted().expect_break("single mount")), "single mount", SOON)
@@ -100,7 +100,7 @@ def test_invariants_of_the_steps_exist():
 
 
 def test_outage_at_most(judged):
-    scene = judged(logs.green())  # 3.1 s
-    green(assertions.outage_at_most, scene, "web", "3.5")
-    red(assertions.outage_at_most, scene, "web", "3", match=r"web was down for 3\.1\d s, at most 3 s were allowed")
+    context = judged(logs.green())  # 3.1 s
+    green(assertions.outage_at_most, context, "web", "3.5")
+    red(assertions.outage_at_most, context, "web", "3", match=r"web was down for 3\.1\d s, at most 3 s were allowed")
     green(assertions.outage_at_most, judged(stood().end(40)), "web", "0.1")

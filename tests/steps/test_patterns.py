@@ -21,11 +21,11 @@ FILES = sorted(FEATURES.rglob("*.feature"))
 
 
 def contexts():
-    found = {id(context): context for context in step_function_context_registry.values()}.values()
-    return [context for context in found if context.step_func.__module__.startswith("fenceline.steps.")]
+    unique = {id(context): context for context in step_function_context_registry.values()}.values()
+    return [context for context in unique if context.step_func.__module__.startswith("fenceline.steps.")]
 
 
-def takers(sentence: str, kind: str) -> set[str]:
+def matching_steps(sentence: str, kind: str) -> set[str]:
     return {context.step_func.__name__ for context in contexts()
             if context.type in (None, kind) and context.parser.is_matching(sentence)}
 
@@ -72,7 +72,7 @@ def test_there_are_features():
     ("the standby has lost sight of the active node within 10 seconds", "when", "lost_sight"),
 ])
 def test_text_matches_the_expected_step(sentence, kind, taker):
-    assert takers(sentence, kind) == {taker}
+    assert matching_steps(sentence, kind) == {taker}
 
 
 @pytest.mark.parametrize(("sentence", "kind"), [
@@ -89,16 +89,16 @@ def test_text_matches_the_expected_step(sentence, kind, taker):
     ("web answers within 3 seconds", "then"),
 ])
 def test_invalid_text_matches_no_step(sentence, kind):
-    assert takers(sentence, kind) == set()
+    assert matching_steps(sentence, kind) == set()
 
 
 def test_step_patterns_do_not_overlap():
     """Each pattern, once filled in, matches only its own step."""
-    words = {"<node>": "the active node", "<other>": "the standby", "<seconds>": "5 seconds", "<service>": '"web"',
+    placeholders = {"<node>": "the active node", "<other>": "the standby", "<seconds>": "5 seconds", "<service>": '"web"',
              "<network>": 'network "ring-a"'}
     for context in contexts():
-        sentence = _filled(context.parser.name, words)
-        assert takers(sentence, context.type or "given") == {context.step_func.__name__}, sentence
+        sentence = _filled(context.parser.name, placeholders)
+        assert matching_steps(sentence, context.type or "given") == {context.step_func.__name__}, sentence
 
 
 def _filled(pattern: str, words: dict[str, str]) -> str:
@@ -136,7 +136,7 @@ def injected(stage, monkeypatch):
     """Record injections and heals without performing them."""
     done = []
     monkeypatch.setattr(stage.faults, "inject", lambda name, **parameters: done.append(("inject", name, parameters)))
-    monkeypatch.setattr(stage.faults, "heal_any", lambda wanted: done.extend(("heal", *one) for one in wanted))
+    monkeypatch.setattr(stage.faults, "heal_any", lambda wanted: done.extend(("heal", *entry) for entry in wanted))
     return done
 
 
@@ -290,12 +290,12 @@ def test_second_standby_role(tmp_path):
     from fenceline.model.load import load_topology
     from tests.fakes import make_cluster, make_context
     with make_cluster(load_topology("web-iscsi-3"), tmp_path) as cluster:
-        scene = make_context(cluster, tmp_path, "webservice")
-        assert [scene.node(words) for words in ("the active node", "the standby", "the second standby")] == [
+        context = make_context(cluster, tmp_path, "webservice")
+        assert [context.node(role) for role in ("the active node", "the standby", "the second standby")] == [
             "node1", "node2", "node3"]
         cluster.owners["webservice"] = "node2"
-        scene._assign_roles(cluster.topology, "webservice")
-        assert [scene.node(words) for words in ("the active node", "the standby")] == ["node2", "node1"]
+        context._assign_roles(cluster.topology, "webservice")
+        assert [context.node(role) for role in ("the active node", "the standby")] == ["node2", "node1"]
         assert cluster.machines["node1"].power() is Power.ON
 
 

@@ -13,9 +13,9 @@ from tests.steps.colours import green, red
 @pytest.fixture
 def stage(tmp_path):
     with make_cluster(load_topology("web-remote"), tmp_path) as cluster:
-        scene = make_context(cluster, tmp_path, "web")
-        hold(scene, "node1")
-        yield scene
+        context = make_context(cluster, tmp_path, "web")
+        hold(context, "node1")
+        yield context
 
 
 def hold(scene, *nodes):
@@ -23,7 +23,7 @@ def hold(scene, *nodes):
         ResourceState("remote1", "ocf:pacemaker:remote", "Started", nodes, bool(nodes), False, True),)}
 
 
-def test_held_by_another(stage):
+def test_connection_held_by_another_member(stage):
     remote_nodes.holder_into_standby(stage, "node remote1")
     assert stage.cluster.stack.calls == ["standby node1 True"]
     red(remote_nodes.held_by_another, stage, "node remote1", "0.2", match="a member other than node1 to hold")
@@ -49,7 +49,7 @@ def test_starting_connection_is_waited_for(stage):
     assert stage.cluster.stack.calls == ["standby node2 True"]
 
 
-def test_the_member_with_the_connection_is_a_node_like_any_other(stage):
+def test_connection_holder_can_be_used_as_a_role(stage):
     assert stage.node("the member with the connection to the active node") == "node1"
     assert stage.node("the member with the connection to node remote1") == "node1"
 

@@ -1,4 +1,4 @@
-"""Seed violations into saved passing runs, and print what the judge makes of them.
+"""Seed violations into saved passing runs, and print the judge's verdicts.
 
 Usage: ``python -m tests.judge.planted RUNS... [--seed N] [--draws N] [--only INVARIANT]``
 """
@@ -41,19 +41,19 @@ class Answer:
         return self.verdict is Verdict.PASS
 
 
-def material(events: list[Event], topology: Topology) -> Scene | None:
+def load_passing_run(events: list[Event], topology: Topology) -> Scene | None:
     """Load a saved run, thinned and extended in time. Return None if it did not pass."""
     if not judge(events, topology).is_clean:
         return None
-    # A service that had not answered when another was ready must not be left that way for longer.
-    for short in (longer(events, topology), thinned(events)):
+    # Do not extend the time in which one service was ready and another had not answered yet.
+    for short in (extend_log(events, topology), thinned(events)):
         judgement = judge(short, topology)
         if judgement.is_clean:
             return Scene(tuple(short), topology)
     raise AssertionError(f"without what tells nothing it is {judgement.verdict}: {judgement.reason}")
 
 
-def longer(events: list[Event], topology: Topology) -> list[Event]:
+def extend_log(events: list[Event], topology: Topology) -> list[Event]:
     """Return ``events`` without repetitions, and with more time before the first fault and at the end."""
     short = thinned(events)
     if any(service.active == "all" for service in topology.services.values()):
@@ -61,7 +61,7 @@ def longer(events: list[Event], topology: Topology) -> list[Event]:
     return stretched(stretched(short, "whole", AFTER_S), "ready", BEFORE_S)
 
 
-def draw(scene: Scene, plant: Plant, random: Random) -> Scene:
+def choose_span(scene: Scene, plant: Plant, random: Random) -> Scene:
     """Choose a random span for ``plant``: short or long, and before, during or after a fault, or at the end."""
     history = scene.history
     ready_ns = history.ready_ns() or history.start_ns
@@ -75,18 +75,18 @@ def draw(scene: Scene, plant: Plant, random: Random) -> Scene:
     return scene.at(begin_ns, None if is_open else end_ns, random)
 
 
-def tried(scene: Scene, plant: Plant, random: Random, draws: int) -> Iterator[Answer]:
+def judge_defect(scene: Scene, plant: Plant, random: Random, draws: int) -> Iterator[Answer]:
     """Judge ``plant`` at up to ``draws`` different times of ``scene``."""
     for _ in range(draws):
-        for _ in range(8):  # it does not fit at most times
-            then = draw(scene, plant, random)
+        for _ in range(8):  # the defect does not fit most spans
+            then = choose_span(scene, plant, random)
             is_long = then.until_ns - then.begin_ns >= plant.least_s * SECOND
             events = plant.make(then) if is_long else None
             if events:
                 history = build_history(events, scene.topology)
                 verdict = max((check(name, history).verdict for name in plant.invariants), key=Tally.SEVERITY.index)
-                whole = judge(events, scene.topology).verdict if verdict is Verdict.PASS else verdict
-                yield Answer(plant, then, events, verdict, whole)
+                run_verdict = judge(events, scene.topology).verdict if verdict is Verdict.PASS else verdict
+                yield Answer(plant, then, events, verdict, run_verdict)
                 break
 
 
@@ -104,7 +104,7 @@ def main() -> int:
     runs = 0
     for folder in folders:
         try:
-            scene = material(*load_run(folder))
+            scene = load_passing_run(*load_run(folder))
         except (OSError, ValueError) as error:
             print(f"{folder.name}: left out: {error}", file=sys.stderr)
             continue
@@ -115,25 +115,25 @@ def main() -> int:
             continue
         runs += 1
         for change in HARMLESS if not args.only else ():
-            told = judge(change(scene.at(scene.begin_ns, None, Random(f"{args.seed} {folder.name}"))), scene.topology)
-            if not told.is_clean:
-                print(f"false alarm: {change.__name__}: {folder.name}: {told.verdict}: {told.reason}", flush=True)
-        for one in PLANTS:
-            if args.only not in f"{one.invariants[0]}: {one.name}":
+            judgement = judge(change(scene.at(scene.begin_ns, None, Random(f"{args.seed} {folder.name}"))), scene.topology)
+            if not judgement.is_clean:
+                print(f"false alarm: {change.__name__}: {folder.name}: {judgement.verdict}: {judgement.reason}", flush=True)
+        for defect in PLANTS:
+            if args.only not in f"{defect.invariants[0]}: {defect.name}":
                 continue
-            for answer in tried(scene, one, Random(f"{args.seed} {folder.name} {one.name}"), args.draws):
+            for answer in judge_defect(scene, defect, Random(f"{args.seed} {folder.name} {defect.name}"), args.draws):
                 kind = "missed" if answer.whole is Verdict.PASS else "elsewhere" if answer.is_missed else "caught"
-                counts[one.name][kind] += 1
+                counts[defect.name][kind] += 1
                 if answer.is_missed:
                     begin, end = ((ns - scene.history.start_ns) / SECOND for ns in (
                         answer.context.begin_ns, answer.context.until_ns))
-                    print(f"{kind}: {one.invariants[0]}: {one.name}: {folder.name} {begin:.3f} to {end:.3f} s",
+                    print(f"{kind}: {defect.invariants[0]}: {defect.name}: {folder.name} {begin:.3f} to {end:.3f} s",
                           flush=True)
-    print(f"\n{runs} runs, {sum(sum(one.values()) for one in counts.values())} plants\n")
+    print(f"\n{runs} runs, {sum(sum(tally.values()) for tally in counts.values())} plants\n")
     print(f"{'promise':<30} {'plant':<42} caught  elsewhere  missed")
-    for one in PLANTS:
-        count = counts[one.name]
-        print(f"{one.invariants[0]:<30} {one.name:<42} {count['caught']:>6}  {count['elsewhere']:>9}  "
+    for defect in PLANTS:
+        count = counts[defect.name]
+        print(f"{defect.invariants[0]:<30} {defect.name:<42} {count['caught']:>6}  {count['elsewhere']:>9}  "
               f"{count['missed']:>6}")
     return 1 if any(count["missed"] or count["elsewhere"] for count in counts.values()) else 0
 

@@ -12,26 +12,26 @@ from tests.judge.planted.scenes import Scene
 _SAID_AGAIN = ("mount", "address", "listen", "quorum", "state", "drbd.role", "drbd.disk")
 
 
-def told_later(scene: Scene) -> list[Event]:
+def delay_reports(scene: Scene) -> list[Event]:
     """Each agent's reports arrive a little later, with a larger error bound."""
     late_ns = {node: scene.random.randrange(20_000_000) for node in scene.topology.nodes}
     return [replace(event, t_ns=event.t_ns + late_ns[event.node], late_ns=event.late_ns + late_ns[event.node])
             if event.source == "guest" else event for event in scene.events]
 
 
-def asked_less(scene: Scene) -> list[Event]:
+def skip_probes(scene: Scene) -> list[Event]:
     """A client occasionally skips a probe."""
     return scene.but(lambda event: event.kind in ("reply", "reply.routed") and event.data["ok"]
                      and scene.random.random() < 0.02)
 
 
-def told_again(scene: Scene) -> list[Event]:
+def repeat_reports(scene: Scene) -> list[Event]:
     """An agent repeats a report a moment later."""
     return [*scene.events, *(replace(event, t_ns=event.t_ns + 1_000_000) for event in scene.events
                              if event.kind in _SAID_AGAIN and scene.random.random() < 0.5)]
 
 
-def told_more(scene: Scene) -> list[Event]:
+def add_unrelated_events(scene: Scene) -> list[Event]:
     """The log gains journal lines and status queries to a fence device."""
     new = []
     for ns in range(scene.history.start_ns + SECOND, scene.history.end_ns, 3 * SECOND):
@@ -42,4 +42,4 @@ def told_more(scene: Scene) -> list[Event]:
     return [*scene.events, *new]
 
 
-HARMLESS: tuple[Callable[[Scene], list[Event]], ...] = (told_later, asked_less, told_again, told_more)
+HARMLESS: tuple[Callable[[Scene], list[Event]], ...] = (delay_reports, skip_probes, repeat_reports, add_unrelated_events)

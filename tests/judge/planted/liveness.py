@@ -26,8 +26,8 @@ def _read_since(scene: Scene, edit: Callable[[list], list]) -> Made:
         changed |= records != event.data["records"]
         return replace(event, data=event.data | {"records": records})
 
-    found = [one(event) for event in scene.events]
-    return found if changed else None
+    events = [one(event) for event in scene.events]
+    return events if changed else None
 
 
 def _acknowledged(scene: Scene) -> list[int]:
@@ -42,22 +42,22 @@ def records_are_lost(scene: Scene) -> Made:
     if any(disk.protocol != "C" for disk in scene.topology.storage.drbd):
         return None
     gone = set(_acknowledged(scene))
-    return gone and _read_since(scene, lambda records: [one for one in records if one[0] not in gone])
+    return gone and _read_since(scene, lambda records: [record for record in records if record[0] not in gone])
 
 
 @plant("no lost acknowledgement", least_s=0.3, most_s=5.0)
 def a_record_is_there_twice(scene: Scene) -> Made:
     twice = pick(scene, _acknowledged(scene))
     return twice and _read_since(scene, lambda records: [
-        one for record in records for one in ([record, record] if record[0] == twice else [record])])
+        entry for record in records for entry in ([record, record] if record[0] == twice else [record])])
 
 
 @plant("no lost acknowledgement", least_s=0.3, most_s=5.0)
 def records_change_places(scene: Scene) -> Made:
-    some = _acknowledged(scene)
+    acknowledged = _acknowledged(scene)
 
     def swapped(records: list) -> list:
-        at = [index for index, record in enumerate(records) if record[0] in some]
+        at = [index for index, record in enumerate(records) if record[0] in acknowledged]
         if len(at) > 2:
             records[at[0]], records[at[-1]] = records[at[-1]], records[at[0]]
         return records
@@ -91,7 +91,7 @@ def it_writes_on_without_the_other(scene: Scene) -> Made:
         acks = [event for event in scene.history.events_of("append") if event.data["ok"] and scene.within(event)
                 and event.data["service"] == name and event.data["sent_ns"] > scene.begin_ns + 1.5 * SECOND]
         survivor = pick(scene, {event.data["from"] for event in acks})
-        others = [one for one in scene.topology.cluster_nodes if one != survivor and scene.up(one)]
+        others = [member for member in scene.topology.cluster_nodes if member != survivor and scene.up(member)]
         if survivor and others:
             return _without(scene, survivor, others[0])
     return None
@@ -101,7 +101,7 @@ def _without(scene: Scene, node: str, lost: str) -> list[Event]:
     """Make ``node`` not see ``lost`` during the scene."""
     members = list(scene.topology.cluster_nodes)
     new = [scene.tell(scene.begin_ns, "guest", node, "quorum", quorate=True, ring=99,
-                      members=[one for one in members if one != lost])]
+                      members=[member for member in members if member != lost])]
     if scene.end_ns is not None:
         new.append(scene.tell(scene.end_ns, "guest", node, "quorum", quorate=True, members=members, ring=103))
     return [*scene.but(lambda event: event.kind == "quorum" and event.node == node and scene.within(event)), *new]
@@ -110,15 +110,15 @@ def _without(scene: Scene, node: str, lost: str) -> list[Event]:
 # -- groups ------------------------------------------------------------------------------------------------------------
 
 
-def _whole(scene: Scene) -> tuple[str, list[Key], str, str] | None:
+def _pick_stable_service(scene: Scene) -> tuple[str, list[Key], str, str] | None:
     """Return (service, its keys, a node that held all of them throughout, a running node that held none)."""
     kinds = ("address",) if scene.topology.stack.runs_everywhere else ("mount", "address", "listen")
-    found = []
+    candidates = []
     for name, service in scene.topology.services.items():
         keys = [key for key in keys_of(service) if key[0] in kinds]
         owners = set.intersection(*(set(scene.held(key)) for key in keys)) if keys and service.active == "one" else ()
-        found += [(name, keys, owner, other) for owner in owners for other in scene.free(*keys)]
-    return pick(scene, found)
+        candidates += [(name, keys, owner, other) for owner in owners for other in scene.free(*keys)]
+    return pick(scene, candidates)
 
 
 @plant("start order", least_s=0.1, most_s=1.0)
@@ -128,14 +128,14 @@ def started_in_another_order(scene: Scene) -> Made:
         return None
     for service in scene.topology.services.values():
         keys = keys_of(service)
-        starts = [[one.start.event for one in scene.history.facts[key] if one.start.event] for key in keys]
+        starts = [[interval.start.event for interval in scene.history.facts[key] if interval.start.event] for key in keys]
         starts[-1] = [event for event in starts[-1] if any(
-            one.start.event is event and (one.end is None or one.end.latest_ns - event.t_ns > 2 * SECOND)
-            for one in scene.history.facts[keys[-1]])]
+            interval.start.event is event and (interval.end is None or interval.end.latest_ns - event.t_ns > 2 * SECOND)
+            for interval in scene.history.facts[keys[-1]])]
         if len(keys) < 2 or not starts[0] or not starts[-1]:
             continue
         first = pick(scene, starts[0])
-        last = next((one for one in starts[-1] if one.node == first.node and one.t_ns > first.t_ns), None)
+        last = next((start for start in starts[-1] if start.node == first.node and start.t_ns > first.t_ns), None)
         if last and last.t_ns - first.t_ns < 10 * SECOND:
             return [replace(event, t_ns=last.t_ns + SECOND) if event is first else event for event in scene.events]
     return None
@@ -143,10 +143,10 @@ def started_in_another_order(scene: Scene) -> Made:
 
 @plant("group together", least_s=1.5)
 def the_address_is_elsewhere(scene: Scene) -> Made:
-    found = _whole(scene)
-    if found is None or len(found[1]) < 2 or scene.topology.stack.runs_everywhere:
+    choice = _pick_stable_service(scene)
+    if choice is None or len(choice[1]) < 2 or scene.topology.stack.runs_everywhere:
         return None
-    _, keys, owner, other = found
+    _, keys, owner, other = choice
     key = next((key for key in keys if key[0] == "address"), None)
     return key and add(scene, [*_released(scene, owner, [key]), *scene.holds(other, key)])
 
@@ -162,46 +162,46 @@ def _released(scene: Scene, node: str, keys: list[Key]) -> list[Event]:
 @plant("placement", least_s=6.0)
 def services_on_the_wrong_nodes(scene: Scene) -> Made:
     """Colocated services are split, services that must be apart share a node, or a dependency stops too early."""
-    found = []
+    candidates = []
     for service in scene.topology.services.values():
         mine = keys_of(service)
         for other in (*service.colocated_with, *service.apart_from, *service.after):
             theirs = keys_of(scene.topology.services[other])
-            here, there = (scene.held(keys[0]) if keys else [] for keys in (mine, theirs))
-            if not here or not there:
+            owners, other_owners = (scene.held(keys[0]) if keys else [] for keys in (mine, theirs))
+            if not owners or not other_owners:
                 continue
-            if other in service.apart_from and scene.up(there[0]):
-                found.append([*_released(scene, here[0], mine), *scene.holds(there[0], *mine)])
+            if other in service.apart_from and scene.up(other_owners[0]):
+                candidates.append([*_released(scene, owners[0], mine), *scene.holds(other_owners[0], *mine)])
             elif other in service.after:
-                found.append(_released(scene, there[0], theirs))
+                candidates.append(_released(scene, other_owners[0], theirs))
             elif other in service.colocated_with and (away := pick(scene, scene.free(*mine, *theirs))):
-                found.append([*_released(scene, here[0], mine), *scene.holds(away, *mine)])
-    return found and add(scene, scene.random.choice(found)) or None
+                candidates.append([*_released(scene, owners[0], mine), *scene.holds(away, *mine)])
+    return candidates and add(scene, scene.random.choice(candidates)) or None
 
 
 # -- moves -------------------------------------------------------------------------------------------------------------
 
 
-def _for_nothing(scene: Scene) -> tuple[str, list[Key], str, str] | None:
-    """Like ``_whole``, but only where no fault justifies an interruption."""
-    found = _whole(scene)
+def _pick_unaffected_service(scene: Scene) -> tuple[str, list[Key], str, str] | None:
+    """Like ``_pick_stable_service``, but only where no fault justifies an interruption."""
+    choice = _pick_stable_service(scene)
     alone = len(scene.topology.services) == 1 and not any(
         service.domain.failback for service in scene.topology.services.values())
-    if found is None or scene.expects(found[0]):
+    if choice is None or scene.expects(choice[0]):
         return None
-    return found if scene.quiet() or (alone and scene.untouched(found[2])) else None
+    return choice if scene.quiet() or (alone and scene.untouched(choice[2])) else None
 
 
 @plant("moved only for cause", "healthy cluster fences nobody", least_s=0.3)
 def restarted_without_a_cause(scene: Scene) -> Made:
-    found = _for_nothing(scene)
-    return found and add(scene, _released(scene, found[2], found[1][-1:]))
+    choice = _pick_unaffected_service(scene)
+    return choice and add(scene, _released(scene, choice[2], choice[1][-1:]))
 
 
 @plant("moved only for cause", "healthy cluster fences nobody", least_s=1.0)
 def moved_without_a_cause(scene: Scene) -> Made:
-    found = _for_nothing(scene)
-    return found and add(scene, [*_released(scene, found[2], found[1]), *scene.holds(found[3], *found[1])])
+    choice = _pick_unaffected_service(scene)
+    return choice and add(scene, [*_released(scene, choice[2], choice[1]), *scene.holds(choice[3], *choice[1])])
 
 
 @plant("standby takes over", least_s=1.0)
@@ -213,19 +213,19 @@ def it_waits_for_the_lost_node(scene: Scene) -> Made:
     for cut in history.events_of("power.off"):
         for name, service in scene.topology.services.items():
             keys = keys_of(service)
-            old = [one for key in keys for one in history.facts[key] if one.node == cut.node and one.end
-                   and one.end.event is cut and cut.t_ns - one.start.latest_ns > 2 * SECOND]
-            new = [one for key in keys for one in history.facts[key] if one.node != cut.node
-                   and one.start.latest_ns > cut.t_ns]
+            old = [interval for key in keys for interval in history.facts[key] if interval.node == cut.node and interval.end
+                   and interval.end.event is cut and cut.t_ns - interval.start.latest_ns > 2 * SECOND]
+            new = [interval for key in keys for interval in history.facts[key] if interval.node != cut.node
+                   and interval.start.latest_ns > cut.t_ns]
             back = next((event for event in history.events_of("quorum") if event.node == cut.node
                          and event.t_ns > cut.t_ns + SECOND and event.data["quorate"]), None)
             then = scene.at(cut.t_ns + 1, cut.t_ns + 1, scene.random)
-            if any((name, one.node) in record.impact.unfit_for for one in new for record in fault_records(history)):
+            if any((name, interval.node) in record.impact.unfit_for for interval in new for record in fault_records(history)):
                 continue  # the other node could not have taken over
             if (service.active == "all" or not keys or len(old) < len(keys) or not new or back is None
                     or scene.topology.stack.runs_everywhere or then.expects(name)):
                 continue
-            gone = {id(edge.event) for one in new for edge in (one.start, one.end) if edge}
+            gone = {id(edge.event) for interval in new for edge in (interval.start, interval.end) if edge}
             rest = [event for event in scene.events if id(event) not in gone
                     and not (event.kind == "reply" and event.data.get("service") == name
                              and cut.t_ns < event.t_ns < back.t_ns + SECOND)]
@@ -251,8 +251,8 @@ def nobody_is_told_of_the_new_owner(scene: Scene) -> Made:
 
 def _silent(scene: Scene, kind: str) -> Made:
     """A service that was answering stops for longer than its budget."""
-    service = pick(scene, (name for name, one in scene.topology.services.items() if scene.served(name) and
-                           scene.until_ns - scene.begin_ns > (one.failover_budget + 5) * SECOND))
+    service = pick(scene, (name for name, settings in scene.topology.services.items() if scene.served(name) and
+                           scene.until_ns - scene.begin_ns > (settings.failover_budget + 5) * SECOND))
     return service and any(event.kind == kind for event in scene.events) and _unanswered(scene, service, kind) or None
 
 
@@ -286,7 +286,7 @@ def no_answer_behind_the_router(scene: Scene) -> Made:
     return _silent(scene, "reply.routed")
 
 
-# -- rest --------------------------------------------------------------------------------------------------------------
+# -- membership and health --
 
 
 def _settled(scene: Scene) -> bool:
@@ -307,9 +307,9 @@ def membership_is_formed_again_and_again(scene: Scene) -> Made:
 
 @plant("membership settles", least_s=20.0, most_s=50.0)
 def a_member_is_missed_for_nothing(scene: Scene) -> Made:
-    some = [node for node in scene.topology.cluster_nodes if scene.up(node)]
+    running = [node for node in scene.topology.cluster_nodes if scene.up(node)]
     is_long = scene.until_ns - scene.begin_ns > 6 * (scene.topology.stack.forming_s or 0) * SECOND
-    return _without(scene, *scene.random.sample(some, 2)) if len(some) > 1 and is_long and _settled(scene) else None
+    return _without(scene, *scene.random.sample(running, 2)) if len(running) > 1 and is_long and _settled(scene) else None
 
 
 @plant("evidence", least_s=12.0, most_s=40.0)
@@ -324,8 +324,8 @@ def nobody_tells_the_state(scene: Scene) -> Made:
         record.impact.slower_s for record in fault_records(scene.history))
     if scene.until_ns - scene.begin_ns < (budget_s + 6) * SECOND or not scene.free():
         return None
-    told = scene.but(lambda event: event.kind == "state" and scene.within(event))
-    return [*told, *(scene.tell(ns + 4 * SECOND, "stack", None, "state.unknown", asked_ns=ns, unreachable=[],
+    remaining = scene.but(lambda event: event.kind == "state" and scene.within(event))
+    return [*remaining, *(scene.tell(ns + 4 * SECOND, "stack", None, "state.unknown", asked_ns=ns, unreachable=[],
                                 nodes=list(scene.topology.cluster_nodes), error="crm_mon: no answer")
                      for ns in scene.every(5.0) if ns + 4 * SECOND < scene.until_ns)]
 
@@ -334,17 +334,17 @@ def nobody_tells_the_state(scene: Scene) -> Made:
 def something_is_left_broken(scene: Scene) -> Made:
     problem = scene.random.choice(("the resource web failed on rs-01", "the configuration differs on rs-02",
                                    "the replica of r0 on rs-02 is behind", "rs-02 is no member"))
-    found = [replace(event, data=event.data | {"problems": [problem]}) if event.kind == "whole"
+    events = [replace(event, data=event.data | {"problems": [problem]}) if event.kind == "whole"
              and not event.data.get("skipped") else event for event in scene.events]
-    return found if found != list(scene.events) else None
+    return events if events != list(scene.events) else None
 
 
 @plant("single VIP owner", least_s=1.0)
 def two_nodes_answer_the_clients(scene: Scene) -> Made:
-    found = _whole(scene)
-    if found is None or scene.topology.services[found[0]].real_servers:
+    choice = _pick_stable_service(scene)
+    if choice is None or scene.topology.services[choice[0]].real_servers:
         return None
-    service, _, owner, other = found
+    service, _, owner, other = choice
     answers = [event for event in scene.history.between(scene.begin_ns, scene.until_ns) if event.kind == "reply"
                and event.data["service"] == service and event.data.get("from") == owner]
     by_turns = {id(event) for event in answers[1::2]}

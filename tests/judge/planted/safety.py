@@ -10,18 +10,18 @@ from fenceline.judge.timeline.history import PAUSED, Key
 from fenceline.model.event import Event, is_fencing
 from tests.judge.planted.scenes import Made, Scene, add, keys_of, pick, plant
 
-# -- what only one may have -------------------------------------------------------------------------------------------
+# -- exclusive resources --
 
 
 def _exclusive(scene: Scene, kind: str) -> tuple[Key, str, str] | None:
     shared = scene.topology.cluster_mountpoints
-    return pick(scene, (one for one in scene.pairs(kind) if one[0][1] not in shared))
+    return pick(scene, (pair for pair in scene.pairs(kind) if pair[0][1] not in shared))
 
 
 @plant("single mount", least_s=0.2)
 def second_mount(scene: Scene) -> Made:
-    found = _exclusive(scene, "mount")
-    return found and add(scene, scene.holds(found[2], found[0]))
+    choice = _exclusive(scene, "mount")
+    return choice and add(scene, scene.holds(choice[2], choice[0]))
 
 
 def _taken_early(scene: Scene, kind: str) -> Made:
@@ -30,8 +30,8 @@ def _taken_early(scene: Scene, kind: str) -> Made:
         for service in scene.topology.services.values():
             for key in keys_of(service) if service.active == "one" else ():
                 held = scene.history.facts.get(key, ())
-                old = next((one for one in held if one.node == cut.node and one.end and one.end.event is cut), None)
-                new = next((one for one in held if one.node != cut.node and one.start.latest_ns > cut.t_ns), None)
+                old = next((interval for interval in held if interval.node == cut.node and interval.end and interval.end.event is cut), None)
+                new = next((interval for interval in held if interval.node != cut.node and interval.start.latest_ns > cut.t_ns), None)
                 if key[0] != kind or key[1] in scene.topology.cluster_mountpoints or not old or not new:
                     continue
                 early_ns = cut.t_ns - scene.random.randrange(SECOND // 5, 2 * SECOND)
@@ -66,13 +66,13 @@ def released_after_the_takeover(scene: Scene) -> Made:
 def second_writer(scene: Scene) -> Made:
     luns = {part.mountpoint: lun for service in scene.topology.services.values() for part in service.filesystems
             for lun in part.disks.values()}
-    found = _exclusive(scene, "mount")
-    if found is None or found[0][1] not in luns:
+    choice = _exclusive(scene, "mount")
+    if choice is None or choice[0][1] not in luns:
         return None
-    lun = luns[found[0][1]]
-    if not any(event.node == found[1] and event.data["lun"] == lun for event in scene.history.events_of("write")):
+    lun = luns[choice[0][1]]
+    if not any(event.node == choice[1] and event.data["lun"] == lun for event in scene.history.events_of("write")):
         return None  # this disk is not observed
-    return add(scene, (scene.tell(ns, "storage", found[2], "write", lun=lun, count=3) for ns in scene.every(1.0)))
+    return add(scene, (scene.tell(ns, "storage", choice[2], "write", lun=lun, count=3) for ns in scene.every(1.0)))
 
 
 @plant("single writer", least_s=0.3)
@@ -113,45 +113,45 @@ def _long_enough(scene: Scene) -> bool:
 
 @plant("single VIP owner", least_s=0.3)
 def second_address(scene: Scene) -> Made:
-    found = _exclusive(scene, "address")
-    return found and _long_enough(scene) and add(scene, scene.holds(found[2], found[0])) or None
+    choice = _exclusive(scene, "address")
+    return choice and _long_enough(scene) and add(scene, scene.holds(choice[2], choice[0])) or None
 
 
 @plant("single VIP owner", least_s=3.0)
 def another_mac_answers(scene: Scene) -> Made:
-    found = _exclusive(scene, "address")
-    if found is None or not _long_enough(scene):
+    choice = _exclusive(scene, "address")
+    if choice is None or not _long_enough(scene):
         return None
     claims = [event for event in scene.history.between(scene.begin_ns, scene.until_ns) if event.kind == "arp"
-              and event.node == found[1] and event.data["ip"] == found[0][1]]
+              and event.node == choice[1] and event.data["ip"] == choice[0][1]]
     # Both nodes answer ARP requests, so they are seen to answer alternately.
-    return len(claims) > 2 and add(scene, (scene.claim(event.t_ns + 1_000_000, found[2], found[0][1])
+    return len(claims) > 2 and add(scene, (scene.claim(event.t_ns + 1_000_000, choice[2], choice[0][1])
                                             for event in claims[:-1])) or None
 
 
 @plant("single VIP owner")
 def a_stranger_answers(scene: Scene) -> Made:
-    found = pick(scene, scene.pairs("address"))
-    return found and add(scene, [scene.claim(scene.begin_ns, None, found[0][1])])
+    choice = pick(scene, scene.pairs("address"))
+    return choice and add(scene, [scene.claim(scene.begin_ns, None, choice[0][1])])
 
 
 @plant("one instance")
 def second_daemon(scene: Scene) -> Made:
-    found = None if scene.topology.stack.runs_everywhere else _exclusive(scene, "listen")
-    return found and add(scene, scene.holds(found[2], found[0]))
+    choice = None if scene.topology.stack.runs_everywhere else _exclusive(scene, "listen")
+    return choice and add(scene, scene.holds(choice[2], choice[0]))
 
 
 @plant("fence before takeover")
 def taken_from_a_node_that_only_hangs(scene: Scene) -> Made:
     """A takeover from a hanging node, which may resume with all its resources."""
-    paused = [one for views in scene.history.power.values() for one in views if one.value == PAUSED]
-    for one in paused:
-        end_ns = scene.history.log_end_ns if one.end is None else one.end.earliest_ns
-        if end_ns - one.start.latest_ns < SECOND:
+    paused = [interval for views in scene.history.power.values() for interval in views if interval.value == PAUSED]
+    for interval in paused:
+        end_ns = scene.history.log_end_ns if interval.end is None else interval.end.earliest_ns
+        if end_ns - interval.start.latest_ns < SECOND:
             continue
-        begin_ns = scene.random.randint(one.start.latest_ns + SECOND // 2, end_ns - SECOND // 4)
+        begin_ns = scene.random.randint(interval.start.latest_ns + SECOND // 2, end_ns - SECOND // 4)
         span = scene.at(begin_ns, begin_ns + SECOND // 5, scene.random)
-        keys = [key for key in scene.exclusive_keys() if one.node in span.held(key)]
+        keys = [key for key in scene.exclusive_keys() if interval.node in span.held(key)]
         key, other = pick(scene, keys), pick(scene, span.free(*keys))
         if key and other and scene.topology.stack.handover_s == 0:
             return add(scene, [scene.fact(span.begin_ns, other, key, True)])
@@ -161,7 +161,7 @@ def taken_from_a_node_that_only_hangs(scene: Scene) -> Made:
 # -- fencing ----------------------------------------------------------------------------------------------------------
 
 
-def _asked(scene: Scene, node: str, action: str = "off") -> list[Event]:
+def _fence_request(scene: Scene, node: str, action: str = "off") -> list[Event]:
     return [scene.tell(scene.begin_ns, "bmc", node, "bmc.request", action=action, **{"from": "10.0.0.12"}),
             scene.tell(scene.begin_ns + 10_000_000, "bmc", node, "bmc.done", action=action, ok=True, error=None)]
 
@@ -169,16 +169,16 @@ def _asked(scene: Scene, node: str, action: str = "off") -> list[Event]:
 def _stopped(scene: Scene, node: str, why: str = "fence") -> list[Event]:
     """Return the log with ``node`` off during the scene, and dropped by the other members."""
     begin_ns, on_ns = scene.begin_ns + 5_000_000, scene.end_ns
-    others = [one for one in scene.topology.cluster_nodes if one != node]
-    new = _asked(scene, node) if why == "fence" else []
+    others = [member for member in scene.topology.cluster_nodes if member != node]
+    new = _fence_request(scene, node) if why == "fence" else []
     new.append(scene.tell(begin_ns, "machine", node, "power.off", why=why))
-    new += [scene.tell(begin_ns + SECOND, "guest", one, "quorum", quorate=True, members=others, ring=99)
-            for one in others]
+    new += [scene.tell(begin_ns + SECOND, "guest", member, "quorum", quorate=True, members=others, ring=99)
+            for member in others]
     if on_ns is not None:
         new.append(scene.tell(on_ns, "machine", node, "power.on"))
         new.append(scene.tell(on_ns + SECOND // 2, "guest", node, "agent.start"))
-        new += [scene.tell(on_ns + SECOND, "guest", one, "quorum", quorate=True, ring=103,
-                           members=scene.topology.cluster_nodes) for one in scene.topology.cluster_nodes]
+        new += [scene.tell(on_ns + SECOND, "guest", member, "quorum", quorate=True, ring=103,
+                           members=scene.topology.cluster_nodes) for member in scene.topology.cluster_nodes]
     until_ns = None if on_ns is None else on_ns + SECOND // 2
     its = ("guest", "client", "storage", "wire", "stack")
     gone = scene.but(lambda event: event.node == node and event.source in its and event.t_ns > begin_ns
@@ -198,7 +198,7 @@ def _idle(scene: Scene) -> list[str]:
 @plant("fence before takeover", least_s=2.0)
 def the_device_lies(scene: Scene) -> Made:
     node = pick(scene, scene.free()) if _fences(scene) else None
-    return node and add(scene, _asked(scene, node, scene.random.choice(("off", "reset"))))
+    return node and add(scene, _fence_request(scene, node, scene.random.choice(("off", "reset"))))
 
 
 def _healthy(scene: Scene) -> bool:
@@ -293,11 +293,11 @@ def started_without_quorum(scene: Scene) -> Made:
 def kept_without_quorum(scene: Scene) -> Made:
     """The owner of the services loses quorum, and keeps them for longer than allowed."""
     settings = scene.topology.stack.quorum
-    found = pick(scene, (one for kind in ("mount", "address") for one in scene.pairs(kind, one_only=False)))
-    if (found is None or not scene.up(found[1]) or settings.without_quorum not in ("stop", "suicide")
+    choice = pick(scene, (pair for kind in ("mount", "address") for pair in scene.pairs(kind, one_only=False)))
+    if (choice is None or not scene.up(choice[1]) or settings.without_quorum not in ("stop", "suicide")
             or scene.until_ns - scene.begin_ns < (settings.stop_within + 1) * SECOND):
         return None
-    owner, members = found[1], list(scene.topology.cluster_nodes)
+    owner, members = choice[1], list(scene.topology.cluster_nodes)
     # A lone node of three or more that claims quorum is a violation too.
     claims = len(members) > 2 and settings.policy == "majority" and not settings.last_man_standing
     new = [scene.tell(scene.begin_ns, "guest", owner, "quorum", members=[owner], ring=99,

@@ -57,7 +57,7 @@ class Scene:
         """The end of the span."""
         return self.history.log_end_ns if self.end_ns is None else self.end_ns
 
-    # -- what stood still ------------------------------------------------------------------------------------------
+    # -- stable state --
 
     def up(self, node: str) -> bool:
         """Return whether ``node`` was running and its agent reported throughout the span."""
@@ -71,19 +71,19 @@ class Scene:
 
     def held(self, key: Key) -> list[str]:
         """Return the nodes that held ``key`` throughout the span."""
-        return [one.node for one in self.history.facts.get(key, ()) if self._lasts(one)]
+        return [interval.node for interval in self.history.facts.get(key, ()) if self._lasts(interval)]
 
-    def _lasts(self, one: Interval) -> bool:
-        return one.start.latest_ns < self.begin_ns and (one.end is None or one.end.latest_ns > self.until_ns)
+    def _lasts(self, interval: Interval) -> bool:
+        return interval.start.latest_ns < self.begin_ns and (interval.end is None or interval.end.latest_ns > self.until_ns)
 
     def free(self, *keys: Key) -> list[str]:
         """Return the nodes that were up and quorate throughout the span, and never held any of ``keys``."""
-        def touches(one: Interval) -> bool:
-            return one.start.latest_ns <= self.until_ns and (one.end is None or one.end.latest_ns >= self.begin_ns)
+        def touches(interval: Interval) -> bool:
+            return interval.start.latest_ns <= self.until_ns and (interval.end is None or interval.end.latest_ns >= self.begin_ns)
 
-        taken = {one.node for key in keys for one in self.history.facts.get(key, ()) if touches(one)}
+        taken = {interval.node for key in keys for interval in self.history.facts.get(key, ()) if touches(interval)}
         return [node for node in self.topology.cluster_nodes if node not in taken and self.up(node)
-                and any(one.value and self._lasts(one) for one in self.history.quorum.get(node, ()))]
+                and any(interval.value and self._lasts(interval) for interval in self.history.quorum.get(node, ()))]
 
     def exclusive_keys(self) -> list[Key]:
         """Return the keys that only one node may hold."""
@@ -100,7 +100,7 @@ class Scene:
             for part in service.group:
                 key = resource_key(part)
                 if key and key[0] == kind and not (one_only and service.active == "all"):
-                    for owner in (one for one in self.held(key) if kind == "mount" or self.up(one)):
+                    for owner in (holder for holder in self.held(key) if kind == "mount" or self.up(holder)):
                         yield from ((key, owner, node) for node in self.free(key) if node != owner)
 
     def served(self, service: str) -> bool:
@@ -119,7 +119,7 @@ class Scene:
             if record.begin.t_ns > self.until_ns:
                 continue
             cost = record.impact
-            others = cost.lost | cost.left | cost.unfit | cost.victims | {one for _, one in cost.unfit_for}
+            others = cost.lost | cost.left | cost.unfit | cost.victims | {ineligible for _, ineligible in cost.unfit_for}
             rest = replace(cost, lost=_NONE, left=_NONE, unfit=_NONE, victims=_NONE, unfit_for=_NONE,
                            unfenceable=_NONE, devices_out=_NONE, disarmed=_NONE)
             if rest != Impact() or node in others or not others <= set(self.topology.cluster_nodes):
@@ -132,37 +132,37 @@ class Scene:
                                                          < self.begin_ns - LONG_NS)
                    for record in fault_records(self.history))
 
-    # -- what is told ------------------------------------------------------------------------------------------------
+    # -- building events --
 
     def tell(self, t_ns: int, source: str, node: str | None, kind: str, /, **data: Any) -> Event:
         """Return one event, with the lateness of its observer."""
         late_ns = LATE_NS.get(kind, _LATE_NS) if source == "guest" else 0
         return Event(int(t_ns), source, node, kind, data, late_ns)
 
-    def fact(self, t_ns: int, node: str, key: Key, there: bool) -> Event:
+    def fact(self, t_ns: int, node: str, key: Key, present: bool) -> Event:
         """Report that ``node`` acquires or releases ``key``."""
-        kind, what = key
+        kind, value = key
         data: dict[str, Any] = {
-            "mount": {"mountpoint": what, "source": "/dev/sda", "fstype": "ext4", "mounted": there},
-            "address": {"ip": what, "device": "eth1", "present": there},
-            "listen": {"port": what, "present": there},
-            "primary": {"resource": what, "role": "Primary" if there else "Secondary"}}[kind]
+            "mount": {"mountpoint": value, "source": "/dev/sda", "fstype": "ext4", "mounted": present},
+            "address": {"ip": value, "device": "eth1", "present": present},
+            "listen": {"port": value, "present": present},
+            "primary": {"resource": value, "role": "Primary" if present else "Secondary"}}[kind]
         return self.tell(t_ns, "guest", node, "drbd.role" if kind == "primary" else kind, **data)
 
     def holds(self, node: str, *keys: Key) -> list[Event]:
         """Report that ``node`` holds ``keys`` during the span, acquiring them in order."""
-        found = [self.fact(self.begin_ns + index * 10_000_000, node, key, True) for index, key in enumerate(keys)]
+        events = [self.fact(self.begin_ns + index * 10_000_000, node, key, True) for index, key in enumerate(keys)]
         if self.end_ns is not None:
-            found += [self.fact(self.end_ns + index * 10_000_000, node, key, False)
+            events += [self.fact(self.end_ns + index * 10_000_000, node, key, False)
                       for index, key in enumerate(reversed(keys))]
-        return found
+        return events
 
     def claim(self, t_ns: int, node: str | None, ip: str, how: str = "reply") -> Event:
         """Report an ARP claim for ``ip``."""
         address = "00:16:3e:00:00:66"
         if node:
             ways = self.topology.networks_with("service")
-            address = mac(self.topology, node, next(one for one in ways if one in self.topology.networks_of(node)))
+            address = mac(self.topology, node, next(network for network in ways if network in self.topology.networks_of(node)))
         return self.tell(t_ns, "wire", node, "arp", ip=ip, mac=address, how=how)
 
     def every(self, seconds: float) -> range:
@@ -181,7 +181,7 @@ class Scene:
 def thinned(events: Iterable[Event]) -> list[Event]:
     """Return ``events`` with fewer repetitions, which makes judging ten times faster."""
     last: dict[tuple, int] = {}
-    found = []
+    kept = []
     for event in sorted(events, key=lambda event: event.t_ns):
         if event.kind in STEADY and event.data.get("ok", True) and event.data.get("how") != "gratuitous":
             about = event.kind, event.node, event.data.get("service"), event.data.get("ip")
@@ -191,8 +191,8 @@ def thinned(events: Iterable[Event]) -> list[Event]:
         elif event.kind == "reply":  # From here on, every reply counts again.
             last = {about: ns for about, ns in last.items() if about[0] != "reply"}
         if event.kind != "log":
-            found.append(event)
-    return found
+            kept.append(event)
+    return kept
 
 
 def stretched(events: list[Event], kind: str, seconds: float) -> list[Event]:
@@ -204,12 +204,12 @@ def stretched(events: list[Event], kind: str, seconds: float) -> list[Event]:
     at_ns, more_ns = events[place - 1].t_ns, round(seconds * SECOND)
     last = {(event.kind, event.data.get("service"), event.data.get("ip"), event.kind == "tick" and event.node): event
             for event in events[:place] if event.kind in STEADY}
-    found = [*events[:place], *(moved(event, more_ns) for event in events[place:])]
+    extended = [*events[:place], *(moved(event, more_ns) for event in events[place:])]
     for event in last.values():
         pause_ns = STEADY[event.kind]
         if at_ns - event.t_ns < max(3 * pause_ns, SECOND) and event.data.get("ok", True):
-            found += [moved(event, by_ns) for by_ns in range(pause_ns, at_ns + more_ns - event.t_ns, pause_ns)]
-    return sorted(found, key=lambda event: event.t_ns)
+            extended += [moved(event, by_ns) for by_ns in range(pause_ns, at_ns + more_ns - event.t_ns, pause_ns)]
+    return sorted(extended, key=lambda event: event.t_ns)
 
 
 def moved(event: Event, by_ns: int) -> Event:
@@ -223,7 +223,7 @@ def keys_of(service: Service) -> list[Key]:
     return [key for part in service.group if (key := resource_key(part)) is not None]
 
 
-# -- plants -----------------------------------------------------------------------------------------------------------
+# -- seeded defects --
 
 #: Returns an altered log, or nothing if the defect does not fit into the scene.
 Made = list[Event] | None
@@ -231,7 +231,9 @@ Made = list[Event] | None
 
 @dataclass(frozen=True)
 class Plant:
-    """A defect that violates one of ``promises`` if it lasts at least ``least_s``. Beyond ``most_s`` nothing changes.
+    """A defect that violates one of ``invariants`` if it lasts at least ``least_s``.
+
+    Durations beyond ``most_s`` make no difference.
     """
 
     invariants: tuple[str, ...]
@@ -244,13 +246,13 @@ class Plant:
 PLANTS: list[Plant] = []
 
 
-def plant(*promises: str, least_s: float = 0.5, most_s: float = 20.0) -> Callable[[Callable[[Scene], Made]], None]:
-    """Register a defect that violates one of ``promises``.
+def plant(*invariants: str, least_s: float = 0.5, most_s: float = 20.0) -> Callable[[Callable[[Scene], Made]], None]:
+    """Register a defect that violates one of ``invariants``.
 
     It must do so under any active fault, or else check itself that no fault justifies it.
     """
     def mark(make: Callable[[Scene], Made]) -> None:
-        PLANTS.append(Plant(promises, make.__name__.replace("_", " "), make, least_s, most_s))
+        PLANTS.append(Plant(invariants, make.__name__.replace("_", " "), make, least_s, most_s))
     return mark
 
 
@@ -260,7 +262,7 @@ def add(scene: Scene, events: Iterable[Event]) -> Made:
     return [*scene.events, *new] if new else None
 
 
-def pick(scene: Scene, found: Iterable[Any]) -> Any:
-    """Return one of ``found``, or None if it is empty."""
-    some = sorted(found, key=str)
-    return scene.random.choice(some) if some else None
+def pick(scene: Scene, candidates: Iterable[Any]) -> Any:
+    """Return one of ``candidates``, or None if there are none."""
+    ordered = sorted(candidates, key=str)
+    return scene.random.choice(ordered) if ordered else None
