@@ -106,7 +106,7 @@ def test_watchdog_of_a_hung_node_keeps_running(tmp_path):
     with make_cluster(load_topology("web-iscsi-sbd"), tmp_path) as cluster:
         for node, dead, call in (("rs-01", (), "pause 5"), ("rs-02", ("rs-02",), "pause"), ("san-01", (), "pause")):
             cluster.faults = SimpleNamespace(active_by_name=lambda name, dead=dead: [
-                SimpleNamespace(fault=make_fault(name, node=entry)) for entry in dead])
+                SimpleNamespace(fault=make_fault(name, node=dead_node)) for dead_node in dead])
             make_fault("hang", node=node).inject(cluster)
             assert cluster.machines[node].calls == [call]
 

@@ -369,10 +369,10 @@ def test_a_process_in_the_namespace_is_found_without_a_journal_entry(folder):
         assert inside.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL
         assert outside.poll() is None
     finally:
-        for process in (inside, outside):
+        for started in (inside, outside):
             with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-            process.wait()
+                os.killpg(started.pid, signal.SIGKILL)
+            started.wait()
         subprocess.run(["ip", "netns", "del", f"fl-{identity}"], capture_output=True, check=False)
 
 

@@ -100,7 +100,7 @@ def test_a_record_from_before_the_fencing_that_was_answered_late():
     assert_holds(log.append(6.9, 1, None, ok=False, took=2).append(9, 2, B).read_back(20, [1, A, 7], [2, B, 1]).end(25))
 
 
-def test_records_that_were_never_read_back():
+def test_records_that_were_never_read_back_are_unknown():
     result = written().check(CHECK)
     assert result.verdict is Verdict.UNKNOWN
     log = written().add(20, "client", None, "ledger.unread", service="web", error="timed out")

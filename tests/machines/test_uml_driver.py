@@ -349,7 +349,7 @@ def test_panic(machine, world, mconsole):
     assert not watcher.is_alive() and [kind for kind, _ in reported(world)].count("power.off") == 1
 
 
-def test_a_panic_request_without_effect(machine, world, mconsole, monkeypatch):
+def test_a_panic_request_without_effect_is_an_error(machine, world, mconsole, monkeypatch):
     machine.start()
     mconsole("echo 'no such console' >&2; exit 1")
     monkeypatch.setattr(process, "wait_exit", lambda pid, within: False)

@@ -89,13 +89,13 @@ def test_the_kernel_is_compiled_on_first_use_and_only_if_needed(monkeypatch):
 
 def test_the_build_reports_its_progress(monkeypatch, tmp_path):
     monkeypatch.setattr(debs, "PROGRESS_INTERVAL_S", 0.01)
-    log, output_file = tmp_path / "log", tmp_path / "told"
+    log, marker_file = tmp_path / "log", tmp_path / "told"
 
     def meanwhile():
         if kernel_build.compiled_files(log) == 2:
-            output_file.touch()
+            marker_file.touch()
     debs.run_logged(["timeout", "60", "sh", "-c", "echo '  CC      a.o'; echo '  AR      a.a'; echo '  CC      b.o'; "
-                     f"until [ -e {output_file} ]; do sleep 0.01; done"], log, "compiling", on_tick=meanwhile)
+                     f"until [ -e {marker_file} ]; do sleep 0.01; done"], log, "compiling", on_tick=meanwhile)
 
 
 def test_too_little_space_is_reported(monkeypatch):

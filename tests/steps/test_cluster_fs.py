@@ -36,25 +36,25 @@ def farm(tmp_path):
         yield context
 
 
-def record_event(scene, node, kind, seconds_ago=0.0, **data):
-    return scene.run.log.record("guest", node, kind, data, t_ns=scene.clock.ago(seconds_ago))
+def record_event(context, node, kind, seconds_ago=0.0, **data):
+    return context.run.log.record("guest", node, kind, data, t_ns=context.clock.ago(seconds_ago))
 
 
-def write(scene, node, ok=True, seconds_ago=0.0):
-    now = scene.clock.ago(seconds_ago)
-    scene.run.log.record("client", node if ok else None, "append", {
+def write(context, node, ok=True, seconds_ago=0.0):
+    now = context.clock.ago(seconds_ago)
+    context.run.log.record("client", node if ok else None, "append", {
         "service": "web", "id": now, "ok": ok, "sent_ns": now, "from": node if ok else None, "to": node,
         "error": None if ok else "no answer within 2 s"}, t_ns=now)
 
 
-def answer(scene, node):
-    scene.run.log.record("client", node, "reply", {
-        "service": "web", "ok": True, "sent_ns": scene.clock.now_ns(), "from": node, "to": node, "status": 200,
+def answer(context, node):
+    context.run.log.record("client", node, "reply", {
+        "service": "web", "ok": True, "sent_ns": context.clock.now_ns(), "from": node, "to": node, "status": 200,
         "error": None})
 
 
-def lose(scene, seconds_ago=0.0):
-    record_event(scene, A, "quorum", seconds_ago, quorate=True, members=[A])
+def lose(context, seconds_ago=0.0):
+    record_event(context, A, "quorum", seconds_ago, quorate=True, members=[A])
 
 
 def test_no_node_is_the_active_one(farm):

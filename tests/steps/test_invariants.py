@@ -12,13 +12,13 @@ from tests.judge import logs, test_placement
 from tests.steps.colours import SOON, green, invariant_holds, red
 
 
-def stood() -> logs.Log:
+def steady_log() -> logs.Log:
     return logs.Log().baseline().ready(2.0).ticks(0.1, 40, logs.A, logs.B).good(0.1, 40, logs.A)
 
 
 def unstable_membership() -> logs.Log:
     """Make rs-01 form one membership after another."""
-    log = stood()
+    log = steady_log()
     for number in range(10):
         log.quorum(15 + 2 * number, logs.A, True, *((logs.A,) if number % 2 else (logs.A, logs.B)))
     return log
@@ -26,21 +26,21 @@ def unstable_membership() -> logs.Log:
 
 def doubtful_mount() -> logs.Log:
     """Make rs-02 mount while it is unknown whether rs-01 has unmounted."""
-    return stood().mount(20.0, logs.A, False, late=5.0).mount(20.01, logs.B, late=5.0).end(40)
+    return steady_log().mount(20.0, logs.A, False, late=5.0).mount(20.01, logs.B, late=5.0).end(40)
 
 
 BROKEN = {
-    "single mount": (lambda: stood().mount(20, logs.B).end(40), "single mount: .*rs-02"),
-    "single writer": (lambda: stood().mount(20, logs.B).write(20, logs.A).write(21, logs.B).write(22, logs.A).end(40),
+    "single mount": (lambda: steady_log().mount(20, logs.B).end(40), "single mount: .*rs-02"),
+    "single writer": (lambda: steady_log().mount(20, logs.B).write(20, logs.A).write(21, logs.B).write(22, logs.A).end(40),
                       "single writer: .*rs-02"),
-    "single VIP owner": (lambda: stood().vip(20, logs.B).arp(20.02, logs.B, "gratuitous").end(40),
+    "single VIP owner": (lambda: steady_log().vip(20, logs.B).arp(20.02, logs.B, "gratuitous").end(40),
                          "single VIP owner: .*rs-02"),
-    "one instance": (lambda: stood().listen(20, logs.B).end(40), "one instance: .*rs-02"),
+    "one instance": (lambda: steady_log().listen(20, logs.B).end(40), "one instance: .*rs-02"),
     "membership settles": (lambda: unstable_membership().end(40), "membership settles: .*rs-01 had"),
-    "no service without quorum": (lambda: stood().quorum(10, logs.A, False, logs.A).end(40),
+    "no service without quorum": (lambda: steady_log().quorum(10, logs.A, False, logs.A).end(40),
                                   "no service without quorum: .*rs-01"),
     "fence before takeover": (
-        lambda: stood().fault(10, "network-cut", logs.A, node=logs.A, networks=["heartbeat"])
+        lambda: steady_log().fault(10, "network-cut", logs.A, node=logs.A, networks=["heartbeat"])
         .quorum(11, logs.B, True, logs.B).mount(20, logs.B).end(40), "fence before takeover: .*rs-02"),
     "placement": (lambda: test_placement.apart().app(20, logs.A).end(40),
                   "placement: .*app and web were both on rs-01"),
@@ -103,4 +103,4 @@ def test_outage_at_most(judged):
     context = judged(logs.green())  # 3.1 s
     green(assertions.outage_at_most, context, "web", "3.5")
     red(assertions.outage_at_most, context, "web", "3", match=r"web was down for 3\.1\d s, at most 3 s were allowed")
-    green(assertions.outage_at_most, judged(stood().end(40)), "web", "0.1")
+    green(assertions.outage_at_most, judged(steady_log().end(40)), "web", "0.1")
