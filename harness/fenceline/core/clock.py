@@ -26,10 +26,14 @@ class Clock(Protocol):
     name: str
     #: Whether the clock starts a new simulation whose trace depends only on the seed. Runs never share such a clock.
     is_repeatable: bool
-    #: On a deterministic clock, a hash of every byte that networks and serial lines have delivered to the machines.
-    #: Nondeterminism that leaks in from the host shows here at once. It shows in the trace only if it changes a
-    #: timestamp.
-    traffic: str | None
+
+    @property
+    def traffic(self) -> str | None:
+        """On a deterministic clock, a hash of every byte that networks and serial lines have delivered to the machines.
+
+        Nondeterminism that leaks in from the host shows here at once. It shows in the trace only if it changes a
+        timestamp.
+        """
 
     def now_ns(self) -> int:
         """Return monotonic nanoseconds since an arbitrary point before the first event."""
