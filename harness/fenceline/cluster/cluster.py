@@ -7,7 +7,7 @@ import secrets
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import cast
+from typing import TYPE_CHECKING, cast
 
 from fenceline.machines.network.protocols import HostNetworks
 from fenceline.cluster.access import write_access
@@ -44,6 +44,9 @@ from fenceline.observe.wire import WireObserver
 from fenceline.observe.writes import WriteObserver
 from fenceline.stacks.base import make_stack
 from fenceline.stacks.state import ClusterState
+
+if TYPE_CHECKING:
+    from fenceline.machines.network.fabric import Fabric
 
 
 @dataclass(frozen=True)
@@ -135,7 +138,8 @@ class Cluster:
         self.router.create()
         self.loop = ObserverLoop(self.log, self.fabric)
         self._undo.callback(self.loop.stop)
-        context = DriverContext(image, self.fabric, self.journal, self._on_power, self.folder, self.clock)
+        fabric = cast("Fabric", self.fabric)  # each kind of driver makes the fabric that it needs
+        context = DriverContext(image, fabric, self.journal, self._on_power, self.folder, self.clock)
         self.driver = make_driver(self.options.driver, context, self.options.uri)
         self._undo.callback(self.driver.close)
         self.progress(f"{topology.name}: {len(topology.nodes)} machines on {self.driver.name}")

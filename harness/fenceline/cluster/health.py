@@ -5,7 +5,7 @@ This is the precondition of every scenario, and of reusing a cluster.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from fenceline.core.errors import FencelineError
 from fenceline.judge.timeline.fault_records import serves_clients
@@ -46,8 +46,8 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
     return problems
 
 
-def _nodes_that_requested_fencing(cluster: ClusterHandle) -> set[str | None]:
-    return {event.node for event in cluster.log.events() if event.kind == "unclean"}
+def _nodes_that_requested_fencing(cluster: ClusterHandle) -> set[str]:
+    return {cast(str, event.node) for event in cluster.log.events() if event.kind == "unclean"}
 
 
 def is_quorate_and_complete(cluster: ClusterHandle, node: str) -> bool:

@@ -6,6 +6,7 @@ import argparse
 import functools
 import sys
 from collections.abc import Iterator
+from typing import cast
 
 from fenceline.cli import make_parser
 
@@ -31,7 +32,7 @@ def all_parsers(parser: argparse.ArgumentParser) -> Iterator[argparse.ArgumentPa
 
 
 def _section(parser: argparse.ArgumentParser) -> str:
-    parser.formatter_class = functools.partial(parser.formatter_class, width=_WIDTH)
+    parser.formatter_class = functools.partial(cast(type[argparse.HelpFormatter], parser.formatter_class), width=_WIDTH)
     parser.color = False  # type: ignore[attr-defined]  # Python 3.14 colours the help on a terminal
     level = "###" if len(parser.prog.split()) > 2 else "##"
     return f"{level} {parser.prog}\n\n```text\n{parser.format_help().rstrip()}\n```\n"
