@@ -87,7 +87,7 @@ class Cluster:
         self.services = Services(self)
         self.waits = Waits(self)
         self.guest_logs = GuestLogs(self)
-        self.faults = FaultControl(self)
+        self.faults: FaultControl = FaultControl(self)
 
     # -- building ------------------------------------------------------------------------------------------
 
