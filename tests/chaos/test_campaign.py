@@ -110,12 +110,12 @@ def test_a_hung_worker_is_killed(tmp_path):
     assert sum(outcome.verdict is Verdict.PASS for outcome in outcomes) == 5
 
 
-@pytest.mark.parametrize(("took", "hangs"), [(5, False), (100, False), (115, True), (205, True)])
-def test_waiting_for_a_cpu_does_not_count_as_hanging(monkeypatch, took, hangs):
+@pytest.mark.parametrize(("elapsed_s", "hangs"), [(5, False), (100, False), (115, True), (205, True)])
+def test_waiting_for_a_cpu_does_not_count_as_hanging(monkeypatch, elapsed_s, hangs):
     """Regression: three episodes in a row were killed as hung while a soak test used the CPU."""
-    waited = 95 if took < 200 else 10**6  # the sum over many tasks can exceed the elapsed time
+    waited = 95 if elapsed_s < 200 else 10**6  # the sum over many tasks can exceed the elapsed time
     monkeypatch.setattr(pool, "waited_ns", lambda tasks: {name: {1: waited * 10**9} for name in tasks})
-    worker = pool._WorkerState(SimpleNamespace(pid=1), SimpleNamespace(timeout_s=20.0), HOST_CLOCK.now() - took,
+    worker = pool._WorkerState(SimpleNamespace(pid=1), SimpleNamespace(timeout_s=20.0), HOST_CLOCK.now() - elapsed_s,
                       initial_cpu_wait={"": {1: 5 * 10**9}})
     assert worker.is_overdue() is hangs
 
@@ -362,13 +362,13 @@ def test_a_plan_alternates_topologies_and_is_deterministic():
     assert plan.episode_settings(3) == plan.episode_settings(3) and plan.episode_settings(3)[2] != plan.episode_settings(4)[2]
 
 
-@pytest.mark.parametrize(("text", "place"), [
+@pytest.mark.parametrize(("text", "location"), [
     ("topologies: []\n", "topologies:"), ("topologies: [a]\ntime: never\n", "time: 'never' is not a duration"),
     ("topologies: [a]\nclusters: 0\n", "clusters:"), ("topologies: [a]\nnights: 3\n", "nights:"),
     ("topologies: [a]\ndisk: much\n", "disk: 'much' is not a size"),
 ])
-def test_a_plan_error_names_its_location(tmp_path, text, place):
+def test_a_plan_error_names_its_location(tmp_path, text, location):
     (tmp_path / "plan.yaml").write_text(text)
     with pytest.raises(PlanError) as error:
         load_plan(tmp_path / "plan.yaml")
-    assert place in error.value.message and "plan.yaml" in error.value.message
+    assert location in error.value.message and "plan.yaml" in error.value.message

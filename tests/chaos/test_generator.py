@@ -264,5 +264,5 @@ def test_a_kernel_service_is_never_stopped_by_a_signal():
 
 def test_a_fault_that_is_never_generated_has_a_comment_with_the_reason():
     unexplained = [name for name in FAULTS if getattr(FAULTS.get(name), "chaos_samples", None) == ()
-              and "# never drawn: " not in inspect.getsource(FAULTS.get(name))]
+              and "# Excluded from chaos: " not in inspect.getsource(FAULTS.get(name))]
     assert unexplained == []
