@@ -28,8 +28,10 @@ from fenceline.observe.log import EventLog
 FILE_SYSTEMS: dict[str, tuple[str, dict]] = {
     "gfs2-iscsi": ("gfs2-iscsi", {}),
     "gfs2-drbd": ("gfs2-drbd", {}),
-    "ocfs2-iscsi": ("gfs2-iscsi", {"storage": {"iscsi": {"luns": [
-        {"name": "shared", "size": "256M", "filesystem": "ocfs2"}]}}}),
+    "ocfs2-iscsi": (
+        "gfs2-iscsi",
+        {"storage": {"iscsi": {"luns": [{"name": "shared", "size": "256M", "filesystem": "ocfs2"}]}}},
+    ),
 }
 #: Runs on each node. It waits until all nodes have created a ready file, then appends and prints the numbers of the
 #: acknowledged records.
@@ -113,9 +115,19 @@ def run_round(cluster: Cluster, path: str, records: int, locked: bool) -> Row:
         node = nodes[index]
         session = cluster.session(node)
         session.run("cat > /tmp/appender.py", text=APPENDER)
-        command = ["python3", "-S", "/tmp/appender.py", PROGRAM, path, index * records + 1, records, len(nodes),
-                 int(locked)]
+        command = [
+            "python3",
+            "-S",
+            "/tmp/appender.py",
+            PROGRAM,
+            path,
+            index * records + 1,
+            records,
+            len(nodes),
+            int(locked),
+        ]
         return [int(line) for line in session.run([str(argument) for argument in command], within=600).out.split()]
+
     start = time.monotonic()
     with ThreadPoolExecutor(len(nodes)) as pool:
         acknowledged = [number for numbers in pool.map(append_on_node, range(len(nodes))) for number in numbers]

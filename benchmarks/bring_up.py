@@ -52,19 +52,30 @@ def measure() -> dict[str, float]:
     preferred, standby = topology.preferred_nodes("web")
     pool = ClusterPool(ClusterOptions("uml"), Progress())
     with tempfile.TemporaryDirectory() as scratch:
+
         def acquire():
-            return pool.acquire(topology, lambda: pool.log.switch(Path(scratch) / f"{pool.built}.jsonl"),
-                                Path(scratch) / f"consoles-{pool.built}")
+            return pool.acquire(
+                topology,
+                lambda: pool.log.switch(Path(scratch) / f"{pool.built}.jsonl"),
+                Path(scratch) / f"consoles-{pool.built}",
+            )
+
         try:
             clock = pool.log.clock
             start_ns = before = clock.now_ns()
             cluster = acquire()
             healthy_ns = clock.now_ns()
             for name, kind, data in PHASES:
-                at = next(event.t_ns for event in pool.log.events()
-                          if (event.kind, event.node) == (kind, preferred) and data.items() <= event.data.items())
+                at = next(
+                    event.t_ns
+                    for event in pool.log.events()
+                    if (event.kind, event.node) == (kind, preferred) and data.items() <= event.data.items()
+                )
                 durations_ns[name], before = at - before, at
-            durations_ns["the cluster reports that it is healthy"], durations_ns["bring-up, total"] = healthy_ns - before, healthy_ns - start_ns
+            durations_ns["the cluster reports that it is healthy"], durations_ns["bring-up, total"] = (
+                healthy_ns - before,
+                healthy_ns - start_ns,
+            )
             relocate(cluster, standby)
             pool.mark_healthy(cluster)
             start_ns = clock.now_ns()
@@ -84,7 +95,9 @@ def main() -> int:
     options = parser.parse_args()
     settings = {kernel: {KERNEL_VARIABLE: kernel, NO_SANDBOX.variable: ""} for kernel in options.kernels}
     if options.also_without_sandbox:
-        settings |= {f"{kernel}, no sandbox": {KERNEL_VARIABLE: kernel, NO_SANDBOX.variable: "1"} for kernel in options.kernels}
+        settings |= {
+            f"{kernel}, no sandbox": {KERNEL_VARIABLE: kernel, NO_SANDBOX.variable: "1"} for kernel in options.kernels
+        }
     runs: dict[str, list[dict[str, float]]] = {column: [] for column in settings}
     for _ in range(options.runs):
         for column, results in runs.items():
@@ -92,8 +105,11 @@ def main() -> int:
             results.append(measure())
     print(f"| s, median of {options.runs} | {' | '.join(runs)} |\n|---|{'---|' * len(runs)}")
     for name in runs[options.kernels[0]][0]:
-        print(f"| {name} | " + " | ".join(f"{statistics.median(result[name] for result in results):.2f}"
-                                           for results in runs.values()) + " |")
+        print(
+            f"| {name} | "
+            + " | ".join(f"{statistics.median(result[name] for result in results):.2f}" for results in runs.values())
+            + " |"
+        )
     return 0
 
 

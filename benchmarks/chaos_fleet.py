@@ -40,13 +40,27 @@ def fake_episode(job: dict[str, Any]) -> dict[str, str]:
 
 def main(arguments: list[str]) -> int:
     """Print the total time and the time per episode."""
-    workers, episodes = (int(argument) for argument in (*arguments, "100", "10000")[:2]) if len(arguments) != 1 else (
-        int(arguments[0]), 10000)
+    workers, episodes = (
+        (int(argument) for argument in (*arguments, "100", "10000")[:2])
+        if len(arguments) != 1
+        else (int(arguments[0]), 10000)
+    )
     fleet._WORKER["identity"] = IDENTITY
-    with tempfile.TemporaryDirectory() as base, dask.config.set(QUIET), distributed.LocalCluster(
-            n_workers=workers, threads_per_worker=1, processes=False, protocol="tcp", host="127.0.0.1",
-            dashboard_address=None, memory_limit=0,
-            resources={fleet.CLUSTER: 1}, silence_logs=logging.ERROR) as cluster:
+    with (
+        tempfile.TemporaryDirectory() as base,
+        dask.config.set(QUIET),
+        distributed.LocalCluster(
+            n_workers=workers,
+            threads_per_worker=1,
+            processes=False,
+            protocol="tcp",
+            host="127.0.0.1",
+            dashboard_address=None,
+            memory_limit=0,
+            resources={fleet.CLUSTER: 1},
+            silence_logs=logging.ERROR,
+        ) as cluster,
+    ):
         store = CampaignStore(Path(base), Plan(topologies=("x",)))
         pool = fleet.Fleet(cluster.scheduler_address, IDENTITY, print, fake_episode)
         start, cpu, submitted, done = time.monotonic(), time.process_time(), 0, 0
@@ -60,7 +74,9 @@ def main(arguments: list[str]) -> int:
             if message is not None and message.outcome:
                 done += store.end(message.number, outcome_from_json(message.outcome), 0.0)
         seconds = time.monotonic() - start
-        print(f"{done} episodes by {workers} workers in {seconds:.0f} s: {1000 * seconds / done:.1f} ms each, {1000 * (time.process_time() - cpu) / done:.1f} ms of CPU; none lost or duplicated")
+        print(
+            f"{done} episodes by {workers} workers in {seconds:.0f} s: {1000 * seconds / done:.1f} ms each, {1000 * (time.process_time() - cpu) / done:.1f} ms of CPU; none lost or duplicated"
+        )
         pool.close()
     return 0
 

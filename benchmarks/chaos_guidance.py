@@ -23,8 +23,14 @@ from fenceline.model.load import load_topology
 from fenceline.report.stats import bootstrap
 
 #: The phases of a failover: (state, seconds from the node loss to the start of the state).
-PHASES = (("detecting", 0.0), ("fencing", 1.2), ("taking over: filesystem", 2.2), ("taking over: vip", 3.6),
-          ("taking over: daemon", 4.2), ("degraded", 5.2))
+PHASES = (
+    ("detecting", 0.0),
+    ("fencing", 1.2),
+    ("taking over: filesystem", 2.2),
+    ("taking over: vip", 3.6),
+    ("taking over: daemon", 4.2),
+    ("degraded", 5.2),
+)
 BOOTS_S = 20.0
 LENGTH_S = 60.0
 NODES = ("rs-01", "rs-02")
@@ -74,7 +80,9 @@ class Model:
             hits.append(Hit(at, action.fault, state, role, running))
             states.append(state)
             footprint = self._generator.footprint(action, schedule.length)
-            active_faults.append((footprint.end_s if action.at is not None else at + (action.lasts or 3.0), action.fault))
+            active_faults.append(
+                (footprint.end_s if action.at is not None else at + (action.lasts or 3.0), action.fault)
+            )
             loses = target in NODES and any(target in impact.lost | impact.victims for impact in footprint.impacts)
             if loses and lost_at is None:
                 lost_at, lost_node = at, target
@@ -82,15 +90,28 @@ class Model:
                 if target == active_node:
                     active_node = NODES[1 - NODES.index(target)]
                     states += [name for name, _ in PHASES]
-                    queue += [(at + self._anchor_offset_s(anchored.after) + anchored.delay, anchored) for anchored in waiting
-                              if self._anchor_offset_s(anchored.after) is not None]
+                    queue += [
+                        (at + self._anchor_offset_s(anchored.after) + anchored.delay, anchored)
+                        for anchored in waiting
+                        if self._anchor_offset_s(anchored.after) is not None
+                    ]
                     waiting = []
         return hits, states
 
     @staticmethod
     def _anchor_offset_s(anchor: str) -> float | None:
-        return {"fencing starts": 1.2}.get(anchor, 2.2 if "mount" in anchor else 3.6 if "VIP" in anchor else
-                                           1.9 if "fenced" in anchor else 8.0 if "boots" in anchor else None)
+        return {"fencing starts": 1.2}.get(
+            anchor,
+            2.2
+            if "mount" in anchor
+            else 3.6
+            if "VIP" in anchor
+            else 1.9
+            if "fenced" in anchor
+            else 8.0
+            if "boots" in anchor
+            else None,
+        )
 
     @staticmethod
     def _target(action, active_node: str) -> str:
@@ -100,8 +121,14 @@ class Model:
 
 def _hit(fault: str | None = None, state: str = "", role: str = "", beside: str = "") -> Callable[[list[Hit]], bool]:
     def rule(hits: list[Hit]) -> bool:
-        return any((fault is None or hit.fault == fault) and hit.state.startswith(state)
-                   and (not role or hit.role == role) and (not beside or beside in hit.active_faults) for hit in hits)
+        return any(
+            (fault is None or hit.fault == fault)
+            and hit.state.startswith(state)
+            and (not role or hit.role == role)
+            and (not beside or beside in hit.active_faults)
+            for hit in hits
+        )
+
     return rule
 
 
@@ -122,7 +149,13 @@ DEFECTS: dict[str, Callable[[list[Hit]], bool]] = {
 }
 
 
-def episodes_needed(strategy: str, seed: int, episodes: int, generator: ScheduleGenerator, single_fault_generators: dict[str, ScheduleGenerator]) -> dict[str, int]:
+def episodes_needed(
+    strategy: str,
+    seed: int,
+    episodes: int,
+    generator: ScheduleGenerator,
+    single_fault_generators: dict[str, ScheduleGenerator],
+) -> dict[str, int]:
     """Return the first episode that exposed each defect, or ``episodes`` + 1 if none did."""
     model, guide = Model(generator), Guide() if strategy == "guided" else None
     rng, first_episodes = RandomStream(seed, strategy), {}
@@ -130,24 +163,43 @@ def episodes_needed(strategy: str, seed: int, episodes: int, generator: Schedule
     pairs = rng.shuffled(pairs) if strategy == "pairs" else pairs
     for number in range(1, episodes + 1):
         episode_seed = rng.below(2**32)
-        schedule = guide.schedule(generator, episode_seed, LENGTH_S) if guide else generator.generate(episode_seed, LENGTH_S)
+        schedule = (
+            guide.schedule(generator, episode_seed, LENGTH_S) if guide else generator.generate(episode_seed, LENGTH_S)
+        )
         if strategy == "pairs":
-            schedule = pair_schedule([single_fault_generators[name] for name in pairs[(number - 1) % len(pairs)]], generator, episode_seed, LENGTH_S)
+            schedule = pair_schedule(
+                [single_fault_generators[name] for name in pairs[(number - 1) % len(pairs)]],
+                generator,
+                episode_seed,
+                LENGTH_S,
+            )
         hits, states = model.play(schedule)
         if guide:
-            guide.learn(schedule, [(hit.state.partition(":")[0], hit.fault, hit.role, "+".join(sorted(hit.active_faults)))
-                                       for hit in hits], states)
+            guide.learn(
+                schedule,
+                [
+                    (hit.state.partition(":")[0], hit.fault, hit.role, "+".join(sorted(hit.active_faults)))
+                    for hit in hits
+                ],
+                states,
+            )
         for name, rule in DEFECTS.items():
             if name not in first_episodes and rule(hits):
                 first_episodes[name] = number
     return {name: first_episodes.get(name, episodes + 1) for name in DEFECTS}
 
 
-def pair_schedule(pair: Sequence[ScheduleGenerator], base_generator: ScheduleGenerator, seed: int, length: float) -> Schedule:
+def pair_schedule(
+    pair: Sequence[ScheduleGenerator], base_generator: ScheduleGenerator, seed: int, length: float
+) -> Schedule:
     """Return a schedule of ``length`` seconds with one fault from each generator in ``pair``, in quick succession."""
     rng, at, actions = RandomStream(seed, "pair"), 5.0, []
     for single_fault_generator in pair:
-        timed_actions = [action for action in single_fault_generator.generate(rng.below(2**32), length).actions if action.at is not None]
+        timed_actions = [
+            action
+            for action in single_fault_generator.generate(rng.below(2**32), length).actions
+            if action.at is not None
+        ]
         actions += [action.model_copy(update={"at": round(at, 1)}) for action in timed_actions[:1]]
         at += rng.between(0.5, 10.0)
     return base_generator.generate(seed, length).with_actions(actions)
@@ -157,9 +209,15 @@ def main(arguments: Sequence[str]) -> int:
     """Print the table."""
     repeats, episodes = (int(arguments[0]) if arguments else 10), (int(arguments[1]) if len(arguments) > 1 else 300)
     generator = ScheduleGenerator(load_topology("web-iscsi"), load_profile("everything"), title="everything")
-    single_fault_generators = {name: ScheduleGenerator(generator.topology, Profile(ground="any", faults={name: 1}))
-             for name in generator.names}
-    first_episodes = {strategy: [episodes_needed(strategy, seed, episodes, generator, single_fault_generators) for seed in range(repeats)] for strategy in STRATEGIES}
+    single_fault_generators = {
+        name: ScheduleGenerator(generator.topology, Profile(ground="any", faults={name: 1})) for name in generator.names
+    }
+    first_episodes = {
+        strategy: [
+            episodes_needed(strategy, seed, episodes, generator, single_fault_generators) for seed in range(repeats)
+        ]
+        for strategy in STRATEGIES
+    }
     print(f"episodes until first exposed, median (95 % interval) of {repeats}; > {episodes}: not exposed\n")
     print(f"| defect | {' | '.join(STRATEGIES)} |\n|---|{'---|' * len(STRATEGIES)}")
 
@@ -167,12 +225,22 @@ def main(arguments: Sequence[str]) -> int:
         low, high = bootstrap(values)
         middle = statistics.median(values)
         return f"> {episodes}" if middle > episodes else f"{middle:.0f} ({low:.0f} to {high:.0f})"
+
     for name in DEFECTS:
-        print(f"| {name} | {' | '.join(format_median([trial[name] for trial in first_episodes[strategy]]) for strategy in STRATEGIES)} |")
-    print(f"| all of them | {' | '.join(format_median([max(trial.values()) for trial in first_episodes[strategy]]) for strategy in STRATEGIES)} |")
-    print(f"| of {len(DEFECTS)}, shown within {episodes} | " + " | ".join(
-        f"{statistics.mean(sum(value <= episodes for value in trial.values()) for trial in first_episodes[strategy]):.1f}"
-        for strategy in STRATEGIES) + " |")
+        print(
+            f"| {name} | {' | '.join(format_median([trial[name] for trial in first_episodes[strategy]]) for strategy in STRATEGIES)} |"
+        )
+    print(
+        f"| all of them | {' | '.join(format_median([max(trial.values()) for trial in first_episodes[strategy]]) for strategy in STRATEGIES)} |"
+    )
+    print(
+        f"| of {len(DEFECTS)}, shown within {episodes} | "
+        + " | ".join(
+            f"{statistics.mean(sum(value <= episodes for value in trial.values()) for trial in first_episodes[strategy]):.1f}"
+            for strategy in STRATEGIES
+        )
+        + " |"
+    )
     return 0
 
 

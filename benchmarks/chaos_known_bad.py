@@ -72,8 +72,15 @@ class SeededDefect:
 
         An unmodified topology has several weaknesses, so there the episode must also contain the scenario's faults.
         """
-        return next((number for number, outcome in sorted(self.outcomes.items()) if self.invariants & set(outcome.broken) and (
-            self.scenario_schedule.changes or all(self._matches(self._episode(number))))), None)
+        return next(
+            (
+                number
+                for number, outcome in sorted(self.outcomes.items())
+                if self.invariants & set(outcome.broken)
+                and (self.scenario_schedule.changes or all(self._matches(self._episode(number))))
+            ),
+            None,
+        )
 
     @property
     def never_generated(self) -> list[str]:
@@ -82,8 +89,10 @@ class SeededDefect:
 
     def record(self, schedule: Schedule, outcome: Outcome) -> None:
         """Record ``outcome`` if ``schedule`` belongs to this defect's campaign."""
-        if (schedule.topology, schedule.changes) == (self.scenario_schedule.topology, self.scenario_schedule.changes) and (
-                schedule == self._episode(number := _SEEDS.index(schedule.seed))):
+        if (schedule.topology, schedule.changes) == (
+            self.scenario_schedule.topology,
+            self.scenario_schedule.changes,
+        ) and (schedule == self._episode(number := _SEEDS.index(schedule.seed))):
             self.outcomes[number] = outcome
 
     def next_episode(self) -> Schedule:
@@ -92,8 +101,13 @@ class SeededDefect:
 
     @cached_property
     def _generator(self) -> ScheduleGenerator:
-        return ScheduleGenerator(topology_of(self.scenario_schedule, current_project().topologies), load_profile(_PROFILE),
-                          self.scenario_schedule.service, _PROFILE, self.scenario_schedule.changes)
+        return ScheduleGenerator(
+            topology_of(self.scenario_schedule, current_project().topologies),
+            load_profile(_PROFILE),
+            self.scenario_schedule.service,
+            _PROFILE,
+            self.scenario_schedule.changes,
+        )
 
     def _episode(self, number: int) -> Schedule:
         return self._generator.generate(_SEEDS[number], _LENGTH_S, _DRIVER)
@@ -105,8 +119,14 @@ class SeededDefect:
 
     def _matches(self, schedule: Schedule) -> list[dict[int, float]]:
         """Return, for each fault of the scenario, the similar actions of ``schedule`` as {index: similarity}."""
-        return [{index: similarity for index, action in enumerate(schedule.actions)
-                 if action.at is not None and (similarity := self._action_similarity(wanted, action))} for wanted in self.scenario_schedule.actions]
+        return [
+            {
+                index: similarity
+                for index, action in enumerate(schedule.actions)
+                if action.at is not None and (similarity := self._action_similarity(wanted, action))
+            }
+            for wanted in self.scenario_schedule.actions
+        ]
 
     def _schedule_similarity(self, schedule: Schedule) -> float:
         """Score ``schedule``: higher for more of the scenario's faults, for overlap, and for fewer other faults."""
@@ -116,12 +136,17 @@ class SeededDefect:
             indexes = [index for index, similarity in chosen if similarity]
             if indexes != sorted(set(indexes)):
                 return -math.inf
-            overlaps = sum(footprints[earlier].end_s > footprints[later].begin_s for earlier, later in pairwise(indexes))
+            overlaps = sum(
+                footprints[earlier].end_s > footprints[later].begin_s for earlier, later in pairwise(indexes)
+            )
             # Another fault with an impact may hide the defect, especially if it comes earlier.
-            penalty = sum(3 if action.at is not None and index < max(indexes, default=0) else 1
-                          for index, action in enumerate(schedule.actions)
-                          if index not in indexes and footprints[index].impacts[0] != Impact())
+            penalty = sum(
+                3 if action.at is not None and index < max(indexes, default=0) else 1
+                for index, action in enumerate(schedule.actions)
+                if index not in indexes and footprints[index].impacts[0] != Impact()
+            )
             return sum(similarity for _, similarity in chosen) + 8 * overlaps - penalty
+
         return max(map(score, product(*([(-1, 0.0), *matches.items()] for matches in self._matches(schedule)))))
 
     def _action_similarity(self, wanted: Action, action: Action) -> float:
@@ -135,14 +160,18 @@ class SeededDefect:
         lasts = math.inf if action.lasts is None else action.lasts
         values = [value for value in wanted.parameters.values() if isinstance(value, str)]
         shared = sum(value in action.parameters.values() for value in values) / max(1, len(values))
-        return is_named * (4 + 3 * shared) + 6 * (needed == impact) + 3 * min(1.0, lasts / max(1.0, wanted.lasts or 60.0))
+        return (
+            is_named * (4 + 3 * shared) + 6 * (needed == impact) + 3 * min(1.0, lasts / max(1.0, wanted.lasts or 60.0))
+        )
 
 
 def seeded_defects(runs: Path) -> Iterator[SeededDefect]:
     """Yield a defect for each run under ``runs`` that expected a violation."""
     for path in sorted(runs.rglob("run.json")):
         facts, (events, _) = json.loads(path.read_text()), load_run(path.parent)
-        invariants = frozenset(event.data["break"] for event in events if event.kind == "expect" and "break" in event.data)
+        invariants = frozenset(
+            event.data["break"] for event in events if event.kind == "expect" and "break" in event.data
+        )
         if not invariants:
             continue
         try:
@@ -154,20 +183,35 @@ def seeded_defects(runs: Path) -> Iterator[SeededDefect]:
 
 def run_next_episodes(cases: list[SeededDefect], folder: Path, jobs: int) -> None:
     """Run one more episode for each of ``cases``, as a new campaign under ``folder``."""
-    schedules = list({dump_schedule(schedule): schedule for schedule in (case.next_episode() for case in cases)}.values())
+    schedules = list(
+        {dump_schedule(schedule): schedule for schedule in (case.next_episode() for case in cases)}.values()
+    )
     plan = replace(_PLAN, episodes=len(schedules))
     campaign_folder = folder / str(len(list(folder.glob(f"*/{NAME}"))))
     with closing(CampaignStore(campaign_folder, plan)) as store:
-        Confirmation(campaign_folder, plan, store, WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), jobs), lambda *_: None,
-                     None, reap_dead, log_progress, origin="benchmarks.chaos_known_bad", schedules=schedules).run()
+        Confirmation(
+            campaign_folder,
+            plan,
+            store,
+            WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), jobs),
+            lambda *_: None,
+            None,
+            reap_dead,
+            log_progress,
+            origin="benchmarks.chaos_known_bad",
+            schedules=schedules,
+        ).run()
 
 
 def load_outcomes(cases: list[SeededDefect], folder: Path) -> None:
     """Record in ``cases`` the outcomes of all episodes under ``folder``."""
     for path in folder.glob(f"*/{NAME}"):
         with closing(CampaignStore(path.parent, _PLAN)) as store:
-            results = [(parse_schedule(parse_yaml(entry.schedule), str(path)), entry.outcome)
-                      for entry in store.episodes() if entry.outcome is not None]
+            results = [
+                (parse_schedule(parse_yaml(entry.schedule), str(path)), entry.outcome)
+                for entry in store.episodes()
+                if entry.outcome is not None
+            ]
         for case, (schedule, outcome) in product(cases, results):
             case.record(schedule, outcome)
 

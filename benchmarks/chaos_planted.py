@@ -49,8 +49,13 @@ DEFECTS = tuple(re.findall(r"strike ([a-z-]+)$", _AGENT, re.MULTILINE))
 _SINGLE, _AIMED, _TOPOLOGY, _DRIVER, _LENGTH_S = "single", "aimed", "web-iscsi", "virtual", 25.0
 _ALL = (*STRATEGIES, _SINGLE, _AIMED)
 #: Few faults, so that a one-hour campaign is meaningful. Short deadlines, because a damaged cluster never recovers.
-_PROFILE = Profile(ground="any", at_once=3, lasts=(3, 15), rest=(2, 8), faults=dict.fromkeys(
-    ("reset", "stun", "service-kill", "standby", "move", "clock-step", "dns-gone", "cpu-slow"), 1))
+_PROFILE = Profile(
+    ground="any",
+    at_once=3,
+    lasts=(3, 15),
+    rest=(2, 8),
+    faults=dict.fromkeys(("reset", "stun", "service-kill", "standby", "move", "clock-step", "dns-gone", "cpu-slow"), 1),
+)
 _CHANGES = {"boot_deadline": "20s", "form_deadline": "20s", "services": {"web": {"failover_budget": "20s"}}}
 
 
@@ -84,16 +89,21 @@ def seeding_overrides(defects: Sequence[str]) -> dict[str, Any]:
     """Return the topology overrides that seed ``defects``."""
     text = f"ARMED={shlex.quote(' '.join(defects))}\n{_AGENT}"
     agent = "/usr/lib/ocf/resource.d/heartbeat/nginx"
-    lines = [f"printf %s {shlex.quote(text)} >/run/planted.sh",
-             f"grep -q planted.sh {agent} || sed -i '1a [ ! -e /run/planted.sh ] || . /run/planted.sh' {agent}",
-             "echo >>/var/lib/web.boots; sync"]
+    lines = [
+        f"printf %s {shlex.quote(text)} >/run/planted.sh",
+        f"grep -q planted.sh {agent} || sed -i '1a [ ! -e /run/planted.sh ] || . /run/planted.sh' {agent}",
+        "echo >>/var/lib/web.boots; sync",
+    ]
     return _CHANGES | {"nodes": {node: {"rc_local": lines} for node in ("rs-01", "rs-02")}}
 
 
 def triggered_defects(outcome: Outcome) -> set[str]:
     """Return the defects that triggered in an episode, according to the console logs."""
-    return {name for console in Path(outcome.folder).glob("consoles/*.log")
-            for name in re.findall(r"planted: ([a-z-]+)", console.read_text(errors="replace"))}
+    return {
+        name
+        for console in Path(outcome.folder).glob("consoles/*.log")
+        for name in re.findall(r"planted: ([a-z-]+)", console.read_text(errors="replace"))
+    }
 
 
 @cache
@@ -147,11 +157,17 @@ class BenchmarkCampaign(Campaign):
             schedule = _single_fault_schedules()[0].with_actions(_EXPOSED_BY[DEFECTS[number]])
         elif self.strategy == "pairs":
             pairs = RandomStream(self.plan.seed, "pairs").shuffled(list(product(_generator().names, repeat=2)))
-            schedule = pair_schedule([_generator(name) for name in pairs[number % len(pairs)]], _generator(),
-                               self.plan.episode_settings(number)[2], _LENGTH_S)
+            schedule = pair_schedule(
+                [_generator(name) for name in pairs[number % len(pairs)]],
+                _generator(),
+                self.plan.episode_settings(number)[2],
+                _LENGTH_S,
+            )
         else:
             schedule = super()._schedule(number)
-        return schedule.model_copy(update={"changes": seeding_overrides(armed), "topology_key": None, "driver": _DRIVER})
+        return schedule.model_copy(
+            update={"changes": seeding_overrides(armed), "topology_key": None, "driver": _DRIVER}
+        )
 
 
 def _plan(campaign_number: int) -> Plan:
@@ -162,45 +178,97 @@ def run_campaign(strategy: str, campaign_number: int, episodes: int, output: Pat
     """Run or resume the campaign ``campaign_number`` with one strategy."""
     folder, plan = output / f"{strategy}-{campaign_number}", _plan(campaign_number)
     with closing(CampaignStore(folder, plan)) as store:
-        BenchmarkCampaign(folder, plan, store, WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), 1),
-              lambda *_: _generator(), Guide() if strategy == "guided" else None, reap_dead, log_progress,
-              origin="benchmarks.chaos_planted", strategy=strategy, max_episodes=episodes).run()
+        BenchmarkCampaign(
+            folder,
+            plan,
+            store,
+            WorkerPool(worker_command(_DRIVER, folder / "history.sqlite"), 1),
+            lambda *_: _generator(),
+            Guide() if strategy == "guided" else None,
+            reap_dead,
+            log_progress,
+            origin="benchmarks.chaos_planted",
+            strategy=strategy,
+            max_episodes=episodes,
+        ).run()
 
 
 def _format_median(values: Sequence[float], max_episodes: int) -> str:
     """Format the median of episode counts. An infinite count means that the campaign did not find the defect."""
+
     def format_count(value: float) -> str:
         return f"> {max_episodes}" if not math.isfinite(value) else f"{value:g}"
+
     middle = statistics.median(values)
     return format_count(middle) + (f" ({' to '.join(map(format_count, bootstrap(values)))})" if len(values) > 2 else "")
 
 
 def print_results(output: Path) -> int:
     """Print the results of the campaigns in ``output`` and return the exit status."""
-    campaigns = {strategy: [CampaignStore(folder, _plan(int(folder.name.partition("-")[2]))) for folder in output.glob(f"{strategy}-*")]
-              for strategy in _ALL}
-    outcomes_by_strategy = {strategy: [entry.outcome for store in stores for entry in store.episodes() if entry.outcome]
-              for strategy, stores in campaigns.items()}
-    problems = [f"{outcome.verdict} with the strategy {strategy}: {', '.join(triggered_defects(outcome))}: {outcome.folder}"
-             for strategy, outcomes in outcomes_by_strategy.items() for outcome in outcomes
-             if triggered_defects(outcome) and (strategy == _SINGLE or not outcome.failed)]
-    problems += [f"not exposed by its aimed schedule: {name}: {outcome.folder}"
-              for name, outcome in zip(DEFECTS, outcomes_by_strategy[_AIMED], strict=False) if name not in triggered_defects(outcome)]
+    campaigns = {
+        strategy: [
+            CampaignStore(folder, _plan(int(folder.name.partition("-")[2]))) for folder in output.glob(f"{strategy}-*")
+        ]
+        for strategy in _ALL
+    }
+    outcomes_by_strategy = {
+        strategy: [entry.outcome for store in stores for entry in store.episodes() if entry.outcome]
+        for strategy, stores in campaigns.items()
+    }
+    problems = [
+        f"{outcome.verdict} with the strategy {strategy}: {', '.join(triggered_defects(outcome))}: {outcome.folder}"
+        for strategy, outcomes in outcomes_by_strategy.items()
+        for outcome in outcomes
+        if triggered_defects(outcome) and (strategy == _SINGLE or not outcome.failed)
+    ]
+    problems += [
+        f"not exposed by its aimed schedule: {name}: {outcome.folder}"
+        for name, outcome in zip(DEFECTS, outcomes_by_strategy[_AIMED], strict=False)
+        if name not in triggered_defects(outcome)
+    ]
     strategies = [strategy for strategy in STRATEGIES if outcomes_by_strategy[strategy]]
     found = {strategy: [first_found(store) for store in campaigns[strategy]] for strategy in strategies}
     # Compare at the length of the shortest unfinished campaign.
-    max_episodes = min((store.next_number for strategy in strategies for store, campaign_found in zip(campaigns[strategy], found[strategy], strict=True)
-                if len(campaign_found) < len(DEFECTS)), default=max(map(len, outcomes_by_strategy.values())))
-    found = {strategy: [{name: at for name, at in campaign_found.items() if at <= max_episodes} for campaign_found in campaigns_found] for strategy, campaigns_found in found.items()}
-    rows = {name: [_format_median([campaign_found.get(name, math.inf) for campaign_found in found[strategy]], max_episodes) for strategy in strategies] for name in DEFECTS}
-    rows[f"found within {max_episodes}, of {len(DEFECTS)}"] = [", ".join(str(len(campaign_found)) for campaign_found in found[strategy]) for strategy in strategies]
-    rows["minutes per episode"] = [f"{sum(store.elapsed_s for store in campaigns[strategy]) / 60 / len(outcomes_by_strategy[strategy]):.2f}"
-                                  for strategy in strategies]
-    print(f"| episodes until found: median (95 % interval) | {' | '.join(strategies)} |\n|---|{'---|' * len(strategies)}")
+    max_episodes = min(
+        (
+            store.next_number
+            for strategy in strategies
+            for store, campaign_found in zip(campaigns[strategy], found[strategy], strict=True)
+            if len(campaign_found) < len(DEFECTS)
+        ),
+        default=max(map(len, outcomes_by_strategy.values())),
+    )
+    found = {
+        strategy: [
+            {name: at for name, at in campaign_found.items() if at <= max_episodes}
+            for campaign_found in campaigns_found
+        ]
+        for strategy, campaigns_found in found.items()
+    }
+    rows = {
+        name: [
+            _format_median([campaign_found.get(name, math.inf) for campaign_found in found[strategy]], max_episodes)
+            for strategy in strategies
+        ]
+        for name in DEFECTS
+    }
+    rows[f"found within {max_episodes}, of {len(DEFECTS)}"] = [
+        ", ".join(str(len(campaign_found)) for campaign_found in found[strategy]) for strategy in strategies
+    ]
+    rows["minutes per episode"] = [
+        f"{sum(store.elapsed_s for store in campaigns[strategy]) / 60 / len(outcomes_by_strategy[strategy]):.2f}"
+        for strategy in strategies
+    ]
+    print(
+        f"| episodes until found: median (95 % interval) | {' | '.join(strategies)} |\n|---|{'---|' * len(strategies)}"
+    )
     for name, cells in rows.items():
         print(f"| {name} | {' | '.join(cells)} |")
-    print(f"\n{len(outcomes_by_strategy[_SINGLE])} single faults and {len(outcomes_by_strategy[_AIMED])} aimed schedules were run", *problems,
-          sep="\n")
+    print(
+        f"\n{len(outcomes_by_strategy[_SINGLE])} single faults and {len(outcomes_by_strategy[_AIMED])} aimed schedules were run",
+        *problems,
+        sep="\n",
+    )
     return int(bool(problems))
 
 
@@ -208,7 +276,9 @@ def main() -> int:
     """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("ways", nargs="*", metavar="STRATEGY", default=STRATEGIES, help=f"any of {', '.join(_ALL)}")
-    parser.add_argument("--nights", type=int, default=3, metavar="N", help="campaigns per strategy; 0 only prints the table")
+    parser.add_argument(
+        "--nights", type=int, default=3, metavar="N", help="campaigns per strategy; 0 only prints the table"
+    )
     parser.add_argument("--episodes", type=int, default=40, metavar="N", help="maximum episodes per campaign")
     parser.add_argument("-o", "--output", type=Path, default=Path("reports/chaos/planted"), metavar="DIR")
     options = parser.parse_args()
@@ -217,7 +287,9 @@ def main() -> int:
     try:
         for campaign_number, strategy in product(range(options.nights), options.ways):
             if strategy in STRATEGIES or not campaign_number:
-                episodes = {_SINGLE: len(_single_fault_schedules()), _AIMED: len(DEFECTS)}.get(strategy, options.episodes)
+                episodes = {_SINGLE: len(_single_fault_schedules()), _AIMED: len(DEFECTS)}.get(
+                    strategy, options.episodes
+                )
                 run_campaign(strategy, campaign_number, episodes, options.output.absolute())
     except KeyboardInterrupt:
         log_progress("interrupted; these are the results so far")

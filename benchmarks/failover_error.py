@@ -40,16 +40,21 @@ def main() -> int:
     summary = calibration.summary(compared)
     print(f"{'known (s)':>10} {'reported (s)':>12} {'error (ms)':>10} {'bound (ms)':>10}")
     for comparison in compared:
-        cells = (f"{comparison.reported.seconds:12.4f} {comparison.error * 1e3:10.2f} {comparison.reported.plus_minus * 1e3:10.2f}"
-                if comparison.reported else "      missed")
+        cells = (
+            f"{comparison.reported.seconds:12.4f} {comparison.error * 1e3:10.2f} {comparison.reported.plus_minus * 1e3:10.2f}"
+            if comparison.reported
+            else "      missed"
+        )
         print(f"{comparison.known.seconds:10.4f} {cells}{'' if comparison.within_bound else '  OUTSIDE'}")
     target = f"service of {options.cluster}" if options.cluster else "plain HTTP server"
-    print(f"{target}: n={summary['n']:.0f} missed={summary['missed']:.0f} error: median {summary['median'] * 1e3:.1f} ms, "
-          f"p95 {summary['p95'] * 1e3:.1f} ms, max {summary['max'] * 1e3:.1f} ms, bias {summary['bias'] * 1e3:+.1f} ms; "
-          f"without the service's own time to answer: median {summary['own_median'] * 1e3:.1f} ms, "
-          f"p95 {summary['own_p95'] * 1e3:.1f} ms, max {summary['own_max'] * 1e3:.1f} ms; "
-          f"outside of the reported bound (median {summary['bound'] * 1e3:.1f} ms): {summary['outside_bound']:.0f}; "
-          f"truth known to {summary['truth_plus_minus'] * 1e3:.2f} ms")
+    print(
+        f"{target}: n={summary['n']:.0f} missed={summary['missed']:.0f} error: median {summary['median'] * 1e3:.1f} ms, "
+        f"p95 {summary['p95'] * 1e3:.1f} ms, max {summary['max'] * 1e3:.1f} ms, bias {summary['bias'] * 1e3:+.1f} ms; "
+        f"without the service's own time to answer: median {summary['own_median'] * 1e3:.1f} ms, "
+        f"p95 {summary['own_p95'] * 1e3:.1f} ms, max {summary['own_max'] * 1e3:.1f} ms; "
+        f"outside of the reported bound (median {summary['bound'] * 1e3:.1f} ms): {summary['outside_bound']:.0f}; "
+        f"truth known to {summary['truth_plus_minus'] * 1e3:.2f} ms"
+    )
     return int(summary["p95"] > TARGET_P95_S or summary["outside_bound"] > 0 or summary["missed"] > 0)
 
 
@@ -78,8 +83,9 @@ def _plain() -> Iterator[tuple]:
         fabric.create()
         network = topology.networks_with("service")[0]
         name, service = next(iter(topology.services.items()))
-        stack.enter_context(calibration.plain_server(fabric, topology.cluster_nodes[0], network,
-                                                     str(service.vip.address)))
+        stack.enter_context(
+            calibration.plain_server(fabric, topology.cluster_nodes[0], network, str(service.vip.address))
+        )
         loop = ObserverLoop(log, fabric)
         stack.callback(loop.stop)
         client = ClientObserver(fabric, topology, log, loop)
@@ -93,10 +99,16 @@ def _plain() -> Iterator[tuple]:
 def _cluster(name: str) -> Iterator[tuple]:
     from fenceline.cluster.cluster import Cluster, ClusterOptions
     from fenceline.core.progress import Progress
+
     with TemporaryDirectory(prefix="fl-bench-") as scratch:
         log = EventLog()
-        cluster = Cluster(load_topology(name), log, Path(scratch) / "consoles", ClusterOptions("uml"),
-                          Progress(lambda line: print(line, file=sys.stderr)))
+        cluster = Cluster(
+            load_topology(name),
+            log,
+            Path(scratch) / "consoles",
+            ClusterOptions("uml"),
+            Progress(lambda line: print(line, file=sys.stderr)),
+        )
         cluster.up()
         try:
             yield log, cluster.fabric, cluster.topology

@@ -20,10 +20,19 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-SCENARIO = {"uml": ("features/failover/heartbeat.feature", "-k", "triggers_fence"),
-            "libvirt": ("features/failover/emulated.feature",)}
-FIGURES = ("start to answering (s)", "start to verdict (s)", "whole command (s)", "outage seen by the client (s)",
-           "cut to fenced (s)", "harness CPU (s)", "harness peak memory (MiB)")
+SCENARIO = {
+    "uml": ("features/failover/heartbeat.feature", "-k", "triggers_fence"),
+    "libvirt": ("features/failover/emulated.feature",),
+}
+FIGURES = (
+    "start to answering (s)",
+    "start to verdict (s)",
+    "whole command (s)",
+    "outage seen by the client (s)",
+    "cut to fenced (s)",
+    "harness CPU (s)",
+    "harness peak memory (MiB)",
+)
 
 
 def main() -> int:
@@ -55,10 +64,23 @@ def measure(driver: str) -> dict[str, float] | None:
         usage = Path(scratch) / "usage.json"
         start_ns = time.monotonic_ns()
         process = subprocess.run(
-            [sys.executable, "-m", "pytest", "-p", "benchmarks.headline", "-q", f"--fenceline-driver={driver}",
-             f"--fenceline-runs-dir={scratch}/runs", *SCENARIO[driver]],
-            cwd=ROOT, env={**os.environ, "FENCELINE_BENCH_USAGE": str(usage)}, capture_output=True, text=True,
-            check=False)
+            [
+                sys.executable,
+                "-m",
+                "pytest",
+                "-p",
+                "benchmarks.headline",
+                "-q",
+                f"--fenceline-driver={driver}",
+                f"--fenceline-runs-dir={scratch}/runs",
+                *SCENARIO[driver],
+            ],
+            cwd=ROOT,
+            env={**os.environ, "FENCELINE_BENCH_USAGE": str(usage)},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         total_s = (time.monotonic_ns() - start_ns) / 1e9
         if process.returncode:
             print(process.stdout[-5000:], process.stderr[-5000:], sep="\n", file=sys.stderr)
@@ -68,8 +90,12 @@ def measure(driver: str) -> dict[str, float] | None:
         verdict = json.loads((folder / "verdict.json").read_text())
 
         def first(kind: str, **data: object) -> int:
-            return next(event["t_ns"] for event in events if event["kind"] == kind
-                        and all(event["data"].get(key) == value for key, value in data.items()))
+            return next(
+                event["t_ns"]
+                for event in events
+                if event["kind"] == kind and all(event["data"].get(key) == value for key, value in data.items())
+            )
+
         harness_usage = json.loads(usage.read_text())
         return {
             "start to answering (s)": (first("reply", ok=True) - start_ns) / 1e9,

@@ -30,8 +30,10 @@ _PAGE, _MIB = 4096, 2**20
 
 def memory_file(pid: int) -> Path:
     """Return the memory file of the machine ``pid``: the largest of its open, unlinked files."""
-    return max((path for path in Path(f"/proc/{pid}/fd").iterdir() if not path.stat().st_nlink),
-               key=lambda path: path.stat().st_blocks)
+    return max(
+        (path for path in Path(f"/proc/{pid}/fd").iterdir() if not path.stat().st_nlink),
+        key=lambda path: path.stat().st_blocks,
+    )
 
 
 def host_memory_mib(pid: int) -> float:
@@ -67,18 +69,28 @@ def measure(cluster: Cluster, balloons: list[int]) -> None:
     members = [cluster.machines[node] for node in cluster.topology.cluster_nodes]
     pids = [program_pid(member.processes()[0]) for member in members]
     move_and_return(cluster)
-    print(f"| a member of 512M | MiB of host memory |\n|---|---|\n| unchanged | {sum(map(host_memory_mib, pids)) / 2:.0f} |")
+    print(
+        f"| a member of 512M | MiB of host memory |\n|---|---|\n| unchanged | {sum(map(host_memory_mib, pids)) / 2:.0f} |"
+    )
     first_pages, second_pages = map(page_digests, pids)
-    print(f"| with its duplicate pages merged | {len(first_pages) * _PAGE / _MIB:.0f} |\n"
-          f"| and without pages that the other member has | {len(first_pages - second_pages) * _PAGE / _MIB:.0f} |")
+    print(
+        f"| with its duplicate pages merged | {len(first_pages) * _PAGE / _MIB:.0f} |\n"
+        f"| and without pages that the other member has | {len(first_pages - second_pages) * _PAGE / _MIB:.0f} |"
+    )
     for before, size in zip([0, *balloons], balloons, strict=False):
         try:
             for member in members:
                 # the balloon takes only free pages
                 cluster.session(member.name).run("sync; echo 3 > /proc/sys/vm/drop_caches")
                 # Run in the fabric's namespace, because the reply goes to an abstract socket.
-                cluster.fabric.run(["uml_mconsole", str(member.spec.folder / member.name / "mconsole"), "config",
-                                    f"mem=-{size - before}M"])
+                cluster.fabric.run(
+                    [
+                        "uml_mconsole",
+                        str(member.spec.folder / member.name / "mconsole"),
+                        "config",
+                        f"mem=-{size - before}M",
+                    ]
+                )
             move_and_return(cluster)
         except FencelineError as error:
             print(f"| with a balloon of {size}M | does not work: {error} |")
@@ -92,8 +104,13 @@ def main() -> int:
     parser.add_argument("--balloon", type=int, nargs="+", default=[64, 128, 192], metavar="MIB")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(load_topology("web-iscsi"), EventLog(Path(folder) / "events.jsonl"),
-                          Path(folder) / "consoles", ClusterOptions("uml"), Progress())
+        cluster = Cluster(
+            load_topology("web-iscsi"),
+            EventLog(Path(folder) / "events.jsonl"),
+            Path(folder) / "consoles",
+            ClusterOptions("uml"),
+            Progress(),
+        )
         try:
             cluster.up()
             measure(cluster, sorted(options.balloon))

@@ -41,7 +41,9 @@ def main() -> int:
         cluster = Cluster(topology, EventLog(), Path(scratch) / "consoles", ClusterOptions(options.driver))
         cluster.up()
         try:
-            print(f"{'percent':>8} {'packets':>8} {'per s':>9} {'links down':>11} {'splits':>6} {'first (s)':>10} {'model':>8}")
+            print(
+                f"{'percent':>8} {'packets':>8} {'per s':>9} {'links down':>11} {'splits':>6} {'first (s)':>10} {'model':>8}"
+            )
             for percent in options.percent or (1, 2, 5, 10, 20):
                 row = measure(cluster, percent, options.seconds)
                 print(f"{percent:8g} {row} {totem.split_probability(percent / 100, options.seconds):8.4f}", flush=True)
@@ -54,8 +56,9 @@ def measure(cluster: Cluster, percent: float, seconds: float) -> str:
     """Apply one loss rate and return the formatted cells of its row."""
     cluster.waits.members(60)
     before, since = links_down(cluster), HOST_CLOCK.now_ns()
-    active = cluster.faults.inject(make_fault("packet-drop", network=cluster.topology.networks_with("heartbeat")[0],
-                                              percent=percent))
+    active = cluster.faults.inject(
+        make_fault("packet-drop", network=cluster.topology.networks_with("heartbeat")[0], percent=percent)
+    )
     remaining_s = seconds - (HOST_CLOCK.now_ns() - since) / 1e9
     with contextlib.suppress(Timeout):
         cluster.log.wait_for(lambda event: False, max(0.0, remaining_s), "the time to be over", HOST_CLOCK.now_ns())
@@ -65,6 +68,7 @@ def measure(cluster: Cluster, percent: float, seconds: float) -> str:
 
     def is_split(event: Event) -> bool:
         return event.kind == "quorum" and event.t_ns > since and len(event.data["members"]) < members
+
     splits = [event for event in cluster.log.events() if is_split(event)]
     first = f"{(splits[0].t_ns - since) / 1e9:10.1f}" if splits else f"{'-':>10}"
     return f"{packets:8} {packets / seconds:9.1f} {links_down(cluster) - before:11} {len(splits):6} {first}"
@@ -72,9 +76,14 @@ def measure(cluster: Cluster, percent: float, seconds: float) -> str:
 
 def links_down(cluster: Cluster) -> int:
     """Return the total number of link failures that Corosync has counted on all nodes."""
-    return sum(int(count) for node in cluster.topology.cluster_nodes for count in re.findall(
-        r"link\d+\.down_count \(u32\) = (\d+)",
-        cluster.session(node).run("corosync-cmapctl -m stats", within=30).out))
+    return sum(
+        int(count)
+        for node in cluster.topology.cluster_nodes
+        for count in re.findall(
+            r"link\d+\.down_count \(u32\) = (\d+)",
+            cluster.session(node).run("corosync-cmapctl -m stats", within=30).out,
+        )
+    )
 
 
 if __name__ == "__main__":

@@ -51,8 +51,13 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--runs", type=int, default=30, help="clusters to kill (default: 30)")
     parser.add_argument("--seed", type=int, default=1, help="seed for the kill times (default: 1)")
-    parser.add_argument("--life", type=float, default=RUN_DURATION_S, metavar="S",
-                        help=f"the range of the random kill times, in seconds (default: {RUN_DURATION_S:g})")
+    parser.add_argument(
+        "--life",
+        type=float,
+        default=RUN_DURATION_S,
+        metavar="S",
+        help=f"the range of the random kill times, in seconds (default: {RUN_DURATION_S:g})",
+    )
     options = parser.parse_args()
     rng = random.Random(options.seed)
     total: list[str] = []
@@ -64,7 +69,10 @@ def main() -> int:
             was_alive, moment, leftovers = kill_and_reap(Path(folder), lines, seconds, options.life)
         killed += was_alive
         total += leftovers
-        print(f"run {number} of {options.runs}: {moment}, {'killed' if was_alive else 'already finished'}; residue: {', '.join(leftovers) or 'none'}", flush=True)
+        print(
+            f"run {number} of {options.runs}: {moment}, {'killed' if was_alive else 'already finished'}; residue: {', '.join(leftovers) or 'none'}",
+            flush=True,
+        )
     print(f"{options.runs} clusters, {killed} killed while running; residue: {len(total)}")
     return int(bool(total))
 
@@ -74,9 +82,15 @@ def kill_and_reap(folder: Path, lines: int | None, seconds: float, life_s: float
     state = folder / "state"
     start = time.monotonic()
     # No terminal and a separate session, as in CI.
-    child = subprocess.Popen([sys.executable, "-c", _RUN_SCRIPT, str(folder)], cwd=ROOT, start_new_session=True,
-                            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                            env={**os.environ, "FENCELINE_STATE": str(state)})
+    child = subprocess.Popen(
+        [sys.executable, "-c", _RUN_SCRIPT, str(folder)],
+        cwd=ROOT,
+        start_new_session=True,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        env={**os.environ, "FENCELINE_STATE": str(state)},
+    )
     while time.monotonic() - start < (3 * life_s if lines else seconds) and child.poll() is None:
         if lines and sum(len(path.read_bytes().splitlines()) for path in state.glob("journal/*")) >= lines:
             break
@@ -88,8 +102,12 @@ def kill_and_reap(folder: Path, lines: int | None, seconds: float, life_s: float
     child.wait()
     journals = list(state.glob("journal/*.jsonl"))
     names = [f"fl-{path.stem}" for path in journals]
-    groups = [(entry.undo["pid"], entry.undo["start_time"]) for path in journals for entry in open_entries(path)
-              if entry.kind == "process"]
+    groups = [
+        (entry.undo["pid"], entry.undo["start_time"])
+        for path in journals
+        for entry in open_entries(path)
+        if entry.kind == "process"
+    ]
     deadline = time.monotonic() + 5
     while True:
         # A process that the run was forking when it died holds the journal's lock briefly.
@@ -98,23 +116,31 @@ def kill_and_reap(folder: Path, lines: int | None, seconds: float, life_s: float
             break
         time.sleep(0.05)
     leftovers = [f"{result.journal.name}: {problem}" for result in reaped for problem in result.problems]
-    leftovers += residue(names, groups) + _loop_devices([*names, str(folder)]) + [str(path) for path in state.glob("journal/*")]
+    leftovers += (
+        residue(names, groups) + _loop_devices([*names, str(folder)]) + [str(path) for path in state.glob("journal/*")]
+    )
     return was_alive, f"at {elapsed_s:.1f} s" + (f", {lines} lines of journal" if lines else "") + failed, leftovers
 
 
 def residue(names: list[str], groups: list[tuple[int, int]]) -> list[str]:
     """Return what remains on the host of the runs ``names`` and their process ``groups``."""
-    leftovers = [f"process group {pid}" for pid, started in groups
-            if process.is_same_process(pid, started) or process.group_members(pid)]
+    leftovers = [
+        f"process group {pid}"
+        for pid, started in groups
+        if process.is_same_process(pid, started) or process.group_members(pid)
+    ]
     for name in names:
-        leftovers += [str(path) for path in (Path("/var/run/netns") / name, Path(tempfile.gettempdir()) / name)
-                 if path.exists()]
+        leftovers += [
+            str(path) for path in (Path("/var/run/netns") / name, Path(tempfile.gettempdir()) / name) if path.exists()
+        ]
         leftovers += [f"mount of {name}"] * (name in Path("/proc/self/mountinfo").read_text())
         leftovers += [f"socket of {name}"] * (name in Path("/proc/net/unix").read_text())
         leftovers += [str(path) for path in Path("/dev/shm").glob(f"*{name}*")]
         for entry in filter(str.isdigit, os.listdir("/proc")):
             try:
-                command_and_environment = Path(f"/proc/{entry}/cmdline").read_bytes() + Path(f"/proc/{entry}/environ").read_bytes()
+                command_and_environment = (
+                    Path(f"/proc/{entry}/cmdline").read_bytes() + Path(f"/proc/{entry}/environ").read_bytes()
+                )
             except OSError:
                 continue
             if name.encode() in command_and_environment and process.start_time(int(entry)) is not None:
@@ -126,8 +152,11 @@ def _loop_devices(names: list[str]) -> list[str]:
     """Return the loop devices backed by files of the runs ``names``. Other loop devices are ignored."""
     out = subprocess.run(["losetup", "--json", "--list"], capture_output=True, text=True, check=False).stdout
     devices = json.loads(out)["loopdevices"] if out.strip() else []
-    return [f"{device['name']} on {device['back-file']}" for device in devices
-            if any(name in (device["back-file"] or "") for name in names)]
+    return [
+        f"{device['name']} on {device['back-file']}"
+        for device in devices
+        if any(name in (device["back-file"] or "") for name in names)
+    ]
 
 
 if __name__ == "__main__":

@@ -50,10 +50,24 @@ def cpu_load(is_wanted: bool) -> Iterator[None]:
 def run_scenario(scenario: str, seed: int, folder: Path, hash_seed: int) -> list[Path]:
     """Run ``scenario`` once and return its run folders in order."""
     subprocess.run(
-        [sys.executable, "-m", "pytest", "-q", scenario, "--fenceline-driver=virtual", f"--fenceline-seed={seed}",
-         f"--fenceline-runs-dir={folder}", f"--fenceline-history={folder}.sqlite", "-p", "no:cacheprovider"],
-        env={**os.environ, "PYTHONHASHSEED": str(hash_seed)}, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-        check=False)
+        [
+            sys.executable,
+            "-m",
+            "pytest",
+            "-q",
+            scenario,
+            "--fenceline-driver=virtual",
+            f"--fenceline-seed={seed}",
+            f"--fenceline-runs-dir={folder}",
+            f"--fenceline-history={folder}.sqlite",
+            "-p",
+            "no:cacheprovider",
+        ],
+        env={**os.environ, "PYTHONHASHSEED": str(hash_seed)},
+        stdout=subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
+        check=False,
+    )
     return sorted(path.parent for path in folder.glob("*/verdict.json"))
 
 
@@ -77,12 +91,15 @@ def main() -> int:
     status = 0
     with tempfile.TemporaryDirectory() as scratch:
         for number, (scenario, seed) in enumerate(
-                (scenario, seed) for scenario in options.scenarios for seed in range(1, options.seeds + 1)):
+            (scenario, seed) for scenario in options.scenarios for seed in range(1, options.seeds + 1)
+        ):
             repetitions: list[list[Path]] = []
             for repetition in range(options.times):
                 start = time.monotonic()
                 with cpu_load(options.pinned and repetition % 2 == 1):
-                    repetitions.append(run_scenario(scenario, seed, Path(scratch) / f"{number}-{repetition}", repetition))
+                    repetitions.append(
+                        run_scenario(scenario, seed, Path(scratch) / f"{number}-{repetition}", repetition)
+                    )
                 print(f"  {scenario}, seed {seed}: {time.monotonic() - start:.0f} s", flush=True)
             if not repetitions[0] or len({len(runs) for runs in repetitions}) > 1:
                 print(f"could not run: {scenario}, seed {seed}")
@@ -91,12 +108,17 @@ def main() -> int:
             for runs in zip(*repetitions, strict=True):
                 facts, *others = (json.loads((run / "run.json").read_text()) for run in runs)
                 differences = [first_difference(runs[0], other) for other in runs[1:]]
-                differences += ["in the traffic sent to its machines" for other in others if other["traffic"] != facts["traffic"]]
+                differences += [
+                    "in the traffic sent to its machines" for other in others if other["traffic"] != facts["traffic"]
+                ]
                 differs = next(filter(None, differences), "")
                 verdict = "differs" if differs else "identical"
                 bursts = max(run_facts["bursts"] for run_facts in (facts, *others))
-                print(f"{verdict}: {facts['scenario']} ({facts['topology']}), seed {seed}: {facts['course'][:16]}, "
-                      f"{bursts} bursts {differs}", flush=True)
+                print(
+                    f"{verdict}: {facts['scenario']} ({facts['topology']}), seed {seed}: {facts['course'][:16]}, "
+                    f"{bursts} bursts {differs}",
+                    flush=True,
+                )
                 status = status or int(bool(differs) and not bursts)
     return status
 

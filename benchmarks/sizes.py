@@ -31,10 +31,19 @@ from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 
 _MIB = 1024  # KiB, as /proc counts
-_RSS_COMMAND = ("for name in corosync pacemaker; do "
-           "ps -eo rss=,comm= | awk -v n=$name '$2 ~ n {s += $1} END {print s + 0}'; done")
-FIGURES = ("formed s", "real s", "CPU s", "CPU s / s idle", "observers' part", "machine MiB", "corosync MiB",
-           "pacemaker MiB")
+_RSS_COMMAND = (
+    "for name in corosync pacemaker; do ps -eo rss=,comm= | awk -v n=$name '$2 ~ n {s += $1} END {print s + 0}'; done"
+)
+FIGURES = (
+    "formed s",
+    "real s",
+    "CPU s",
+    "CPU s / s idle",
+    "observers' part",
+    "machine MiB",
+    "corosync MiB",
+    "pacemaker MiB",
+)
 
 
 def with_members(count: int, memory: str = "512M") -> Topology:
@@ -50,7 +59,8 @@ def with_members(count: int, memory: str = "512M") -> Topology:
     others = {name: node for name, node in raw["nodes"].items() if node.get("role", "cluster") != "cluster"}
     raw["name"], raw["nodes"] = f"web-{count}", dict.fromkeys(members, {"memory": memory}) | others
     raw["stack"] |= {"token": min(12.0, 3.0 + 0.65 * (count - 2))} | (
-        {} if count == 2 else {"quorum": {"policy": "majority"}})
+        {} if count == 2 else {"quorum": {"policy": "majority"}}
+    )
     raw["services"]["web"]["domain"]["nodes"] = members[:4]
     return parse_topology(raw, "benchmarks/sizes.py")
 
@@ -67,14 +77,23 @@ def measure(count: int, memory: str, idle: float) -> tuple[float, ...]:
                 cluster.up()
             with measure_phase(run, cluster, "idle"):
                 cluster.clock.sleep(idle)
-            guest_mib = [[int(kib) / _MIB for kib in cluster.session(node).run(_RSS_COMMAND).out.split()]
-                      for node in topology.cluster_nodes]
+            guest_mib = [
+                [int(kib) / _MIB for kib in cluster.session(node).run(_RSS_COMMAND).out.split()]
+                for node in topology.cluster_nodes
+            ]
             host_mib = [host_memory_mib(cluster.machines[node].pid) for node in topology.cluster_nodes]
         finally:
             cluster.down()
     (_, virtual, real, guests, harness, _), (_, _, _, idle_guests, idle_harness, idle_simulation) = run.phases
-    return (virtual, real, guests + harness, (idle_guests + idle_harness) / idle, (idle_harness - idle_simulation) / idle,
-            statistics.median(host_mib), *(statistics.median(column) for column in zip(*guest_mib, strict=True)))
+    return (
+        virtual,
+        real,
+        guests + harness,
+        (idle_guests + idle_harness) / idle,
+        (idle_harness - idle_simulation) / idle,
+        statistics.median(host_mib),
+        *(statistics.median(column) for column in zip(*guest_mib, strict=True)),
+    )
 
 
 def main() -> int:

@@ -27,9 +27,11 @@ from fenceline.stacks.capabilities import capabilities_of
 
 BRING_UP = "bring-up"
 RELOCATES = '"{service}" relocates to the standby within 60 seconds'
-FAULTS = {"service kill": 'the process of "{service}" is killed',
-          "heartbeat cut": "the heartbeat network of the active node is cut",
-          "power-off": "the power of the active node is cut"}
+FAULTS = {
+    "service kill": 'the process of "{service}" is killed',
+    "heartbeat cut": "the heartbeat network of the active node is cut",
+    "power-off": "the power of the active node is cut",
+}
 
 
 @dataclass
@@ -85,8 +87,9 @@ def faults_of(topology: Topology) -> dict[str, str]:
         del faults["service kill"]
     if topology.fencing.method == "none":  # both nodes would run the service, or nothing would happen
         del faults["heartbeat cut"]
-    return {name: fault.replace("the active node", "the second node") if on_all else fault
-            for name, fault in faults.items()}
+    return {
+        name: fault.replace("the active node", "the second node") if on_all else fault for name, fault in faults.items()
+    }
 
 
 def precondition_step(topology: Topology, fault: str) -> str:
@@ -106,8 +109,10 @@ def result_step(topology: Topology, fault: str) -> str:
     """Return the step text for the expected result of ``fault``. Heartbeat does not restart a killed service."""
     if topology.services[measured_service(topology)].active == "all":
         # The cluster may not notice the loss before the node is fenced.
-        return ("the second node is fenced within 60 seconds\n"
-                '    And "{service}" is written through the first node again within 60 seconds')
+        return (
+            "the second node is fenced within 60 seconds\n"
+            '    And "{service}" is written through the first node again within 60 seconds'
+        )
     if fault == "service kill" and "restart" in capabilities_of(topology):
         return '"{service}" is restarted in place on the active node within 60 seconds'
     if fault == "service kill" and topology.stack.kind == "heartbeat":
@@ -119,17 +124,31 @@ def result_step(topology: Topology, fault: str) -> str:
 def measure(topology: Topology, driver: str, figures: Figures) -> None:
     """Run the scenarios once and add the measurements to ``figures``."""
     service = measured_service(topology)
-    scenarios = [f'  Scenario: {name}\n    Given the topology "{topology.name}" is up and "{service}" is answering\n'
-                 f"{precondition_step(topology, name)}    When {fault}\n    Then {result_step(topology, name)}\n"
-                 .format(service=service)
-                 for name, fault in faults_of(topology).items()]
+    scenarios = [
+        f'  Scenario: {name}\n    Given the topology "{topology.name}" is up and "{service}" is answering\n'
+        f"{precondition_step(topology, name)}    When {fault}\n    Then {result_step(topology, name)}\n".format(
+            service=service
+        )
+        for name, fault in faults_of(topology).items()
+    ]
     with tempfile.TemporaryDirectory(prefix="fl-bench-") as scratch:
         feature = Path(scratch, "figures.feature")
         feature.write_text("Feature: Figures\n\n" + "\n".join(scenarios))
         process = subprocess.run(
-            [sys.executable, "-m", "pytest", "-q", f"--fenceline-driver={driver}",
-             f"--fenceline-runs-dir={scratch}/runs", str(feature)], cwd=scratch, capture_output=True, text=True,
-            check=False)
+            [
+                sys.executable,
+                "-m",
+                "pytest",
+                "-q",
+                f"--fenceline-driver={driver}",
+                f"--fenceline-runs-dir={scratch}/runs",
+                str(feature),
+            ],
+            cwd=scratch,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
         folders = sorted(Path(scratch, "runs").glob("*/verdict.json"))
         if not folders:
             print(process.stdout[-3000:], process.stderr[-3000:], sep="\n", file=sys.stderr)

@@ -41,15 +41,30 @@ Feature: Many members
     And nothing was taken over before the fencing
 """
 #: One fault per episode, shortly before the end of its hour.
-_HOURLY = {"faults": dict.fromkeys(("power-off", "hang", "panic", "service-kill", "standby"), 1),
-           "at_once": 1, "lasts": ["20s", "60s"], "rest": ["3480s", "3540s"], "anchored": 0, "moving": 0.7}
+_HOURLY = {
+    "faults": dict.fromkeys(("power-off", "hang", "panic", "service-kill", "standby"), 1),
+    "at_once": 1,
+    "lasts": ["20s", "60s"],
+    "rest": ["3480s", "3540s"],
+    "anchored": 0,
+    "moving": 0.7,
+}
 #: Returns the Python interpreter's arguments, given the working folder and the seed.
 Command = Callable[[Path, int], list[str]]
 
 
 def _scenario(feature: Path, keyword: str = "") -> Command:
-    return lambda folder, seed: ["-m", "pytest", "-q", str(feature), "-k", keyword, "--fenceline-driver=virtual",
-                                 f"--fenceline-seed={seed}", f"--fenceline-runs-dir={folder}/reports/runs"]
+    return lambda folder, seed: [
+        "-m",
+        "pytest",
+        "-q",
+        str(feature),
+        "-k",
+        keyword,
+        "--fenceline-driver=virtual",
+        f"--fenceline-seed={seed}",
+        f"--fenceline-runs-dir={folder}/reports/runs",
+    ]
 
 
 def _thirty_two(folder: Path, seed: int) -> list[str]:
@@ -63,8 +78,19 @@ def _day(folder: Path, seed: int) -> list[str]:
     site = load_with_overrides("web-iscsi", (), yaml.safe_load(given.docstring.content), "the scenario")
     (folder / "site.yaml").write_text(dump_topology(site))
     (folder / "hourly.yaml").write_text(yaml.safe_dump(_HOURLY))
-    return ["-m", "fenceline.cli", "chaos", "run", "site.yaml", "--profile=hourly.yaml", "--driver=virtual", "--keep",
-            "--for=23h", "--length=1h", f"--seed={seed}"]  # a soak counts from the end of its first episode
+    return [
+        "-m",
+        "fenceline.cli",
+        "chaos",
+        "run",
+        "site.yaml",
+        "--profile=hourly.yaml",
+        "--driver=virtual",
+        "--keep",
+        "--for=23h",
+        "--length=1h",
+        f"--seed={seed}",
+    ]  # a soak counts from the end of its first episode
 
 
 #: The command and its target in real seconds, by name. None means that it only has to finish.
@@ -107,11 +133,16 @@ def main() -> int:
         base = (options.output or Path(scratch)).absolute()
         for name in options.names:
             command, target_s = TARGETS[name]
-            durations = [measure(command, base / f"{name}-{seed}", seed)
-                    for seed in range(options.seed, options.seed + options.runs)]
+            durations = [
+                measure(command, base / f"{name}-{seed}", seed)
+                for seed in range(options.seed, options.seed + options.runs)
+            ]
             if None in durations:
                 return 1
-            print(f"{name:16}{min(durations):9.1f}{statistics.median(durations):9.1f}{max(durations):9.1f}{target_s or '':>9}", flush=True)
+            print(
+                f"{name:16}{min(durations):9.1f}{statistics.median(durations):9.1f}{max(durations):9.1f}{target_s or '':>9}",
+                flush=True,
+            )
     return 0
 
 

@@ -41,8 +41,7 @@ class Run:
     simulation_cpu_s: float = 0.0  # seconds so far
 
     def count_steps_of(self, calendar: Calendar) -> None:
-        """Add the CPU time of each calendar step to ``simulation_cpu_s``. All simulation work happens in these steps.
-        """
+        """Add the CPU time of each calendar step to ``simulation_cpu_s``. All simulation work happens in these steps."""
         step = calendar.step
 
         def timed() -> bool:
@@ -51,6 +50,7 @@ class Run:
                 return step()
             finally:
                 self.simulation_cpu_s += time.thread_time() - start
+
         calendar.step = timed
 
 
@@ -74,8 +74,16 @@ def measure_phase(run: Run, cluster: Cluster, name: str) -> Iterator[None]:
     virtual, real, simulation = clock.now(), time.monotonic(), run.simulation_cpu_s
     yield
     cpu_s = sum(seconds - guests[pid] for pid, seconds in guests_cpu(cluster).items())
-    run.phases.append((name, clock.now() - virtual, time.monotonic() - real, cpu_s, time.process_time() - harness,
-                      run.simulation_cpu_s - simulation))
+    run.phases.append(
+        (
+            name,
+            clock.now() - virtual,
+            time.monotonic() - real,
+            cpu_s,
+            time.process_time() - harness,
+            run.simulation_cpu_s - simulation,
+        )
+    )
 
 
 def measure(topology_name: str, seed: int, idle: float) -> Run:
@@ -94,8 +102,12 @@ def measure(topology_name: str, seed: int, idle: float) -> Run:
             owner, since = cluster.state().owners(service)[0], cluster.clock.now_ns()
             with measure_phase(run, cluster, "power cut until answered"):
                 cluster.machines[owner].power_off()
-                log.wait_for(lambda event: event.kind == "reply" and event.data["ok"]
-                             and event.node not in (None, owner), 120, "a reply from another node", since)
+                log.wait_for(
+                    lambda event: event.kind == "reply" and event.data["ok"] and event.node not in (None, owner),
+                    120,
+                    "a reply from another node",
+                    since,
+                )
             calendar = cluster.clock.calendar
             steps = calendar.steps, f"{calendar.digest:08x}"
         finally:
@@ -118,7 +130,9 @@ def main() -> int:
         runs.append(measure(options.topology, options.seed, options.idle))
         print(f"{'':28}{'virtual s':>10}{'real s':>9}{'guests CPU s':>14}{'harness CPU s':>15}{'sim':>7}")
         for name, virtual, real, guests, harness, simulation in runs[-1].phases:
-            print(f"{name:28}{virtual:10.3f}{real:9.2f}{guests:14.2f}{harness:15.2f}{simulation / (guests + harness):7.0%}")
+            print(
+                f"{name:28}{virtual:10.3f}{real:9.2f}{guests:14.2f}{harness:15.2f}{simulation / (guests + harness):7.0%}"
+            )
         print("steps {}, digest {}, event log {}".format(*runs[-1].fingerprint), flush=True)
     differ = [number for number, run in enumerate(runs, 1) if run.fingerprint != runs[0].fingerprint]
     if len(runs) > 1:

@@ -65,8 +65,13 @@ def measure(driver: str, runs: int, prepare: Callable[[Cluster], None] = lambda 
     """Return the microseconds per operation for each kind of work on a guest of ``driver``."""
     with tempfile.TemporaryDirectory() as folder:
         log = EventLog(Path(folder) / "events.jsonl", make_clock(driver, seed=1))
-        cluster = Cluster(load_topology("web-iscsi"), log, Path(folder) / "consoles", ClusterOptions(driver),
-                          Progress(lambda line: print(line, file=sys.stderr)))
+        cluster = Cluster(
+            load_topology("web-iscsi"),
+            log,
+            Path(folder) / "consoles",
+            ClusterOptions(driver),
+            Progress(lambda line: print(line, file=sys.stderr)),
+        )
         try:
             cluster.up()
             prepare(cluster)
@@ -85,9 +90,12 @@ def fit(wanted: dict[str, float]) -> WorkCosts:
     def times(work: WorkCosts) -> dict[str, float]:
         PROFILES["free"] = work
         return measure("virtual", 1)
+
     base = times(free)
-    counts = {name: {kind: (time_us - base[kind]) / 100 for kind, time_us in times(replace(free, **{name: cost})).items()}
-           for name, cost in raised.items()}  # how often one operation of each kind incurs each cost
+    counts = {
+        name: {kind: (time_us - base[kind]) / 100 for kind, time_us in times(replace(free, **{name: cost})).items()}
+        for name, cost in raised.items()
+    }  # how often one operation of each kind incurs each cost
     PROFILES["free"] = free
     fixed = {kind: base[kind] - sum(counts[name][kind] * getattr(free, name) / 1000 for name in names) for kind in base}
     costs = dict.fromkeys(names, 0.0)  # microseconds
@@ -96,8 +104,12 @@ def fit(wanted: dict[str, float]) -> WorkCosts:
             norm = sum(weight * weight for weight in (counts[name][kind] / wanted[kind] for kind in wanted))
             if not norm:
                 continue
-            residual = sum(counts[name][kind] / wanted[kind] * (1 - (fixed[kind] + sum(
-                counts[other][kind] * costs[other] for other in names)) / wanted[kind]) for kind in wanted)
+            residual = sum(
+                counts[name][kind]
+                / wanted[kind]
+                * (1 - (fixed[kind] + sum(counts[other][kind] * costs[other] for other in names)) / wanted[kind])
+                for kind in wanted
+            )
             costs[name] = max(0.0, costs[name] + residual / norm)
     for kind, time_us in wanted.items():
         fitted_us = fixed[kind] + sum(counts[name][kind] * costs[name] for name in names)

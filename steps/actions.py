@@ -33,8 +33,11 @@ def as_many_dropped_as_tolerated(context: ScenarioContext, network: str) -> None
 @injects("partition")
 def split_at_random(context: ScenarioContext, network: str, seed: str, seconds: str) -> None:
     topology = context.cluster.topology
-    context.faults.inject("partition", groups=shapes.random_groups(topology.cluster_nodes, int(seed)),
-                        networks=networks(topology, network))
+    context.faults.inject(
+        "partition",
+        groups=shapes.random_groups(topology.cluster_nodes, int(seed)),
+        networks=networks(topology, network),
+    )
     context.clock.sleep(float(seconds))
     context.faults.heal("partition")
 
@@ -78,8 +81,11 @@ def cleaned_up(context: ScenarioContext) -> None:
 @when(phrase(r"<other> has lost sight of <node> within <seconds>"))
 def lost_sight(context: ScenarioContext, other: str, node: str, seconds: str) -> None:
     observer, missing = context.node(other), context.node(node)
-    context.await_event(lambda event: event.kind == "quorum" and event.node == observer
-                      and missing not in event.data["members"], float(seconds), f"{observer} to lose sight of {missing}")
+    context.await_event(
+        lambda event: event.kind == "quorum" and event.node == observer and missing not in event.data["members"],
+        float(seconds),
+        f"{observer} to lose sight of {missing}",
+    )
 
 
 @when(phrase(r"somebody is fenced within <seconds>"))
@@ -117,14 +123,18 @@ def software_restarted_one_by_one(context: ScenarioContext, seconds: str) -> Non
     software_restarted_in_batches(context, "1", seconds)
 
 
-@when(phrase(r"the cluster software is restarted on (?P<count>\d+) nodes at a time, recovering within <seconds> "
-             r"each time"))
+@when(
+    phrase(
+        r"the cluster software is restarted on (?P<count>\d+) nodes at a time, recovering within <seconds> "
+        r"each time"
+    )
+)
 @injects("software-stop")
 def software_restarted_in_batches(context: ScenarioContext, count: str, seconds: str) -> None:
     members, size = tuple(context.cluster.topology.cluster_nodes), int(count)
     if not size:
         raise FaultError("the number of nodes to restart at a time must be 1 or more")
     for first in range(0, len(members), size):
-        context.faults.inject("software-stop", nodes=members[first:first + size])
-        context.faults.heal("software-stop", nodes=members[first:first + size])
+        context.faults.inject("software-stop", nodes=members[first : first + size])
+        context.faults.heal("software-stop", nodes=members[first : first + size])
         context.since_fault.expect_healthy(float(seconds))

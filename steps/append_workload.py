@@ -18,20 +18,26 @@ def _acknowledged(service: str, count: int):
         if event.kind == "append" and event.data["service"] == service and event.data["ok"]:
             record_ids.add(event.data["id"])
         return len(record_ids) >= count
+
     return has_enough
 
 
 @when(phrase(r"(?P<count>\d+) records have been acknowledged by <service> within <seconds>"))
 def records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
-    context.await_event(_acknowledged(service, int(count)), float(seconds), f"{count} acknowledged records of {service}")
+    context.await_event(
+        _acknowledged(service, int(count)), float(seconds), f"{count} acknowledged records of {service}"
+    )
 
 
 @then(phrase(r"(?P<count>\d+) more records are acknowledged by <service> within <seconds>"))
 def more_records_acknowledged(context: ScenarioContext, count: str, service: str, seconds: str) -> None:
     since_ns, has_enough = context.clock.now_ns(), _acknowledged(service, int(count))
     # Records that were sent before this step prove nothing about the time after the fault.
-    context.from_now.expect_next_event(lambda event: event.kind == "append" and event.data["sent_ns"] > since_ns and has_enough(event),
-                         float(seconds), f"{count} more acknowledged records of {service}")
+    context.from_now.expect_next_event(
+        lambda event: event.kind == "append" and event.data["sent_ns"] > since_ns and has_enough(event),
+        float(seconds),
+        f"{count} more acknowledged records of {service}",
+    )
 
 
 @then(phrase(r"no acknowledged record of <service> is lost"))

@@ -35,12 +35,17 @@ def was_found_off(context: ScenarioContext, node: str):
 
     No power is cut in that case, but the cluster regards the node as fenced.
     """
+
     def matches(event: Event) -> bool:
         if event.kind != "bmc.done" or event.node != node or not event.data["ok"]:
             return False
-        power_events = [earlier.kind for earlier in context.cluster.log.events()
-                 if earlier.node == node and earlier.kind in ("power.on", "power.off") and earlier.t_ns <= event.t_ns]
+        power_events = [
+            earlier.kind
+            for earlier in context.cluster.log.events()
+            if earlier.node == node and earlier.kind in ("power.on", "power.off") and earlier.t_ns <= event.t_ns
+        ]
         return power_events[-1:] == ["power.off"]
+
     return matches
 
 
@@ -48,8 +53,12 @@ def failed_reply(service: str, since_ns: int, kinds: Collection[str] = ("reply",
     """Return a predicate for failed requests that were sent after ``since_ns``. ``kinds`` are the event kinds to
     consider.
     """
-    return lambda event: (event.kind in kinds and event.data["service"] == service and not event.data["ok"]
-                          and event.data["sent_ns"] > since_ns)
+    return lambda event: (
+        event.kind in kinds
+        and event.data["service"] == service
+        and not event.data["ok"]
+        and event.data["sent_ns"] > since_ns
+    )
 
 
 @then(phrase(r"<node> is fenced within <seconds>"))
@@ -57,15 +66,21 @@ def failed_reply(service: str, since_ns: int, kinds: Collection[str] = ("reply",
 def is_fenced(context: ScenarioContext, node: str, seconds: str) -> None:
     name = context.node(node)
     is_cut, is_found_off = was_fenced(name), was_found_off(context, name)
-    context.since_fault.expect_event(lambda event: is_cut(event) or is_found_off(event), float(seconds), f"{name} fenced",
-                            context.moments.fault_step_start_ns)
+    context.since_fault.expect_event(
+        lambda event: is_cut(event) or is_found_off(event),
+        float(seconds),
+        f"{name} fenced",
+        context.moments.fault_step_start_ns,
+    )
 
 
 @then(phrase(r"somebody is fenced within <seconds>"))
 @needs("fencing")
 def somebody_fenced(context: ScenarioContext, seconds: str) -> None:
     """Assert that any node is fenced, for a split that either side may win."""
-    context.since_fault.expect_event(was_fenced(), float(seconds), "somebody fenced", context.moments.fault_step_start_ns)
+    context.since_fault.expect_event(
+        was_fenced(), float(seconds), "somebody fenced", context.moments.fault_step_start_ns
+    )
 
 
 @then(phrase(r"<node> is not fenced for <seconds>"))
@@ -89,11 +104,17 @@ def _quick_reboot_hint(context: ScenarioContext, service: str) -> str:
     """Return a hint if the service is back on a node that rebooted before it could fail over; otherwise ""."""
     events, since_ns = context.cluster.log.events(), context.moments.fault_injected_ns
     last_reply = next(filter(good_reply(service, since_ns), reversed(events)), None)
-    boots = [event for event in events if last_reply and event.kind == "power.on" and event.node == last_reply.data["from"]
-             and since_ns < event.t_ns < last_reply.t_ns]
+    boots = [
+        event
+        for event in events
+        if last_reply
+        and event.kind == "power.on"
+        and event.node == last_reply.data["from"]
+        and since_ns < event.t_ns < last_reply.t_ns
+    ]
     if last_reply is None or not boots or context.cluster.topology.boot_time:
         return ""
-    return (f"; it runs on {last_reply.data['from']}, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after the fault. These machines boot in seconds, whereas servers take minutes: set boot_time: 30s in the topology to delay them")
+    return f"; it runs on {last_reply.data['from']}, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after the fault. These machines boot in seconds, whereas servers take minutes: set boot_time: 30s in the topology to delay them"
 
 
 @then(phrase(r"<service> relocates to <node> within <seconds>"))
@@ -103,30 +124,43 @@ def relocates(context: ScenarioContext, service: str, node: str, seconds: str) -
     settings = context.cluster.topology.services[service]
     if not settings.real_servers:
         try:
-            context.since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, name), float(seconds),
-                                    f"{service} answered by {name}")
+            context.since_fault.expect_event(
+                good_reply(service, context.moments.fault_injected_ns, name),
+                float(seconds),
+                f"{service} answered by {name}",
+            )
         except DeadlineMissed as error:
             raise DeadlineMissed(f"{error}{_quick_reboot_hint(context, service)}") from None
         return
     # A real server sends the reply, so check which director had the VIP when the request was sent.
-    vip_owners, is_good_reply = VipTracker(context.cluster.log, str(settings.required_vip.address)), good_reply(service, context.moments.fault_injected_ns)
-    context.since_fault.expect_event(lambda event: is_good_reply(event) and vip_owners.holder_at(event.data["sent_ns"]) == name, float(seconds),
-                            f"{service} answered by way of {name}")
+    vip_owners, is_good_reply = (
+        VipTracker(context.cluster.log, str(settings.required_vip.address)),
+        good_reply(service, context.moments.fault_injected_ns),
+    )
+    context.since_fault.expect_event(
+        lambda event: is_good_reply(event) and vip_owners.holder_at(event.data["sent_ns"]) == name,
+        float(seconds),
+        f"{service} answered by way of {name}",
+    )
 
 
 @then(phrase(r"<service> answers within <seconds>"))
 def answers(context: ScenarioContext, service: str, seconds: str) -> None:
-    """Assert that a request sent after the fault became active is answered by a node that the fault did not take out.
-    """
+    """Assert that a request sent after the fault became active is answered by a node that the fault did not take out."""
     is_good_reply = good_reply(service, context.moments.fault_injected_ns)
-    context.since_fault.expect_event(lambda event: is_good_reply(event) and not context.faults.is_lost(event.data["from"]), float(seconds),
-                            f"{service} answering")
+    context.since_fault.expect_event(
+        lambda event: is_good_reply(event) and not context.faults.is_lost(event.data["from"]),
+        float(seconds),
+        f"{service} answering",
+    )
 
 
 @then(phrase(r"<service> stops answering within <seconds>"))
 def stops_answering(context: ScenarioContext, service: str, seconds: str) -> None:
     made_ns = context.moments.fault_step_start_ns
-    context.since_fault.expect_event(failed_reply(service, made_ns), float(seconds), f"{service} not answering", made_ns)
+    context.since_fault.expect_event(
+        failed_reply(service, made_ns), float(seconds), f"{service} not answering", made_ns
+    )
 
 
 @then(phrase(r"<service> stays on <node> for <seconds>"))
@@ -137,9 +171,15 @@ def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> No
     if settings.real_servers:
         # Any real server may answer, but through the director that has the VIP.
         vip = str(settings.required_vip.address)
-        context.from_now.expect_no_next_event(lambda since: lambda event: (
-            event.kind == "address" and event.data["ip"] == vip and event.data["present"] and event.node != name),
-            float(seconds), f"{vip} on a node other than {name}")
+        context.from_now.expect_no_next_event(
+            lambda since: (
+                lambda event: (
+                    event.kind == "address" and event.data["ip"] == vip and event.data["present"] and event.node != name
+                )
+            ),
+            float(seconds),
+            f"{vip} on a node other than {name}",
+        )
         held = context.cluster.agents.holdings_of(name)
         assert f"address {vip}" in held, f"{name} does not have {vip}; it has {', '.join(held) or 'nothing'}"
         context.from_now.expect_reply(service)
@@ -150,16 +190,20 @@ def stays(context: ScenarioContext, service: str, node: str, seconds: str) -> No
 
 def only_answered_by(context: ScenarioContext, service: str, name: str, seconds: float, noun: str) -> None:
     """Assert that only the machine ``name`` answers for a service from now on. ``noun`` is used in the message."""
-    context.from_now.expect_no_next_event(lambda since: lambda event: (good_reply(service, since)(event)
-                                                          and event.data["from"] != name),
-                             seconds, f"{service} was answered by a {noun} other than {name}")
+    context.from_now.expect_no_next_event(
+        lambda since: lambda event: good_reply(service, since)(event) and event.data["from"] != name,
+        seconds,
+        f"{service} was answered by a {noun} other than {name}",
+    )
     # The absence of other replies proves nothing unless this machine still answers.
     context.from_now.expect_reply(service, name)
 
 
 @then(phrase(r"<service> does not answer for <seconds>"))
 def stays_down(context: ScenarioContext, service: str, seconds: str) -> None:
-    context.from_now.expect_no_next_event(lambda since: good_reply(service, since), float(seconds), f"{service} answered")
+    context.from_now.expect_no_next_event(
+        lambda since: good_reply(service, since), float(seconds), f"{service} answered"
+    )
 
 
 @then(phrase(r"<service> is restarted in place on <node> within <seconds>"))
@@ -168,11 +212,16 @@ def restarted_in_place(context: ScenarioContext, service: str, node: str, second
     name = context.node(node)
     settings = context.cluster.topology.services[service]
     daemon = cast(Daemon, settings.daemon)
-    context.since_fault.expect_event(is_event("listen", name, port=daemon.port, present=True), float(seconds),
-                            f"{service}'s daemon restarted on {name}")
     context.since_fault.expect_event(
-        good_reply(service, context.moments.fault_injected_ns, None if settings.real_servers else name), float(seconds),
-        f"{service} answered by {name}")
+        is_event("listen", name, port=daemon.port, present=True),
+        float(seconds),
+        f"{service}'s daemon restarted on {name}",
+    )
+    context.since_fault.expect_event(
+        good_reply(service, context.moments.fault_injected_ns, None if settings.real_servers else name),
+        float(seconds),
+        f"{service} answered by {name}",
+    )
 
 
 @then(phrase(r"<node> loses quorum within <seconds>"))
@@ -186,10 +235,16 @@ def loses_quorum(context: ScenarioContext, node: str, seconds: str) -> None:
 @needs("quorum")
 def survivors_have_quorum(context: ScenarioContext) -> None:
     # A fenced node that is back within seconds is not a survivor. It has joined Corosync, but not yet Pacemaker.
-    restarted = {event.node for event in context.run.log.events()
-               if event.kind == "power.on" and event.t_ns >= context.moments.last_fault_ns}
-    survivors = [node for node in context.cluster.topology.cluster_nodes
-                 if context.cluster.is_running(node) and node not in restarted]
+    restarted = {
+        event.node
+        for event in context.run.log.events()
+        if event.kind == "power.on" and event.t_ns >= context.moments.last_fault_ns
+    }
+    survivors = [
+        node
+        for node in context.cluster.topology.cluster_nodes
+        if context.cluster.is_running(node) and node not in restarted
+    ]
     quorate = [node for node in survivors if (context.cluster.agents.quorum_of(node) or {}).get("quorate")]
     assert quorate, f"no surviving node has quorum; the survivors are: {', '.join(survivors) or 'none'}"
     last_state: list[ClusterState] = []
@@ -198,9 +253,12 @@ def survivors_have_quorum(context: ScenarioContext) -> None:
         # Pacemaker learns about quorum from Corosync, so it may lag briefly.
         last_state[:] = [_first_reported_state(context, quorate)]
         return last_state[0].quorate
+
     with contextlib.suppress(DeadlineMissed):
         context.cluster.poll(stack_has_quorum, 5.0, f"Pacemaker on {quorate[0]} to know of its quorum", DeadlineMissed)
-    assert last_state[0].quorate, f"{quorate[0]} has quorum, but the partition of its DC {last_state[0].coordinator} does not"
+    assert last_state[0].quorate, (
+        f"{quorate[0]} has quorum, but the partition of its DC {last_state[0].coordinator} does not"
+    )
 
 
 def _first_reported_state(context: ScenarioContext, nodes: Sequence[str]) -> ClusterState:
@@ -225,9 +283,15 @@ def resources_held(context: ScenarioContext, node: str, service: str) -> list[st
     settings = topology.services[service]
     resources = {f"mount {resource.mountpoint}" for resource in settings.filesystems}
     resources |= {f"address {resource.address}" for resource in settings.vips}
-    if settings.daemon and not topology.stack.runs_everywhere and not any(
+    if (
+        settings.daemon
+        and not topology.stack.runs_everywhere
+        and not any(
             other.daemon and other.daemon.port == settings.daemon.port
-            for name, other in topology.services.items() if name != service):
+            for name, other in topology.services.items()
+            if name != service
+        )
+    ):
         resources.add(f"listen {settings.daemon.port}")
     if not resources:
         return sorted(resource.name for resource in context.cluster.state().parts(service) if node in resource.nodes)
@@ -239,16 +303,23 @@ def runs_nowhere(context: ScenarioContext, service: str, seconds: str) -> None:
     cluster = context.cluster
 
     def holders() -> list[str]:
-        return [node for node in cluster.topology.service_nodes
-                if cluster.machine(node).power() is Power.ON and resources_held(context, node, service)]
-    context.since_fault.expect_condition(lambda: not holders(), float(seconds), f"no node to hold a resource of {service}")
+        return [
+            node
+            for node in cluster.topology.service_nodes
+            if cluster.machine(node).power() is Power.ON and resources_held(context, node, service)
+        ]
+
+    context.since_fault.expect_condition(
+        lambda: not holders(), float(seconds), f"no node to hold a resource of {service}"
+    )
 
 
 @then(phrase(r"<node> stops <service> within <seconds>"))
 def node_stops(context: ScenarioContext, node: str, service: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.expect_condition(lambda: not resources_held(context, name, service), float(seconds),
-                              f"{name} to have stopped {service}")
+    context.since_fault.expect_condition(
+        lambda: not resources_held(context, name, service), float(seconds), f"{name} to have stopped {service}"
+    )
 
 
 @then(phrase(r"<node> rejoins within <seconds>"))
@@ -264,17 +335,21 @@ def rejoins(context: ScenarioContext, node: str, seconds: str) -> None:
 
     def is_back() -> bool:
         quorum = cluster.agents.quorum_of(name)
-        return (cluster.is_running(name) and (quorum is None or quorum["quorate"])
-                and name in cluster.state().online())
+        return cluster.is_running(name) and (quorum is None or quorum["quorate"]) and name in cluster.state().online()
+
     context.since_fault.expect_condition(is_back, float(seconds), f"{name} online again")
 
 
 def _was_absent(context: ScenarioContext, node: str) -> bool:
     """Return whether a node has been off, paused or missing from another node's membership since the last fault."""
-    return any(event.t_ns >= context.moments.fault_step_start_ns and (
-        (event.node == node and event.kind in ("power.off", "power.paused"))
-        or (event.node != node and event.kind == "quorum" and node not in event.data["members"]))
-        for event in context.run.log.events())
+    return any(
+        event.t_ns >= context.moments.fault_step_start_ns
+        and (
+            (event.node == node and event.kind in ("power.off", "power.paused"))
+            or (event.node != node and event.kind == "quorum" and node not in event.data["members"])
+        )
+        for event in context.run.log.events()
+    )
 
 
 @when(phrase(r"the cluster has recovered within <seconds>"))
@@ -292,6 +367,7 @@ def outage_at_most(context: ScenarioContext, service: str, seconds: str) -> None
     def is_decided() -> bool:
         outages[:] = context.judge.outages(service)
         return all(outage.end_ns is not None or outage.seconds > float(seconds) for outage in outages)
+
     context.cluster.poll(is_decided, 2 * float(seconds) + 5.0, f"the outage of {service} to end or exceed the limit")
     longest = max((outage.seconds for outage in outages), default=0.0)
     assert longest <= float(seconds), f"{service} was down for {longest:.2f} s, at most {seconds} s were allowed"
@@ -308,8 +384,11 @@ def assert_invariant(context: ScenarioContext, invariant: str) -> None:
 @then(phrase("no node has core files, crashes, full disks or empty logs"))
 def audited(context: ScenarioContext) -> None:
     cluster = context.cluster
-    audits = [audit.parse(node, cluster.session(node).run(audit.command(cluster.stack.logs), within=30).out)
-             for node in cluster.topology.cluster_nodes if cluster.is_running(node)]
+    audits = [
+        audit.parse(node, cluster.session(node).run(audit.command(cluster.stack.logs), within=30).out)
+        for node in cluster.topology.cluster_nodes
+        if cluster.is_running(node)
+    ]
     context.run.log.record("stack", None, "audit", {node_audit.node: asdict(node_audit) for node_audit in audits})
     problems = [problem for node_audit in audits for problem in node_audit.problems()]
     assert not problems, "; ".join(problems)
@@ -320,7 +399,8 @@ def audited(context: ScenarioContext) -> None:
 def same_configuration(context: ScenarioContext) -> None:
     digests = configuration_digests(context.cluster)
     assert len(set(digests.values())) == 1, "the nodes' configurations differ: " + ", ".join(
-        f"{node} {digest[:12]}" for node, digest in digests.items())
+        f"{node} {digest[:12]}" for node, digest in digests.items()
+    )
 
 
 @then(phrase(r'the invariant "(?P<invariant>[^"]+)" is violated within <seconds>'))

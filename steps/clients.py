@@ -13,8 +13,11 @@ _TIMEOUT_PREFIXES = ("no answer within", "connected, but no answer within", "no 
 
 @then(phrase(r"<service> answers clients behind a router within <seconds>"))
 def answers_routed(context: ScenarioContext, service: str, seconds: str) -> None:
-    context.since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, kind="reply.routed"), float(seconds),
-                            f"{service} answering a client behind a router")
+    context.since_fault.expect_event(
+        good_reply(service, context.moments.fault_injected_ns, kind="reply.routed"),
+        float(seconds),
+        f"{service} answering a client behind a router",
+    )
 
 
 @then(phrase(r"the client of <service> saw no more than a pause of <seconds>"))
@@ -23,11 +26,18 @@ def only_a_pause(context: ScenarioContext, service: str, seconds: str) -> None:
     """Assert that, since the scenario began, the client's file system returned no error and paused only briefly."""
     context.wait_for_fault_effects()
     begin_ns = next(event.t_ns for event in context.run.log.events() if event.kind == "ready")
-    errors = [event for event in context.run.log.events() if event.kind in ("reply", "append") and not event.data["ok"]
-              and event.data["service"] == service and event.data["sent_ns"] >= begin_ns
-              and not str(event.data["error"]).startswith(_TIMEOUT_PREFIXES)]
-    assert not errors, (f"{len(errors)} requests of {service}'s client ended with an error, the first with "
-                        f"{errors[0].data['error']!r}")
+    errors = [
+        event
+        for event in context.run.log.events()
+        if event.kind in ("reply", "append")
+        and not event.data["ok"]
+        and event.data["service"] == service
+        and event.data["sent_ns"] >= begin_ns
+        and not str(event.data["error"]).startswith(_TIMEOUT_PREFIXES)
+    ]
+    assert not errors, (
+        f"{len(errors)} requests of {service}'s client ended with an error, the first with {errors[0].data['error']!r}"
+    )
     outages = context.judge.outages(service)
     assert not any(outage.end_ns is None for outage in outages), f"{service} has not come back"
     longest = max((outage.seconds for outage in outages), default=0.0)

@@ -29,6 +29,7 @@ def acknowledged_everywhere(context: ScenarioContext, count: str, service: str, 
             if is_written(event):
                 acknowledged.append(event)
             return len(acknowledged) >= int(count)
+
         context.await_event(has_enough, float(seconds), f"{count} records of {service} acknowledged by {node}")
 
 
@@ -42,18 +43,33 @@ def written_again(context: ScenarioContext, service: str, node: str, seconds: st
     name, topology = context.node(node), context.cluster.topology
 
     def is_loss(event: Event) -> bool:
-        return (event.kind == "quorum" and event.node == name
-                and not set(topology.cluster_nodes) <= set(event.data["members"]))
+        return (
+            event.kind == "quorum"
+            and event.node == name
+            and not set(topology.cluster_nodes) <= set(event.data["members"])
+        )
+
     events = context.run.log.events()
-    expects_new_loss = any(event.kind == "fault.begin" and event.data["fault"] != ManualFencing.name
-                and event.t_ns >= context.moments.last_fault_ns for event in events)
+    expects_new_loss = any(
+        event.kind == "fault.begin"
+        and event.data["fault"] != ManualFencing.name
+        and event.t_ns >= context.moments.last_fault_ns
+        for event in events
+    )
     earlier_losses = [] if expects_new_loss else [event for event in events if is_loss(event)]
-    loss_event = earlier_losses[-1] if earlier_losses else context.since_fault.expect_event(is_loss, float(seconds), f"{name} to lose another node")
-    written = context.since_fault.expect_event(written_through(service, name, loss_event.t_ns), float(seconds),
-                                      f"{service} written through {name}")
+    loss_event = (
+        earlier_losses[-1]
+        if earlier_losses
+        else context.since_fault.expect_event(is_loss, float(seconds), f"{name} to lose another node")
+    )
+    written = context.since_fault.expect_event(
+        written_through(service, name, loss_event.t_ns), float(seconds), f"{service} written through {name}"
+    )
     for _, loss in cluster_fs_losses(build_history(context.run.log.events(), topology)):
         if loss.survivor == name and loss.seen.t_ns == loss_event.t_ns:
-            context.progress(f"  {name} wrote again {(written.t_ns - loss_event.t_ns) / 1e9:.2f} s after it lost {loss.lost}")
+            context.progress(
+                f"  {name} wrote again {(written.t_ns - loss_event.t_ns) / 1e9:.2f} s after it lost {loss.lost}"
+            )
 
 
 @then(phrase(r"<service> is frozen on <node> for <seconds>"))
@@ -63,21 +79,32 @@ def frozen(context: ScenarioContext, service: str, node: str, seconds: str) -> N
     The period starts now, or once the lock manager must have seen the last membership change, whichever is later.
     """
     name = context.node(node)
-    membership_times_ns = [event.t_ns for event in context.run.log.events() if event.kind == "quorum" and event.node == name]
+    membership_times_ns = [
+        event.t_ns for event in context.run.log.events() if event.kind == "quorum" and event.node == name
+    ]
     now_ns = context.clock.now_ns()
     since_ns = max(now_ns, max(membership_times_ns, default=0) + LOCK_MANAGER_DELAY_NS)
     within = float(seconds) + (since_ns - now_ns) / 1e9
     try:
-        event, waited = context.run.log.wait_for(written_through(service, name, since_ns), within,
-                                               f"{service} to be written through {name}", since_ns)
+        event, waited = context.run.log.wait_for(
+            written_through(service, name, since_ns), within, f"{service} to be written through {name}", since_ns
+        )
     except Timeout:
         pass
     else:
-        raise AssertionError(f"{service} is not frozen on {name}: record {event.data['id']} was acknowledged "
-                             f"{waited:.1f} s after this step began")
+        raise AssertionError(
+            f"{service} is not frozen on {name}: record {event.data['id']} was acknowledged "
+            f"{waited:.1f} s after this step began"
+        )
     # The absence of acknowledgements proves nothing unless a record was sent to this node.
-    attempts = [event for event in context.run.log.events() if event.kind == "append" and event.data["service"] == service
-             and event.data.get("to") == name and event.t_ns > since_ns]
+    attempts = [
+        event
+        for event in context.run.log.events()
+        if event.kind == "append"
+        and event.data["service"] == service
+        and event.data.get("to") == name
+        and event.t_ns > since_ns
+    ]
     if not attempts:
         raise AssertionError(f"{service}: no record was sent to {name} in these {seconds} s, so nothing froze")
     context.from_now.expect_reply(service, name)
@@ -91,20 +118,31 @@ def froze(context: ScenarioContext) -> None:
     if not losses:
         raise AssertionError("no node was lost that had a cluster file system mounted: nothing had to freeze")
     # The absence of acknowledgements proves nothing unless a record was sent.
-    if not any(event.kind == "append" and event.data["service"] == service
-               and event.data.get("to") == loss.survivor and event.data["sent_ns"] < loss.until_ns(history)
-               and event.t_ns > loss.seen.t_ns for service, loss in losses for event in history.events):
+    if not any(
+        event.kind == "append"
+        and event.data["service"] == service
+        and event.data.get("to") == loss.survivor
+        and event.data["sent_ns"] < loss.until_ns(history)
+        and event.t_ns > loss.seen.t_ns
+        for service, loss in losses
+        for event in history.events
+    ):
         service, loss = losses[0]
-        raise AssertionError(f"{loss.survivor} was given no record of {service} after it lost {loss.lost}, so nothing "
-                             "shows that it froze")
+        raise AssertionError(
+            f"{loss.survivor} was given no record of {service} after it lost {loss.lost}, so nothing "
+            "shows that it froze"
+        )
 
 
 @then(phrase(r"every node reads the same of <service>"))
 def reads_the_same(context: ScenarioContext, service: str) -> None:
     since_ns = context.clock.now_ns()
     context.cluster.append_client.read_back(service)
-    read_through = {event.data.get("from") for event in context.run.log.events()
-            if event.kind == "ledger.read" and event.data["service"] == service and event.data["sent_ns"] >= since_ns}
+    read_through = {
+        event.data.get("from")
+        for event in context.run.log.events()
+        if event.kind == "ledger.read" and event.data["service"] == service and event.data["sent_ns"] >= since_ns
+    }
     missing = [node for node in context.cluster.topology.cluster_nodes if node not in read_through]
     if missing:
         raise AssertionError(f"the records of {service} could not be read through {', '.join(missing)}")

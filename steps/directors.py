@@ -14,16 +14,20 @@ _STABLE_S = 1.0
 
 @then(phrase(r"every client of <service> is answered again within <seconds>"))
 def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
-    """Assert that all clients get replies, including those behind a router, which may have missed the move of the VIP.
-    """
-    recovery_s = context.since_fault.expect_quiet_period(lambda since: failed_reply(service, since, ("reply", "reply.routed")),
-                                     float(seconds), _STABLE_S + PROBE_TIMEOUT_S, f"{service} to answer every client")
-    context.progress(f"  every client of {service} that asked later than {recovery_s:.2f} s after the fault was answered")
+    """Assert that all clients get replies, including those behind a router, which may have missed the move of the VIP."""
+    recovery_s = context.since_fault.expect_quiet_period(
+        lambda since: failed_reply(service, since, ("reply", "reply.routed")),
+        float(seconds),
+        _STABLE_S + PROBE_TIMEOUT_S,
+        f"{service} to answer every client",
+    )
+    context.progress(
+        f"  every client of {service} that asked later than {recovery_s:.2f} s after the fault was answered"
+    )
 
 
 def _is_in_front(context: ScenarioContext, service: str, node: str) -> bool:
-    """Return whether other machines answer on behalf of ``node``: a director's real servers, or an NFS server's client.
-    """
+    """Return whether other machines answer on behalf of ``node``: a director's real servers, or an NFS server's client."""
     real_servers = context.cluster.topology.services[service].real_servers
     return bool(real_servers) and node not in real_servers
 
@@ -43,5 +47,6 @@ def machine_answers(context: ScenarioContext, node: str, service: str, seconds: 
     if _is_in_front(context, service, name):
         relocates(context, service, node, seconds)
         return
-    context.since_fault.expect_event(good_reply(service, context.moments.fault_injected_ns, name), float(seconds),
-                            f"{service} answered by {name}")
+    context.since_fault.expect_event(
+        good_reply(service, context.moments.fault_injected_ns, name), float(seconds), f"{service} answered by {name}"
+    )

@@ -19,16 +19,20 @@ _DRBD = r'"(?P<drbd>[^"]+)"'
 
 
 def _split_brain(drbd: str):
-    return lambda event: (event.kind == "drbd.helper" and event.data["resource"] == drbd
-                          and event.data["helper"] in SPLIT_BRAIN)
+    return lambda event: (
+        event.kind == "drbd.helper" and event.data["resource"] == drbd and event.data["helper"] in SPLIT_BRAIN
+    )
 
 
 @when(phrase(rf"the split brain of {_DRBD} is repaired, and what <node> wrote is thrown away"))
 @needs("DRBD resource {drbd}")
 def split_brain_repaired(context: ScenarioContext, drbd: str, node: str) -> None:
     victim = context.node(node)
-    forced = [active for active in context.cluster.faults.active_by_name("drbd-split-brain")
-              if (split := cast(DrbdSplitBrain, active.fault)).resource == drbd and split.node == victim]
+    forced = [
+        active
+        for active in context.cluster.faults.active_by_name("drbd-split-brain")
+        if (split := cast(DrbdSplitBrain, active.fault)).resource == drbd and split.node == victim
+    ]
     if forced:
         context.faults.heal("drbd-split-brain", node=victim, resource=drbd)
     else:
@@ -48,26 +52,38 @@ _PEER_FENCED = (4, 5, 7)
 @when(phrase(rf"the cluster has been told that the peer of {_DRBD} is behind within <seconds>"))
 @needs("DRBD resource {drbd}", "DRBD fencing")
 def peer_fenced(context: ScenarioContext, drbd: str, seconds: str) -> None:
-    context.await_event(lambda event: (event.kind == "drbd.helper" and event.data["resource"] == drbd
-                                     and event.data["helper"] == "fence-peer"
-                                     and event.data["status"] in _PEER_FENCED),
-                      float(seconds), f"the fence-peer handler of {drbd} to succeed")
+    context.await_event(
+        lambda event: (
+            event.kind == "drbd.helper"
+            and event.data["resource"] == drbd
+            and event.data["helper"] == "fence-peer"
+            and event.data["status"] in _PEER_FENCED
+        ),
+        float(seconds),
+        f"the fence-peer handler of {drbd} to succeed",
+    )
 
 
 @when(phrase(rf"<node> is secondary of {_DRBD} within <seconds>"))
 @needs("DRBD resource {drbd}")
 def is_secondary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
     name = context.node(node)
-    context.cluster.poll(lambda: context.cluster.agents.drbd_of(name, drbd).get("role") == "Secondary", float(seconds),
-                       f"{name} to be secondary of {drbd}")
+    context.cluster.poll(
+        lambda: context.cluster.agents.drbd_of(name, drbd).get("role") == "Secondary",
+        float(seconds),
+        f"{name} to be secondary of {drbd}",
+    )
 
 
 @then(phrase(rf"both replicas of {_DRBD} are the same within <seconds>"))
 @needs("DRBD resource {drbd}")
 def in_sync(context: ScenarioContext, drbd: str, seconds: str) -> None:
     context.wait_for_fault_effects()
-    context.since_fault.expect_condition(lambda: is_in_sync(context.cluster, drbd), float(seconds),
-                              f"both replicas of {drbd} to be up to date and the same")
+    context.since_fault.expect_condition(
+        lambda: is_in_sync(context.cluster, drbd),
+        float(seconds),
+        f"both replicas of {drbd} to be up to date and the same",
+    )
 
 
 @then(phrase(rf"DRBD reports a split brain of {_DRBD} within <seconds>"))
@@ -83,24 +99,29 @@ def split_brain_reported(context: ScenarioContext, drbd: str, seconds: str) -> N
 @needs("DRBD resource {drbd}")
 def becomes_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.expect_event(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
-                            f"{name} primary of {drbd}")
+    context.since_fault.expect_event(
+        is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds), f"{name} primary of {drbd}"
+    )
 
 
 @then(phrase(rf"<node> does not become primary of {_DRBD} for <seconds>"))
 @needs("DRBD resource {drbd}")
 def not_primary(context: ScenarioContext, node: str, drbd: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_when_steps.expect_no_event(is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds),
-                           f"{name} became primary of {drbd}")
+    context.since_when_steps.expect_no_event(
+        is_event("drbd.role", name, resource=drbd, role="Primary"), float(seconds), f"{name} became primary of {drbd}"
+    )
 
 
 @then(phrase(rf"the replica of {_DRBD} on <node> is outdated within <seconds>"))
 @needs("DRBD resource {drbd}")
 def is_outdated(context: ScenarioContext, drbd: str, node: str, seconds: str) -> None:
     name = context.node(node)
-    context.since_fault.expect_event(is_event("drbd.disk", name, resource=drbd, disk="Outdated"), float(seconds),
-                            f"{name}'s replica of {drbd} outdated")
+    context.since_fault.expect_event(
+        is_event("drbd.disk", name, resource=drbd, disk="Outdated"),
+        float(seconds),
+        f"{name}'s replica of {drbd} outdated",
+    )
 
 
 def _read_lost_records(context: ScenarioContext, service: str) -> list[Event]:

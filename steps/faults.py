@@ -47,7 +47,9 @@ def _text(context: ScenarioContext, text: str) -> str:
 
 _KINDS = {
     "node": _Placeholder(placeholder_pattern("node"), lambda context, text: context.node(text), "NODE"),
-    "network": _Placeholder(placeholder_pattern("network"), lambda context, text: networks(context.cluster.topology, text), "NETWORK"),
+    "network": _Placeholder(
+        placeholder_pattern("network"), lambda context, text: networks(context.cluster.topology, text), "NETWORK"
+    ),
     "quoted": _Placeholder('"(?P<NAME>[^"]+)"', _text, '"NAME"', is_literal=True),
     # quotes are accepted, as for other names
     "bare": _Placeholder(r'"?(?P<NAME>[a-z][A-Za-z0-9-]*)"?', _text, is_literal=True),
@@ -66,11 +68,17 @@ def placeholder(cls: type[Fault], name: str, kind: str) -> _Placeholder:
     """
     if "|" in kind:
         value_by_text = dict((choice.split("=") * 2)[:2] for choice in kind.split("|"))
-        return _Placeholder(f"(?P<NAME>{'|'.join(map(re.escape, value_by_text))})", lambda context, text: value_by_text[text], is_literal=True)
+        return _Placeholder(
+            f"(?P<NAME>{'|'.join(map(re.escape, value_by_text))})",
+            lambda context, text: value_by_text[text],
+            is_literal=True,
+        )
     if not kind:
         kind = types_of(cls)[name].placeholder_kind if name in types_of(cls) else name
     if kind not in _KINDS:
-        raise TypeError(f"{cls.__name__}: in a step text of the fault {cls.name!r}, <{name}> is not a parameter: give its kind as <{name}:KIND>, where KIND is one of {', '.join(_KINDS)} or a|b")
+        raise TypeError(
+            f"{cls.__name__}: in a step text of the fault {cls.name!r}, <{name}> is not a parameter: give its kind as <{name}:KIND>, where KIND is one of {', '.join(_KINDS)} or a|b"
+        )
     return _KINDS[kind]
 
 
@@ -81,7 +89,12 @@ def _escaped(text: str) -> str:
 
 def regex(cls: type[Fault], step_text: StepText, keyword: str) -> str:
     """Return the regular expression of a step text for ``keyword``, "when" or "given"."""
-    return step_text.render(keyword, lambda name, kind: placeholder(cls, name, kind).pattern.replace("NAME", name), _escaped) + "$"
+    return (
+        step_text.render(
+            keyword, lambda name, kind: placeholder(cls, name, kind).pattern.replace("NAME", name), _escaped
+        )
+        + "$"
+    )
 
 
 def display_text(cls: type[Fault], step_text: StepText, keyword: str) -> str:
@@ -94,6 +107,7 @@ def display_text(cls: type[Fault], step_text: StepText, keyword: str) -> str:
             nodes.append(name)
             text = "OTHER-NODE" if nodes.index(name) else text
         return text
+
     return step_text.render(keyword, display)
 
 
@@ -102,11 +116,17 @@ def _placeholders(cls: type[Fault], step_text: StepText, texts: dict[str, str]) 
     return {name: placeholder(cls, name, kinds[name]) for name in texts}
 
 
-def parameters(cls: type[Fault], step_text: StepText, context: ScenarioContext, texts: dict[str, str]) -> dict[str, Any]:
+def parameters(
+    cls: type[Fault], step_text: StepText, context: ScenarioContext, texts: dict[str, str]
+) -> dict[str, Any]:
     """Return the fault parameters that a step supplies, given the matched text of each placeholder."""
-    arguments = {name: definition.convert(context, texts[name]) for name, definition in _placeholders(cls, step_text, texts).items()}
-    return ({name: value for name, value in arguments.items() if name in types_of(cls)}
-            | {name: value(context, arguments) if callable(value) else value for name, value in step_text.values.items()})
+    arguments = {
+        name: definition.convert(context, texts[name])
+        for name, definition in _placeholders(cls, step_text, texts).items()
+    }
+    return {name: value for name, value in arguments.items() if name in types_of(cls)} | {
+        name: value(context, arguments) if callable(value) else value for name, value in step_text.values.items()
+    }
 
 
 def _for_each_network(cls: type[Fault], arguments: dict[str, Any]) -> Iterator[dict[str, Any]]:
@@ -122,16 +142,28 @@ def _for_each_network(cls: type[Fault], arguments: dict[str, Any]) -> Iterator[d
 def literal_needs(cls: type[Fault], step_text: StepText, texts: dict[str, str]) -> Iterator[str]:
     """Yield the fault's requirements on the topology that can be determined from the step's literal arguments."""
     no_context = cast(ScenarioContext, None)  # a literal placeholder does not use it
-    literal = {name: definition.convert(no_context, texts[name]) for name, definition in _placeholders(cls, step_text, texts).items() if definition.is_literal}
+    literal = {
+        name: definition.convert(no_context, texts[name])
+        for name, definition in _placeholders(cls, step_text, texts).items()
+        if definition.is_literal
+    }
     for need in need_templates(cls):
         if {name for _, name, _, _ in string.Formatter().parse(need) if name} <= set(literal):
             yield need.format(**literal)
 
 
-def _as_step(function: Callable[..., None], cls: type[Fault], step_text: StepText, keyword: str, faults: tuple[str, ...],
-            needs: Callable[[dict[str, str]], set[str]]) -> Callable[..., None]:
+def _as_step(
+    function: Callable[..., None],
+    cls: type[Fault],
+    step_text: StepText,
+    keyword: str,
+    faults: tuple[str, ...],
+    needs: Callable[[dict[str, str]], set[str]],
+) -> Callable[..., None]:
     """Give a generated step function the signature and attributes that pytest-bdd and scenario checks expect."""
-    placeholder_parameters = [inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name, _ in step_text.placeholders(keyword)]
+    placeholder_parameters = [
+        inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY) for name, _ in step_text.placeholders(keyword)
+    ]
     context = inspect.Parameter("context", inspect.Parameter.POSITIONAL_OR_KEYWORD)
     vars(function)["__signature__"] = inspect.Signature([context, *placeholder_parameters])
     function.__module__, function.__name__ = __name__, cls.name if faults else f"heal {cls.name}"
@@ -144,6 +176,7 @@ def _as_step(function: Callable[..., None], cls: type[Fault], step_text: StepTex
             reason = incompatibility(make_fault(cls.name, **fault_parameters), context.cluster.topology)
             if reason:
                 raise FaultError(reason)
+
     vars(function)["understand"] = understand
     return function
 
@@ -152,17 +185,29 @@ def _inject_step(cls: type[Fault], step_text: StepText, keyword: str) -> Callabl
     def step(context: ScenarioContext, **texts: str) -> None:
         for fault_parameters in _for_each_network(cls, parameters(cls, step_text, context, texts)):
             context.faults.inject(cls.name, **fault_parameters)
+
     return _as_step(step, cls, step_text, keyword, (cls.name,), lambda texts: set(literal_needs(cls, step_text, texts)))
 
 
 def _heal_step(candidates: list[tuple[type[Fault], StepText]]) -> Callable[..., None]:
     """Return the step function for a heal step that one or more fault classes share."""
+
     def step(context: ScenarioContext, **texts: str) -> None:
-        context.faults.heal_any([(cls.name, parameters(cls, step_text, context, texts)) for cls, step_text in candidates])
-    function = _as_step(step, *candidates[0], "when", (), lambda texts: set.intersection(
-        *(set(literal_needs(cls, step_text, texts)) for cls, step_text in candidates)))
+        context.faults.heal_any(
+            [(cls.name, parameters(cls, step_text, context, texts)) for cls, step_text in candidates]
+        )
+
+    function = _as_step(
+        step,
+        *candidates[0],
+        "when",
+        (),
+        lambda texts: set.intersection(*(set(literal_needs(cls, step_text, texts)) for cls, step_text in candidates)),
+    )
     # A step that can also undo untracked effects does not require an earlier injection.
-    vars(function)["heals"] = () if any(hasattr(cls, "heal_untracked") for cls, _ in candidates) else tuple(cls.name for cls, _ in candidates)
+    vars(function)["heals"] = (
+        () if any(hasattr(cls, "heal_untracked") for cls, _ in candidates) else tuple(cls.name for cls, _ in candidates)
+    )
     return function
 
 

@@ -26,7 +26,9 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
         waited_s = (at_ns - waiting_since_ns) / 1e9
         host_delay = host_delay_s(events, waiting_since_ns, at_ns)
         assert host_delay > waited_s / 2, message
-        undecided_reason = undecided_reason or (f"{message}; but runnable machines waited for a CPU of the host for {host_delay:.1f} s of those {waited_s:.1f} s")
+        undecided_reason = undecided_reason or (
+            f"{message}; but runnable machines waited for a CPU of the host for {host_delay:.1f} s of those {waited_s:.1f} s"
+        )
     if undecided_reason:
         raise Undecided(undecided_reason)
     context.from_now.expect_reply(service)
@@ -46,7 +48,9 @@ def interruptions(context: ScenarioContext, service: str) -> Iterator[tuple[int,
         resource, is_change = _affected_resource(settings, event), False
         if resource is not None:
             # A standby that has just booted reports resources as absent that it never had. That is not a change.
-            is_change = not event.data.get("baseline") and (_is_present(event) or was_present.get((event.node, resource), True))
+            is_change = not event.data.get("baseline") and (
+                _is_present(event) or was_present.get((event.node, resource), True)
+            )
             was_present[event.node, resource] = _is_present(event)
         elif event.kind == "power.off" and event.t_ns < since_ns:
             was_present |= {key: False for key in was_present if key[0] == event.node}
@@ -70,8 +74,12 @@ def _affected_resource(settings: Service, event: Event) -> str | None:
     if event.kind == "address" and settings.vip and event.data["ip"] == str(settings.vip.address):
         return f"the address {settings.vip.address}"
     # A proxy runs on every director, so its restart on a standby interrupts no client.
-    if event.kind == "listen" and settings.daemon and not settings.real_servers and (
-            event.data["port"] == settings.daemon.port):
+    if (
+        event.kind == "listen"
+        and settings.daemon
+        and not settings.real_servers
+        and (event.data["port"] == settings.daemon.port)
+    ):
         return f"the daemon on port {settings.daemon.port}"
     return None
 

@@ -13,8 +13,10 @@ from fenceline.steps.patterns import then
 
 def invariant_step(invariant: Invariant) -> Callable[[ScenarioContext], None]:
     """Return a step function that asserts that an invariant holds."""
+
     def step(context: ScenarioContext) -> None:
         assert_invariant(context, invariant.name)
+
     step.__module__, step.__name__ = __name__, invariant.name
     return needs(*invariant.needs)(step)
 

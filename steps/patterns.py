@@ -21,16 +21,23 @@ from fenceline.scenario.feature_checks import readable_pattern
 from fenceline.steps.aliases import AliasingParser
 
 #: A node, by role or name: "the active node", "the DC", "the node that serves \"web\" now", "node rs-01".
-NODE = (r"(?P<node>the DC|the [a-z][A-Za-z0-9 ]*?|the node that serves \"[^\"]+\" now"
-        r"|(?:the member with the connection to )?(?:the )?node \"?[A-Za-z0-9-]+\"?)")
+NODE = (
+    r"(?P<node>the DC|the [a-z][A-Za-z0-9 ]*?|the node that serves \"[^\"]+\" now"
+    r"|(?:the member with the connection to )?(?:the )?node \"?[A-Za-z0-9-]+\"?)"
+)
 NUMBER = r"\d+(?:\.\d+)?"
 SECONDS = rf"(?P<seconds>{NUMBER}) seconds?"
 SERVICE = r'"(?P<service>[^"]+)"'
 #: All networks of a role, or one by its name: "heartbeat network", "network \"ring-a\"".
 NETWORK = r'(?P<network>(?:heartbeat|service|storage|management) network|network "[^"]+")'
 _PLACEHOLDERS = {
-    "node": NODE, "other": NODE.replace("?P<node>", "?P<other>"), "seconds": SECONDS, "service": SERVICE,
-    "daemon": r'"(?P<daemon>[^"]+)"', "network": NETWORK}
+    "node": NODE,
+    "other": NODE.replace("?P<node>", "?P<other>"),
+    "seconds": SECONDS,
+    "service": SERVICE,
+    "daemon": r'"(?P<daemon>[^"]+)"',
+    "network": NETWORK,
+}
 
 
 def placeholder_pattern(placeholder: str) -> str:
@@ -51,8 +58,13 @@ def phrase(text: str) -> parsers.re:
 
 def display_pattern(pattern: str) -> str:
     """Return a step's regular expression as documentation shows it."""
-    for placeholder_regex, name in ((NODE, "NODE"), (NODE.replace("?P<node>", "?P<other>"), "OTHER-NODE"),
-                        (SECONDS, "N seconds"), (SERVICE, '"SERVICE"'), (NETWORK, "NETWORK")):
+    for placeholder_regex, name in (
+        (NODE, "NODE"),
+        (NODE.replace("?P<node>", "?P<other>"), "OTHER-NODE"),
+        (SECONDS, "N seconds"),
+        (SERVICE, '"SERVICE"'),
+        (NETWORK, "NETWORK"),
+    ):
         pattern = pattern.replace(placeholder_regex, name)
     return readable_pattern(pattern)
 
@@ -105,10 +117,13 @@ def _argument_checker(pattern: str | parsers.StepParser) -> Callable[[Any, Mappi
     text = pattern.regex.pattern if isinstance(pattern, parsers.re) else ""
     custom = {name for name, standard in _PLACEHOLDERS.items() if standard not in text}
     return lambda context, arguments: check_arguments(
-        context, {name: value for name, value in arguments.items() if name not in custom})
+        context, {name: value for name, value in arguments.items() if name not in custom}
+    )
 
 
-def _step(keyword: Literal["given", "when", "then"], pattern: str | parsers.StepParser) -> Callable[[Callable], Callable]:
+def _step(
+    keyword: Literal["given", "when", "then"], pattern: str | parsers.StepParser
+) -> Callable[[Callable], Callable]:
     def register(function: Callable[..., Any]) -> Callable[..., Any]:
         if isinstance(pattern, parsers.re):
             vars(pattern)["display"] = display_pattern(pattern.regex.pattern)  # the readable form, for lists of steps
@@ -116,6 +131,7 @@ def _step(keyword: Literal["given", "when", "then"], pattern: str | parsers.Step
             vars(function)["understand"] = _argument_checker(pattern)
         pytest_bdd.step(pattern, keyword, stacklevel=2)(_with_context_fixture(function))
         return function
+
     return register
 
 
@@ -141,8 +157,11 @@ def networks(topology: Topology, text: str) -> tuple[str, ...]:
         FaultError: If there are none.
     """
     named = re.fullmatch(r'network "([^"]+)"', text)
-    matching = tuple(network for network in topology.networks if network == named[1]) if named else (
-        topology.networks_with(cast(NetworkRole, text.removesuffix(" network"))))
+    matching = (
+        tuple(network for network in topology.networks if network == named[1])
+        if named
+        else (topology.networks_with(cast(NetworkRole, text.removesuffix(" network"))))
+    )
     if not matching:
         known = ", ".join(f"{network} ({settings.role})" for network, settings in topology.networks.items())
         raise FaultError(f"{topology.name} has no {text}; its networks are {known}")

@@ -25,6 +25,10 @@ def held_by_another(context: ScenarioContext, node: str, seconds: str) -> None:
     def is_held() -> bool:
         holder = context.state().holder(name)
         return holder not in {None, *in_standby} and not context.faults.is_lost(holder)
-    context.since_fault.expect_condition(is_held, float(seconds),
-                              f"a member other than {', '.join(sorted(in_standby)) or 'those that are lost'} to hold the "
-                              f"connection to {name}")
+
+    context.since_fault.expect_condition(
+        is_held,
+        float(seconds),
+        f"a member other than {', '.join(sorted(in_standby)) or 'those that are lost'} to hold the "
+        f"connection to {name}",
+    )

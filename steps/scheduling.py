@@ -29,7 +29,9 @@ def step_for(context: ScenarioContext, text: str) -> Callable[[], Any]:
 @given(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<sentence>.+)"))
 @when(phrase(r"(?P<delay>\d+) ms after (?P<moment>[^:]+): (?P<sentence>.+)"))
 def after_moment(context: ScenarioContext, delay: str, moment: str, sentence: str) -> None:
-    context.anchors.after(moment, int(delay) / 1000, step_for(context, sentence), f"{delay} ms after {moment}: {sentence}")
+    context.anchors.after(
+        moment, int(delay) / 1000, step_for(context, sentence), f"{delay} ms after {moment}: {sentence}"
+    )
 
 
 @when(phrase(r"at every moment between (?P<moment>[^:]+) and (?P<later_moment>[^:]+): (?P<sentence>.+)"))
@@ -44,8 +46,14 @@ def at_every_moment(context: ScenarioContext, moment: str, later_moment: str, se
 @when(phrase(r"at (?P<count>\d+) moments between (?P<moment>[^:]+) and (?P<later_moment>[^:]+): (?P<sentence>.+)"))
 def at_moments(context: ScenarioContext, count: str, moment: str, later_moment: str, sentence: str) -> None:
     """Like ``at_every_moment``, but for ``count`` evenly spaced events."""
-    arm_sweep(context, moment, later_moment, int(count), step_for(context, sentence),
-        f"between {moment} and {later_moment}: {sentence}")
+    arm_sweep(
+        context,
+        moment,
+        later_moment,
+        int(count),
+        step_for(context, sentence),
+        f"between {moment} and {later_moment}: {sentence}",
+    )
 
 
 @when(phrase(r"all scheduled steps have run within <seconds>"))

@@ -27,7 +27,6 @@ def eventually(condition: Callable[[], object], what: str = "it") -> None:
     poll_until(HOST_CLOCK, condition, WAIT_TIMEOUT_S, what, interval_s=0.01)
 
 
-
 class FakeClock:
     """A ``fenceline.core.clock.Clock`` for single-threaded tests. Every wait runs until its timeout."""
 
@@ -97,6 +96,7 @@ class SimulatedClock(VirtualClock):
             if is_active:
                 action()
                 self.soon(seconds, repeat)
+
         self.soon(seconds, repeat)
         try:
             yield

@@ -43,7 +43,9 @@ def pytest_runtest_protocol(item):
 @pytest.fixture(autouse=True)
 def _no_image_is_built(monkeypatch):
     """Fail a test that builds a guest image. That takes minutes, and fake clusters need none."""
-    monkeypatch.setattr(guest_image, "_build", lambda key, guest, *_: pytest.fail(f"a test builds a guest image: {guest}"))
+    monkeypatch.setattr(
+        guest_image, "_build", lambda key, guest, *_: pytest.fail(f"a test builds a guest image: {guest}")
+    )
 
 
 @pytest.fixture

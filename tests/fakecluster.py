@@ -75,10 +75,15 @@ class FakeCluster:
         self.clock = log.clock
         self.identity = "0badcafe"
         self.driver = SimpleNamespace(name="fake", slowdown=1.0, boot_time=0.0)
-        self.capture = SimpleNamespace(start=lambda folder: folder.mkdir(), stop=lambda: (consoles.parent / "stopped")
-                                       .touch())
-        self.append_client = SimpleNamespace(services=("web",), read_back=lambda service: log.record(
-            "client", None, "ledger.unread", {"service": service, "error": "a fake"}))
+        self.capture = SimpleNamespace(
+            start=lambda folder: folder.mkdir(), stop=lambda: (consoles.parent / "stopped").touch()
+        )
+        self.append_client = SimpleNamespace(
+            services=("web",),
+            read_back=lambda service: log.record(
+                "client", None, "ledger.unread", {"service": service, "error": "a fake"}
+            ),
+        )
         self.fabric = SimpleNamespace(namespace="fl-0badcafe")
         self.bmc_password = "secret"
         self.folder = consoles.parent / "fl-0badcafe"
@@ -91,7 +96,8 @@ class FakeCluster:
         members = list(topology.cluster_nodes)
         self.agents = SimpleNamespace(
             quorum_of=lambda node: {"quorate": True, "members": members} if node in members else None,
-            holdings_of=lambda node: ["address 192.168.98.244"] if node == members[0] else [])
+            holdings_of=lambda node: ["address 192.168.98.244"] if node == members[0] else [],
+        )
         self.guest_logs = SimpleNamespace(collect=lambda folder: None)
         self.services = SimpleNamespace(is_answering=lambda service: True)
 
@@ -101,8 +107,12 @@ class FakeCluster:
         for node in self.topology.nodes:
             (self.consoles / f"{node}.log").write_text(f"one\ntwo\n{node} login:\n")
         self.folder.mkdir()
-        write_access(self.folder, self.topology, SimpleNamespace(public="ssh-ed25519 AAAA"),
-                     ["ip", "netns", "exec", "fl-0badcafe"])
+        write_access(
+            self.folder,
+            self.topology,
+            SimpleNamespace(public="ssh-ed25519 AAAA"),
+            ["ip", "netns", "exec", "fl-0badcafe"],
+        )
         self.log_progress("machines are booting")
         try:
             if "fail" in behaviours:
@@ -125,16 +135,13 @@ class FakeCluster:
             True,
             first,
             (MemberState(first, True), *(MemberState(node, True, standby=True) for node in others)),
-            (
-                ResourceState(
-                    "web-vip", "ocf:heartbeat:IPaddr2", "Started", (first,), True, False, True, "web"
-                ),
-            ),
+            (ResourceState("web-vip", "ocf:heartbeat:IPaddr2", "Started", (first,), True, False, True, "web"),),
         )
 
     def session(self, node: str) -> Any:
-        return SimpleNamespace(run=lambda command, **_: SimpleNamespace(status=len(command), out=f"{node}: {command}\n",
-                                                                        err=""))
+        return SimpleNamespace(
+            run=lambda command, **_: SimpleNamespace(status=len(command), out=f"{node}: {command}\n", err="")
+        )
 
     def versions(self) -> dict[str, str]:
         return {"pacemaker": "2.1.5"}

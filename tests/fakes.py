@@ -313,8 +313,9 @@ class FakeCluster:
     _scaled = Cluster._scaled
     problems = Cluster.problems
 
-    def __init__(self, topology: Topology, log: EventLog, consoles: Path, options: Any = None,
-                 progress: Progress | None = None) -> None:
+    def __init__(
+        self, topology: Topology, log: EventLog, consoles: Path, options: Any = None, progress: Progress | None = None
+    ) -> None:
         self.topology, self.log, self.consoles, self.clock = topology, log, consoles, log.clock
         self.lines: list[str] = []
         self.progress = progress or Progress(self.lines.append)
@@ -332,19 +333,28 @@ class FakeCluster:
         self.agents, self.services, self.waits = FakeAgents(self), FakeServices(self), FakeWaits(self)
         self.guest_logs = GuestLogs(self)
         self.quorum: dict[str, dict | None] = {
-            node: {"quorate": True, "members": list(topology.cluster_nodes)} for node in topology.cluster_nodes}
+            node: {"quorate": True, "members": list(topology.cluster_nodes)} for node in topology.cluster_nodes
+        }
         self.holdings: dict[str, list[str]] = {}
         self.drbd: dict[str, dict] = {
-            node: {"role": role, "connection": "Connected", "disk": "UpToDate", "peer_disk": "UpToDate",
-                   "replication": "Established", "kib": 0}
-            for node, role in zip(topology.cluster_nodes, ("Primary", "Secondary"), strict=False)}
+            node: {
+                "role": role,
+                "connection": "Connected",
+                "disk": "UpToDate",
+                "peer_disk": "UpToDate",
+                "replication": "Established",
+                "kib": 0,
+            }
+            for node, role in zip(topology.cluster_nodes, ("Primary", "Secondary"), strict=False)
+        }
         self.answering: dict[str, bool] = dict.fromkeys(topology.services, True)
         self.boot_deadline = topology.boot_deadline
         self.journal = Journal(consoles.parent / f"{secrets.token_hex(4)}.jsonl")
         self.faults = FaultControl(self)
         # One image for each kind of guest. Their files are never read.
-        self.guests = Guests(topology, (), self.progress,
-                             lambda _, guest: fake_image(consoles.parent, key=guest.model_dump_json()))
+        self.guests = Guests(
+            topology, (), self.progress, lambda _, guest: fake_image(consoles.parent, key=guest.model_dump_json())
+        )
 
     def up(self) -> None:
         self.calls.append("up")
@@ -364,11 +374,25 @@ class FakeCluster:
         self.machine(node)
         return self.sessions[node]
 
-    def poll(self, condition: Callable[[], bool], within: float, what: str,
-             error: type[FencelineError] = ClusterError, backoff: float = 0.0, interval_s: float = POLL_INTERVAL_S) -> float:
+    def poll(
+        self,
+        condition: Callable[[], bool],
+        within: float,
+        what: str,
+        error: type[FencelineError] = ClusterError,
+        backoff: float = 0.0,
+        interval_s: float = POLL_INTERVAL_S,
+    ) -> float:
         """Poll like the real cluster, but less often if the timeout is long."""
-        return poll_until(self.clock, condition, within, what, lambda text, waited: error(text),
-                     interval_s=max(interval_s, within / 50), backoff=backoff)
+        return poll_until(
+            self.clock,
+            condition,
+            within,
+            what,
+            lambda text, waited: error(text),
+            interval_s=max(interval_s, within / 50),
+            backoff=backoff,
+        )
 
 
 @contextlib.contextmanager

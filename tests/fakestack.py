@@ -39,15 +39,28 @@ class FakeStack:
         cluster = self.cluster
         nodes = cluster.topology.cluster_nodes
         state = {
-            "seen_by": node or nodes[0], "quorate": True, "coordinator": nodes[0],
-            "members": tuple(MemberState(name, cluster.is_running(name), name in self.standbys,
-                                         maintenance=name in self.maintained)
-                             for name in cluster.topology.service_nodes),
+            "seen_by": node or nodes[0],
+            "quorate": True,
+            "coordinator": nodes[0],
+            "members": tuple(
+                MemberState(name, cluster.is_running(name), name in self.standbys, maintenance=name in self.maintained)
+                for name in cluster.topology.service_nodes
+            ),
             "resources": tuple(
-                ResourceState(f"{service}-{part.kind}", "ocf:heartbeat:x", "Started",
-                              () if service in self.switched_off else (cluster.owners[service],),
-                              service not in self.switched_off, False, True, service)
-                for service, settings in cluster.topology.services.items() for part in settings.group)}
+                ResourceState(
+                    f"{service}-{part.kind}",
+                    "ocf:heartbeat:x",
+                    "Started",
+                    () if service in self.switched_off else (cluster.owners[service],),
+                    service not in self.switched_off,
+                    False,
+                    True,
+                    service,
+                )
+                for service, settings in cluster.topology.services.items()
+                for part in settings.group
+            ),
+        }
         return ClusterState(**{**state, **self.changes})
 
     def members_seen_by(self, node: str) -> frozenset[str]:
@@ -64,9 +77,18 @@ class FakeStack:
         self.calls.append(" ".join([*arguments, "on", node or "any"]))
         _, is_manual_fencing, target = arguments[-1].partition("stonith_admin --confirm ")
         if is_manual_fencing and not self.deaf:
-            self.changes["fencing"] = ({"action": "off", "target": target, "status": "success",
-                                        "delegate": "a human", "client": "stonith_admin.1543", "origin": node or "",
-                                        "completed": "2026-11-21 09:14:40Z"}, *self.changes.get("fencing", ()))
+            self.changes["fencing"] = (
+                {
+                    "action": "off",
+                    "target": target,
+                    "status": "success",
+                    "delegate": "a human",
+                    "client": "stonith_admin.1543",
+                    "origin": node or "",
+                    "completed": "2026-11-21 09:14:40Z",
+                },
+                *self.changes.get("fencing", ()),
+            )
         return ""
 
     def start_daemon(self, node: str, daemon: str) -> None:

@@ -27,12 +27,18 @@ def small_disk(path: Path, size_mib: int = 4) -> Iterator[SmallDisk]:
     """Mount a disk at the new folder ``path``, or skip the test if the host has no user namespaces."""
     path.mkdir()
     script = f'mount -t tmpfs -o size={size_mib}m tmpfs "$0" && echo mounted && exec cat'
-    with subprocess.Popen(["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, path],
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+    with subprocess.Popen(
+        ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c", script, path],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+    ) as holder:
         if not holder.stdout.readline():
             pytest.skip("this host allows no tmpfs in a user namespace")
-        yield SmallDisk(path, Path(f"/proc/{holder.pid}/root{path}"), (
-            "nsenter", f"--target={holder.pid}", "--user", "--mount", "--preserve-credentials", f"--wdns={path}"))
+        yield SmallDisk(
+            path,
+            Path(f"/proc/{holder.pid}/root{path}"),
+            ("nsenter", f"--target={holder.pid}", "--user", "--mount", "--preserve-credentials", f"--wdns={path}"),
+        )
 
 
 def fill(folder: Path) -> None:

@@ -54,16 +54,23 @@ def test_upward_and_sideways_imports_are_detected():
 def test_the_paths_on_the_page_exist():
     paths = re.findall(r"`(\w+/[\w/.]*)`", PAGE)
     assert paths
-    assert [path for path in paths if not (ROOT / path).exists() and not (ROOT / "harness/fenceline" / path).exists()] == []
+    assert [
+        path for path in paths if not (ROOT / path).exists() and not (ROOT / "harness/fenceline" / path).exists()
+    ] == []
 
 
 def attributes_used(variable: str, source: str) -> set[str]:
-    return {node.attr for node in ast.walk(ast.parse(source))
-            if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == variable}
+    return {
+        node.attr
+        for node in ast.walk(ast.parse(source))
+        if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == variable
+    }
 
 
 def test_faults_and_health_checks_use_only_the_cluster_handle():
-    paths = [path for name, path in MODULES.items() if package_of(name) == "faults" or name == "fenceline.cluster.health"]
+    paths = [
+        path for name, path in MODULES.items() if package_of(name) == "faults" or name == "fenceline.cluster.health"
+    ]
     used = set().union(*(attributes_used("cluster", path.read_text()) for path in paths))
     offered = {name for name in {*vars(ClusterHandle), *ClusterHandle.__annotations__} if not name.startswith("_")}
     assert {"topology", "session"} <= used <= offered

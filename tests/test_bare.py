@@ -19,8 +19,16 @@ SUITES = os.environ.get("FENCELINE_BARE", "").split()
 @pytest.mark.skipif(os.geteuid() != 0 or not SUITES, reason="needs root, and Debian releases in FENCELINE_BARE")
 @pytest.mark.parametrize("suite", SUITES or ["none"])
 def test_the_commands_of_the_readme_work_on_a_bare_host(suite, tmp_path):
-    done = subprocess.run(["script/bare", suite], cwd=CHECKOUT, env=os.environ | {"TMPDIR": str(tmp_path)}, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=3 * 3600, check=False)
+    done = subprocess.run(
+        ["script/bare", suite],
+        cwd=CHECKOUT,
+        env=os.environ | {"TMPDIR": str(tmp_path)},
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        timeout=3 * 3600,
+        check=False,
+    )
     print(done.stdout)
     assert done.returncode == 0, done.stdout[-4000:]
     assert list(tmp_path.iterdir()) == []

@@ -37,11 +37,7 @@ def private_folders(tmp_path, monkeypatch):
 def subcommands(parser, prefix=()):
     """Yield each command and subcommand as a tuple of names."""
     for action in parser._actions:
-        if (
-            getattr(action, "choices", None)
-            and not action.option_strings
-            and isinstance(action.choices, dict)
-        ):
+        if getattr(action, "choices", None) and not action.option_strings and isinstance(action.choices, dict):
             for name, sub in action.choices.items():
                 yield (*prefix, name)
                 yield from subcommands(sub, (*prefix, name))
@@ -109,9 +105,15 @@ def test_the_set_of_commands():
     }
 
 
-@pytest.mark.parametrize("arguments", [
-    "fault inject {} network-cut node=a networks=b", "fault inject network-cut {} node=a networks=b",
-    "fault inject network-cut node=a {} networks=b", "fault inject network-cut node=a networks=b {}"])
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        "fault inject {} network-cut node=a networks=b",
+        "fault inject network-cut {} node=a networks=b",
+        "fault inject network-cut node=a {} networks=b",
+        "fault inject network-cut node=a networks=b {}",
+    ],
+)
 @pytest.mark.parametrize("option", ["-c web", "--cluster web", "--cluster=web", "-c web --json", "--json -c web"])
 def test_options_go_anywhere(arguments, option):
     args = make_parser().parse_args(arguments.format(option).split())
@@ -119,22 +121,27 @@ def test_options_go_anywhere(arguments, option):
     assert args.json is ("--json" in option)
 
 
-@pytest.mark.parametrize(("arguments", "expected"), [
-    ("fault inject maintenance -c web", {"name": "maintenance", "parameters": [], "cluster": "web"}),
-    ("fault heal -c web 3", {"fault": "3", "cluster": "web"}),
-    ("fault heal 3 -c web", {"fault": "3", "cluster": "web"}),
-    ("fault heal -c web", {"fault": "all", "cluster": "web"}),
-    ("console rs-01 -n 3 -c web", {"node": "rs-01", "lines": 3}),
-    ("status --json web", {"cluster": "web", "json": True}), ("down --all", {"all": True, "cluster": None}),
-    ("ssh -c web rs-01 ls -c x", {"cluster": "web", "node": "rs-01", "command": ["ls", "-c", "x"]}),
-])
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        ("fault inject maintenance -c web", {"name": "maintenance", "parameters": [], "cluster": "web"}),
+        ("fault heal -c web 3", {"fault": "3", "cluster": "web"}),
+        ("fault heal 3 -c web", {"fault": "3", "cluster": "web"}),
+        ("fault heal -c web", {"fault": "all", "cluster": "web"}),
+        ("console rs-01 -n 3 -c web", {"node": "rs-01", "lines": 3}),
+        ("status --json web", {"cluster": "web", "json": True}),
+        ("down --all", {"all": True, "cluster": None}),
+        ("ssh -c web rs-01 ls -c x", {"cluster": "web", "node": "rs-01", "command": ["ls", "-c", "x"]}),
+    ],
+)
 def test_positional_arguments_between_options(arguments, expected):
     args = vars(make_parser().parse_args(arguments.split()))
     assert {key: args[key] for key in expected} == expected
 
 
-@pytest.mark.parametrize("arguments", ["fault inject", "fault inject -c web", "fault inject a=b -x", "fault heal 1 2",
-                                   "console"])
+@pytest.mark.parametrize(
+    "arguments", ["fault inject", "fault inject -c web", "fault inject a=b -x", "fault heal 1 2", "console"]
+)
 def test_an_incomplete_command_is_refused(arguments, capsys):
     with pytest.raises(SystemExit) as exit_info:
         make_parser().parse_args(arguments.split())
@@ -182,16 +189,38 @@ def test_extra_arguments_show_the_usage_of_the_subcommand(arguments, capsys):
 
 @pytest.mark.parametrize(
     "arguments",
-    [arguments for arguments in ALL_COMMANDS if arguments not in [("image",), ("kernel",), ("fault",), ("topology",), ("chaos",)]],
+    [
+        arguments
+        for arguments in ALL_COMMANDS
+        if arguments not in [("image",), ("kernel",), ("fault",), ("topology",), ("chaos",)]
+    ],
     ids=" ".join,
 )
 def test_every_command_leads_to_a_function(arguments):
-    rest = {"up": ["t"], "ssh": ["n"], "console": ["n"], "judge": ["r"], "inject": ["f"], "check": ["f"],
-            "compare": ["a", "b"], "import": ["a", "b"], "run": ["t"], "chaos replay": ["s"],
-            "replay": ["r", "--until", "1s"], "sweep": ["s", "--fault", "hang"],
-            "shrink": ["s"], "nightly": ["p"], "worker": ["tcp://x:1"], "adopt": ["f"], "lint": ["f"],
-            "scheduler": ["tls://x:1"], "certificates": ["d"],
-            "cp": ["n:/a", "b"], "step": ["1s"], "note": ["begin", "n"]}
+    rest = {
+        "up": ["t"],
+        "ssh": ["n"],
+        "console": ["n"],
+        "judge": ["r"],
+        "inject": ["f"],
+        "check": ["f"],
+        "compare": ["a", "b"],
+        "import": ["a", "b"],
+        "run": ["t"],
+        "chaos replay": ["s"],
+        "replay": ["r", "--until", "1s"],
+        "sweep": ["s", "--fault", "hang"],
+        "shrink": ["s"],
+        "nightly": ["p"],
+        "worker": ["tcp://x:1"],
+        "adopt": ["f"],
+        "lint": ["f"],
+        "scheduler": ["tls://x:1"],
+        "certificates": ["d"],
+        "cp": ["n:/a", "b"],
+        "step": ["1s"],
+        "note": ["begin", "n"],
+    }
     args = make_parser().parse_args([*arguments, *rest.get(" ".join(arguments), rest.get(arguments[-1], []))])
     cell = dict(zip(args.run.__code__.co_freevars, args.run.__closure__, strict=True))
     module = __import__(f"fenceline.cli.commands.{cell['module'].cell_contents}", fromlist=["x"])
@@ -238,8 +267,11 @@ def test_options_after_the_node_belong_to_the_remote_command():
         (["chaos", "replay", str(ROOT / "docs")], 2, "docs: contains neither a schedule nor a run: name a"),
         (["chaos", "shrink", "cut.feature"], 2, "cut.feature: run the scenario first"),
         (["init", __file__], 1, "test_cli.py/features: Not a directory"),
-        (["chaos", "run", "web-iscsi", "--dry-run", "--service", "db"], 2,
-         "service: the topology 'web-iscsi' has no 'db'; there are web"),
+        (
+            ["chaos", "run", "web-iscsi", "--dry-run", "--service", "db"],
+            2,
+            "service: the topology 'web-iscsi' has no 'db'; there are web",
+        ),
         (["chaos", "run", "web-iscsi", "--dry-run", "--length", "1s"], 2, "fits into 1 s: give an episode more time"),
         (["worker", "scheduler.invalid"], 2, "write tls://HOST:PORT"),
         (["worker", "tcp://scheduler.invalid:8786"], 2, "tcp://scheduler.invalid:8786 has no TLS"),
@@ -266,8 +298,10 @@ def test_a_generated_schedule_finds_its_topology_file(tmp_path, capsys):
 def test_without_runs_no_report_is_written(tmp_path, monkeypatch, capsys, command, status):
     monkeypatch.chdir(tmp_path)
     assert main([command]) == status
-    assert capsys.readouterr().err == (f"fenceline: no finished runs in {tmp_path}/reports/runs: run "
-                                       "pytest first, or name their folder with --runs-dir\n")
+    assert capsys.readouterr().err == (
+        f"fenceline: no finished runs in {tmp_path}/reports/runs: run "
+        "pytest first, or name their folder with --runs-dir\n"
+    )
     assert not (tmp_path / "reports").exists()
 
 
@@ -280,8 +314,10 @@ def test_a_history_without_episodes_has_no_coverage(tmp_path, capsys):
 
 def test_a_driver_that_cannot_be_imported_is_an_ordinary_error(monkeypatch, capsys):
     """The drivers are listed before the arguments are parsed."""
+
     def make():
         raise HostError("the driver plug-in 'odd' can't be imported")
+
     monkeypatch.setattr(cli, "make_parser", make)
     assert main(["status"]) == 1
     assert capsys.readouterr().err == "fenceline: the driver plug-in 'odd' can't be imported\n"
@@ -299,6 +335,7 @@ def test_an_interrupted_chaos_run_exits_with_130(tmp_path, monkeypatch, capsys):
     @contextlib.contextmanager
     def fake_runner(*_, **__):
         yield SimpleNamespace(run=run_episode)
+
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(chaos, "console_runner", fake_runner)
     assert main(["chaos", "run", "web-iscsi", "--for", "1h"]) == 130
@@ -377,7 +414,10 @@ def test_faults_are_described_in_full_sentences_and_can_be_filtered(capsys):
 def test_arguments_become_parameters_of_the_declared_types():
     cut = FAULTS["cut-one-by-one"]
     assert fault_commands.parameters_of(cut, ["nodes=a,b", "networks=x", "interval=500ms"]) == {
-        "nodes": ("a", "b"), "networks": ("x",), "interval": 0.5}
+        "nodes": ("a", "b"),
+        "networks": ("x",),
+        "interval": 0.5,
+    }
     for arguments, message in (
         (["nodes=a,b", "networks="], "'networks=' is not key=value"),
         (["nodes=a,b"], "needs networks"),

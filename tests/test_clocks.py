@@ -41,8 +41,10 @@ def test_only_allowed_files_use_the_host_clock():
     assert ALLOWED.keys() - users == set()
 
 
-@pytest.mark.parametrize("line", ["begun = time.monotonic()", "clock: Callable = time.monotonic", "time.sleep(1)",
-                                  "threading.Event().wait(2)"])
+@pytest.mark.parametrize(
+    "line",
+    ["begun = time.monotonic()", "clock: Callable = time.monotonic", "time.sleep(1)", "threading.Event().wait(2)"],
+)
 def test_a_use_of_the_host_clock_is_detected(line):
     assert host_clock_calls(line)
 
@@ -60,18 +62,28 @@ def loops_over_sets(text: str) -> list[int]:
     lines = set()
     for function in ast.walk(ast.parse(text)):
         if isinstance(function, ast.FunctionDef):
-            names = {target.id for node in ast.walk(function) if isinstance(node, ast.Assign)
-                     and _is_set(node.value, set()) for target in node.targets if isinstance(target, ast.Name)}
-            lines |= {node.lineno for node in ast.walk(function) if isinstance(node, ast.For) and _is_set(node.iter, names)}
+            names = {
+                target.id
+                for node in ast.walk(function)
+                if isinstance(node, ast.Assign) and _is_set(node.value, set())
+                for target in node.targets
+                if isinstance(target, ast.Name)
+            }
+            lines |= {
+                node.lineno for node in ast.walk(function) if isinstance(node, ast.For) and _is_set(node.iter, names)
+            }
     return sorted(lines)
 
 
 def test_no_code_loops_over_a_set():
-    assert [f"{path.relative_to(ROOT)}:{line}" for path in MODULES.values()
-            for line in loops_over_sets(path.read_text())] == []
+    assert [
+        f"{path.relative_to(ROOT)}:{line}" for path in MODULES.values() for line in loops_over_sets(path.read_text())
+    ] == []
 
 
-@pytest.mark.parametrize(("over", "lines"), [("{node for node in nodes}", [3]), ("known", [3]), ("known - off", [3]),
-                                             ("sorted(known)", []), ("nodes", [])])
+@pytest.mark.parametrize(
+    ("over", "lines"),
+    [("{node for node in nodes}", [3]), ("known", [3]), ("known - off", [3]), ("sorted(known)", []), ("nodes", [])],
+)
 def test_a_loop_over_a_set_is_detected(over, lines):
     assert loops_over_sets(f"def f(nodes, off):\n known = set(nodes)\n for node in {over}: call(node)") == lines

@@ -32,8 +32,13 @@ def test_every_row_names_a_scenario():
     assert [row for row in rows if not SCENARIO_REFERENCE.search(row)] == []
 
 
-@pytest.mark.parametrize("row", [
-    "| Flip | `admin/software.feature`: Flop | |", "| Flip | `admin/nothing.feature`: Flip | |",
-    "| Disks | `admin/software.feature`: Flip (the audit) |"])
+@pytest.mark.parametrize(
+    "row",
+    [
+        "| Flip | `admin/software.feature`: Flop | |",
+        "| Flip | `admin/nothing.feature`: Flip | |",
+        "| Disks | `admin/software.feature`: Flip (the audit) |",
+    ],
+)
 def test_a_missing_scenario_is_reported(row):
     assert len(missing_scenarios(row)) == 1

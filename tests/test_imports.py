@@ -9,8 +9,11 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[1]
 PARTS = {"harness/fenceline": "fenceline", "steps": "fenceline.steps"}
-MODULES = {".".join([name, *path.relative_to(ROOT / folder).with_suffix("").parts]).removesuffix(".__init__"): path
-           for folder, name in PARTS.items() for path in sorted((ROOT / folder).rglob("*.py"))}
+MODULES = {
+    ".".join([name, *path.relative_to(ROOT / folder).with_suffix("").parts]).removesuffix(".__init__"): path
+    for folder, name in PARTS.items()
+    for path in sorted((ROOT / folder).rglob("*.py"))
+}
 
 
 def statements(node: ast.AST) -> Iterator[ast.stmt]:
@@ -28,8 +31,10 @@ def imported(path: Path) -> frozenset[str]:
     modules = set()
     for node in statements(ast.parse(path.read_text())):
         if isinstance(node, ast.ImportFrom) and node.module:
-            modules |= {f"{node.module}.{alias.name}" if f"{node.module}.{alias.name}" in MODULES else node.module
-                      for alias in node.names}
+            modules |= {
+                f"{node.module}.{alias.name}" if f"{node.module}.{alias.name}" in MODULES else node.module
+                for alias in node.names
+            }
         elif isinstance(node, ast.Import):
             modules |= {alias.name for alias in node.names}
     return frozenset(modules & set(MODULES))

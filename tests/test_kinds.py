@@ -23,7 +23,7 @@ FILES = sorted(path for part in ("harness", "steps") for path in (ROOT / part).r
 
 def stack_references(text: str, kind: str) -> list[str]:
     """Return the places where ``text`` compares with the stack ``kind`` or imports from its folder."""
-    return re.findall(rf'''kind (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|fenceline\.stacks\.{kind}\b''', text)
+    return re.findall(rf"""kind (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|fenceline\.stacks\.{kind}\b""", text)
 
 
 @pytest.mark.parametrize("kind", STACKS)
@@ -36,14 +36,19 @@ def test_no_code_outside_its_folder_names_a_stack(kind):
 
 @pytest.mark.parametrize("kind", STACKS)
 def test_a_reference_to_a_stack_is_detected(kind):
-    for text in (f'if topology.stack.kind == "{kind}":', f"if kind != '{kind}'", f'kind in ("x", "{kind}")',
-                 f"from fenceline.stacks.{kind}.stack import Stack"):
+    for text in (
+        f'if topology.stack.kind == "{kind}":',
+        f"if kind != '{kind}'",
+        f'kind in ("x", "{kind}")',
+        f"from fenceline.stacks.{kind}.stack import Stack",
+    ):
         assert stack_references(text, kind)
 
 
 @pytest.mark.parametrize("kind", STACKS)
 def test_a_stack_model_is_complete(kind):
     from tests.judge.logs import topology as sample
+
     model = STACKS[kind](kind=kind)
     assert issubclass(STACKS[kind], StackModel) and model.kind == kind
     assert model.member_timeout_s > 0 and model.notice_s >= model.detection_s > 0
@@ -83,7 +88,7 @@ class CoffeeHa(StackModel):
 
 STACKS.register("coffee", CoffeeHa)
 '''
-STACK_CHECK = '''
+STACK_CHECK = """
 import json, sys, yaml
 from fenceline.faults import make_fault
 from fenceline.faults.compatibility import incompatibility
@@ -102,22 +107,34 @@ results = [member_timeout_s(topology), make_stack(topology, {}, "", None), "daem
         "CoffeeHa" in topology_schema()["$defs"], "stack.cup: empty" in problem,
         incompatibility(make_fault("daemon-kill", node="rs-01", daemon="coffeed"), topology)]
 print(json.dumps(results))
-'''
+"""
 
 
 def run_with_plugin(tmp_path: Path, group: str, module: str, text: str, script: str) -> object:
     """Install ``text`` as a plug-in module for the entry point ``group``, run ``script`` and return its JSON output."""
     (tmp_path / f"{module}.py").write_text(text)
     write_metadata(tmp_path, {"name": module, "version": "1.0", "entry-points": {group: {"coffee": module}}})
-    done = subprocess.run([sys.executable, "-c", script], env=os.environ | {"PYTHONPATH": str(tmp_path)},
-                          capture_output=True, text=True, check=False, timeout=300)
+    done = subprocess.run(
+        [sys.executable, "-c", script],
+        env=os.environ | {"PYTHONPATH": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=300,
+    )
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
 
 
 def test_a_plugin_can_add_a_stack(tmp_path):
     assert run_with_plugin(tmp_path, "fenceline.stacks", "coffee_ha", STACK_PLUGIN, STACK_CHECK) == [
-        3.0, "web-iscsi drinks", True, True, True, None]
+        3.0,
+        "web-iscsi drinks",
+        True,
+        True,
+        True,
+        None,
+    ]
 
 
 #: The files that may name a driver, with the reason. Do not add to this list.
@@ -129,7 +146,7 @@ DRIVERS_ALLOWED = {
 
 def driver_references(text: str, kind: str) -> list[str]:
     """Return the places where ``text`` names the driver ``kind`` or imports from its folder."""
-    return re.findall(rf'''\.machines\.{kind}\b|machines import (?:.*, )?{kind}\b|["']{kind}(?:["']|: )''', text)
+    return re.findall(rf"""\.machines\.{kind}\b|machines import (?:.*, )?{kind}\b|["']{kind}(?:["']|: )""", text)
 
 
 @pytest.mark.parametrize("kind", DRIVERS)
@@ -142,8 +159,12 @@ def test_no_code_outside_its_folder_names_a_driver(kind):
 
 @pytest.mark.parametrize("kind", DRIVERS)
 def test_a_reference_to_a_driver_is_detected(kind):
-    for text in (f"from fenceline.machines.{kind}.kind import X", f"from fenceline.machines import process, {kind}",
-                 f'if driver.name == "{kind}":', f"needs = ('{kind}: program x',)"):
+    for text in (
+        f"from fenceline.machines.{kind}.kind import X",
+        f"from fenceline.machines import process, {kind}",
+        f'if driver.name == "{kind}":',
+        f"needs = ('{kind}: program x',)",
+    ):
         assert driver_references(text, kind)
 
 
@@ -152,7 +173,7 @@ def test_every_file_allowed_to_name_a_driver_still_does():
         assert any(driver_references((ROOT / name).read_text(), kind) for kind in DRIVERS), name
 
 
-IMPORTER_PLUGIN = '''
+IMPORTER_PLUGIN = """
 import re
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 
@@ -165,17 +186,20 @@ def read(draft, files):
     draft.finish()
 
 register_file_kind(FileKind(name="coffee.conf", order=500, pattern=re.compile("^drinker", re.M), read=read))
-'''
-IMPORTER_CHECK = '''
+"""
+IMPORTER_CHECK = """
 import json
 from fenceline.config.convert.combine import import_sources
 from fenceline.config.formats.source import Source
 print(json.dumps(sorted(import_sources([Source("x", "drinker anna\\ndrinker bert\\n")], "coffee").raw["nodes"])))
-'''
+"""
 
 
 def test_a_plugin_can_add_an_importer(tmp_path):
-    assert run_with_plugin(tmp_path, "fenceline.importers", "coffee_files", IMPORTER_PLUGIN, IMPORTER_CHECK) == ["anna", "bert"]
+    assert run_with_plugin(tmp_path, "fenceline.importers", "coffee_files", IMPORTER_PLUGIN, IMPORTER_CHECK) == [
+        "anna",
+        "bert",
+    ]
 
 
 #: The files that may name a kind of storage, with the reason. Do not add to this list.
@@ -194,21 +218,30 @@ STORAGE_ALLOWED = {
 
 def storage_references(text: str, kind: str) -> list[str]:
     """Return the places where ``text`` names the storage ``kind`` or imports from its folder."""
-    return re.findall(rf'''(?<!faults)\.storage\.{kind}\b|kind (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|STORAGE\[["']{kind}''', text)
+    return re.findall(
+        rf"""(?<!faults)\.storage\.{kind}\b|kind (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|STORAGE\[["']{kind}""", text
+    )
 
 
 @pytest.mark.parametrize("kind", STORAGE)
 def test_no_code_outside_its_folder_names_a_kind_of_storage(kind):
     for path in FILES:
         name = str(path.relative_to(ROOT))
-        if not name.startswith((f"harness/fenceline/storage/{kind}/", "harness/fenceline/config/convert/")) and name not in STORAGE_ALLOWED:
+        if (
+            not name.startswith((f"harness/fenceline/storage/{kind}/", "harness/fenceline/config/convert/"))
+            and name not in STORAGE_ALLOWED
+        ):
             assert storage_references(path.read_text(), kind) == [], name
 
 
 @pytest.mark.parametrize("kind", STORAGE)
 def test_a_reference_to_a_kind_of_storage_is_detected(kind):
-    for text in (f"if topology.storage.{kind}:", f"from fenceline.storage.{kind}.model import X",
-                 f'STORAGE["{kind}"].host(topology)', f"if kind == '{kind}'"):
+    for text in (
+        f"if topology.storage.{kind}:",
+        f"from fenceline.storage.{kind}.model import X",
+        f'STORAGE["{kind}"].host(topology)',
+        f"if kind == '{kind}'",
+    ):
         assert storage_references(text, kind)
 
 
@@ -264,7 +297,7 @@ class TapeKind(StorageKind):
 
 STORAGE.register(TapeKind.name, TapeKind())
 '''
-STORAGE_CHECK = '''
+STORAGE_CHECK = """
 import json, yaml
 from fenceline.model import common_impacts, packet_impacts
 from fenceline.model.load import TopologyError, find_topology, parse_topology, topology_schema
@@ -291,12 +324,20 @@ print(json.dumps([topology.storage_host("web"), mount.device, {"rewinding", "pac
                   sorted(common_impacts.machine_lost(topology, "san-01").victims),
                   sorted(packet_impacts.traffic_lost(topology, "storage", "tape", 100).stopped),
                   "tape" in topology_schema()["$defs"]["Filesystem"]["properties"]]))
-'''
+"""
 
 
 def test_a_plugin_can_add_a_kind_of_storage(tmp_path):
     assert run_with_plugin(tmp_path, "fenceline.storage", "coffee_tapes", STORAGE_PLUGIN, STORAGE_CHECK) == [
-        "san-01", "/dev/st-www", True, True, ["rewind rs-01"], ["rs-01", "rs-02"], ["web"], True]
+        "san-01",
+        "/dev/st-www",
+        True,
+        True,
+        ["rewind rs-01"],
+        ["rs-01", "rs-02"],
+        ["web"],
+        True,
+    ]
 
 
 #: The files that may name a kind of application, with the reason. Do not add to this list.
@@ -308,8 +349,11 @@ DAEMONS_ALLOWED = {
 def daemon_references(text: str, kind: str) -> list[str]:
     """Return the places where ``text`` names the application ``kind`` or imports from its module."""
     module = kind.replace("-", "_")
-    return re.findall(rf'''name (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|DAEMON_KINDS\[["']{kind}'''
-                      rf'''|\.daemons\.{module}\b|\.daemons import (?:.*, )?{module}\b''', text)
+    return re.findall(
+        rf"""name (?:[!=]=|in) \(?[^)\n]*["']{kind}["']|DAEMON_KINDS\[["']{kind}"""
+        rf"""|\.daemons\.{module}\b|\.daemons import (?:.*, )?{module}\b""",
+        text,
+    )
 
 
 @pytest.mark.parametrize("kind", DAEMON_KINDS)
@@ -318,14 +362,19 @@ def test_no_code_outside_their_folder_names_an_application(kind):
         name = str(path.relative_to(ROOT))
         # config/ reads users' files, which name applications.
         if not name.startswith(("harness/fenceline/daemons/", "harness/fenceline/config/")) and (
-                name not in DAEMONS_ALLOWED):
+            name not in DAEMONS_ALLOWED
+        ):
             assert daemon_references(path.read_text(), kind) == [], name
 
 
 @pytest.mark.parametrize("kind", DAEMON_KINDS)
 def test_a_reference_to_an_application_is_detected(kind):
-    for text in (f'if service.daemon.name == "{kind}":', f"name in ('x', '{kind}')", f'DAEMON_KINDS["{kind}"].port',
-                 f"from fenceline.daemons import x, {kind.replace('-', '_')}"):
+    for text in (
+        f'if service.daemon.name == "{kind}":',
+        f"name in ('x', '{kind}')",
+        f'DAEMON_KINDS["{kind}"].port',
+        f"from fenceline.daemons import x, {kind.replace('-', '_')}",
+    ):
         assert daemon_references(text, kind)
 
 
@@ -334,7 +383,7 @@ def test_every_file_allowed_to_name_an_application_still_does():
         assert any(daemon_references((ROOT / name).read_text(), kind) for kind in DAEMON_KINDS), name
 
 
-DAEMON_PLUGIN = '''
+DAEMON_PLUGIN = """
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 
 class Grinder(DaemonKind):
@@ -344,8 +393,8 @@ class Grinder(DaemonKind):
         seed.add("/etc/grinder.conf", f"{name} {service.daemon.port}")
 
 DAEMON_KINDS.register(Grinder.name, Grinder())
-'''
-DAEMON_CHECK = '''
+"""
+DAEMON_CHECK = """
 import json, yaml
 from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.seed import Seed
@@ -366,9 +415,15 @@ for change in (lambda: group.pop(0), lambda: group[-1].update(name="grnder")):
 print(json.dumps([service.daemon.process_name, service.port, service.protocol, list(seed.files),
                   "grinder keeps its beans on the group's file system" in errors[0],
                   "services.web.group.1.daemon.name: no daemon 'grnder'; the nearest: grinder" in errors[1]]))
-'''
+"""
 
 
 def test_a_plugin_can_add_an_application(tmp_path):
     assert run_with_plugin(tmp_path, "fenceline.daemons", "coffee_grounds", DAEMON_PLUGIN, DAEMON_CHECK) == [
-        "grindd", 7000, "tcp", ["/etc/grinder.conf"], True, True]
+        "grindd",
+        7000,
+        "tcp",
+        ["/etc/grinder.conf"],
+        True,
+        True,
+    ]

@@ -27,13 +27,32 @@ def test_every_invariant_that_a_feature_names_exists(feature):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(os.geteuid() != 0 or os.environ.get("FENCELINE_MATRIX") != "1",
-                    reason="needs root and FENCELINE_MATRIX=1; takes 25 minutes")
+@pytest.mark.skipif(
+    os.geteuid() != 0 or os.environ.get("FENCELINE_MATRIX") != "1",
+    reason="needs root and FENCELINE_MATRIX=1; takes 25 minutes",
+)
 def test_every_seeded_defect_is_caught_and_no_control_fails(tmp_path):
     runs = tmp_path / "runs"
-    done = subprocess.run([sys.executable, "-m", "pytest", "features", "-m", "(known_bad or twin) and not libvirt",
-                           "-q", "--runs-dir", str(runs), "--history", str(tmp_path / "history.sqlite")],
-                          cwd=CHECKOUT, capture_output=True, text=True, timeout=3600, check=False)
+    done = subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "pytest",
+            "features",
+            "-m",
+            "(known_bad or twin) and not libvirt",
+            "-q",
+            "--runs-dir",
+            str(runs),
+            "--history",
+            str(tmp_path / "history.sqlite"),
+        ],
+        cwd=CHECKOUT,
+        capture_output=True,
+        text=True,
+        timeout=3600,
+        check=False,
+    )
     rows = matrix(sorted(runs.iterdir()))
     text = matrix_text(rows)
     print(text)

@@ -44,15 +44,24 @@ Feature: A custom image
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(os.geteuid() != 0 or not IMAGE, reason="needs root, and a disk or \"make\" in FENCELINE_OWN_IMAGE")
+@pytest.mark.skipif(os.geteuid() != 0 or not IMAGE, reason='needs root, and a disk or "make" in FENCELINE_OWN_IMAGE')
 def test_nodes_run_a_third_party_image(tmp_path):
     image = Path(IMAGE)
     if IMAGE == "make":
         image = tmp_path / "trixie.raw"
-        subprocess.run([Path(__file__).with_name("own_image.sh"), image, *release_sources("trixie", read_host_sources())],
-                       check=True, timeout=3600)
+        subprocess.run(
+            [Path(__file__).with_name("own_image.sh"), image, *release_sources("trixie", read_host_sources())],
+            check=True,
+            timeout=3600,
+        )
     (tmp_path / "own.feature").write_text(FEATURE.format(image=image))
-    done = subprocess.run([sys.executable, "-m", "pytest", "--driver=libvirt", "-q", "own.feature",
-                           f"--fenceline-allow-path={image}"], cwd=tmp_path,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=3600, check=False)
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", "--driver=libvirt", "-q", "own.feature", f"--fenceline-allow-path={image}"],
+        cwd=tmp_path,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=3600,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout[-4000:]

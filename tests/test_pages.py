@@ -37,8 +37,11 @@ EXPECTED_OUTPUT = [
     ("pytest", "1 failed"),  # the fake cluster has no network that could be cut
     ('fenceline judge "$(ls reports/runs | tail -n 1)"', "verdict "),
     ("fenceline topology check shop", "services.web.group.1.address: 192.168.98.244 is not in the service network"),
-    ("pytest --collect-only -q features/shop.feature", 'unknown step: Then "web" relocates to the standby within 30 '
-                                                       'secs\n    nearest: Then "SERVICE" relocates to NODE within N'),
+    (
+        "pytest --collect-only -q features/shop.feature",
+        'unknown step: Then "web" relocates to the standby within 30 '
+        'secs\n    nearest: Then "SERVICE" relocates to NODE within N',
+    ),
     ("pytest features/shop.feature -k power", "1 test collected"),
     ("pytest features/shop.feature --fenceline-repeat 5", "5 tests collected"),
 ]
@@ -95,19 +98,32 @@ def shell(tmp_path):
     """Return a function that runs a shell command with this environment's programs on the PATH."""
     (tmp_path / "outside").mkdir()
     (tmp_path / "outside" / "fakes_for_pages.py").write_text(CONFTEST)
-    environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
-                   "FENCELINE_STATE": str(tmp_path / "state"), "PYTHONPATH": f"{tmp_path / 'outside'}:{ROOT}"}
+    environment = {
+        **os.environ,
+        "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+        "FENCELINE_STATE": str(tmp_path / "state"),
+        "PYTHONPATH": f"{tmp_path / 'outside'}:{ROOT}",
+    }
 
     def run(line: str, cwd: Path, **extra: str) -> subprocess.CompletedProcess:
-        return subprocess.run(["bash", "-c", line], cwd=cwd, env={**environment, **extra}, text=True, timeout=600,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        return subprocess.run(
+            ["bash", "-c", line],
+            cwd=cwd,
+            env={**environment, **extra},
+            text=True,
+            timeout=600,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            check=False,
+        )
+
     return run
 
 
 def test_the_tutorial_works_from_start_to_finish(tmp_path, shell, monkeypatch, capfd, fake_clusters):  # noqa: F811
     monkeypatch.setenv("FENCELINE_STATE", str(tmp_path / "state"))
     monkeypatch.chdir(tmp_path)
-    feature, = blocks(TUTORIAL, "gherkin")
+    (feature,) = blocks(TUTORIAL, "gherkin")
     expected = list(EXPECTED_OUTPUT)
     for line in commands(TUTORIAL):
         words = shlex.split(line)
@@ -141,7 +157,7 @@ def test_the_example_plugin_is_found_and_works(tmp_path, shell):
         (tmp_path / "site" / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "site" / name).write_text(text)
     write_metadata(tmp_path / "site", tomllib.loads(parts["pyproject.toml"])["project"])
-    feature, = blocks(EXTEND, "gherkin")
+    (feature,) = blocks(EXTEND, "gherkin")
     (tmp_path / "blink.feature").write_text(feature)
     path = f"{tmp_path / 'site'}:{tmp_path / 'outside'}:{ROOT}"
     done = shell(f"python -c {shlex.quote(PLUGIN_CHECK)}", tmp_path, PYTHONPATH=path)
@@ -149,8 +165,10 @@ def test_the_example_plugin_is_found_and_works(tmp_path, shell):
     done = shell("pytest --collect-only -q blink.feature", tmp_path, PYTHONPATH=path)
     assert "blink.feature::test_a_blink_is_tolerated" in done.stdout, done.stdout
     assert "blink" in shell("fenceline fault list", tmp_path, PYTHONPATH=path).stdout
-    nodes = "".join(f"  node {{\n    name: n{number}\n    nodeid: {number}\n    ring0_addr: 10.0.0.{number}\n  }}\n"
-                    for number in range(1, 10))
+    nodes = "".join(
+        f"  node {{\n    name: n{number}\n    nodeid: {number}\n    ring0_addr: 10.0.0.{number}\n  }}\n"
+        for number in range(1, 10)
+    )
     (tmp_path / "corosync.conf").write_text(f"totem {{\n  version: 2\n}}\nnodelist {{\n{nodes}}}\n")
     done = shell("fenceline lint corosync.conf", tmp_path, PYTHONPATH=path)
     assert "the cluster has 9 nodes" in done.stdout, done.stdout
@@ -158,8 +176,9 @@ def test_the_example_plugin_is_found_and_works(tmp_path, shell):
 
 def test_the_example_code_works_in_a_conftest(tmp_path, shell):
     parts = plugin_files()
-    (tmp_path / "conftest.py").write_text("".join(
-        parts[f"fenceline_blink/{name}.py"] for name in ("faults", "invariants", "steps")))
+    (tmp_path / "conftest.py").write_text(
+        "".join(parts[f"fenceline_blink/{name}.py"] for name in ("faults", "invariants", "steps"))
+    )
     (tmp_path / "blink.feature").write_text(*blocks(EXTEND, "gherkin"))
     done = shell("pytest --collect-only -q blink.feature", tmp_path)
     assert "blink.feature::test_a_blink_is_tolerated" in done.stdout, done.stdout

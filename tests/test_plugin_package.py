@@ -46,18 +46,29 @@ def site(tmp_path_factory) -> Path:
 @pytest.fixture
 def run(site):
     """Return a function that runs Python in the project folder of the plug-in."""
+
     def run(*arguments: str) -> str:
-        done = subprocess.run([sys.executable, *arguments], cwd=PLUGIN, text=True, stdout=subprocess.PIPE, timeout=600,
-                              env=os.environ | {"PYTHONPATH": f"{site}:{ROOT}",
-                                                "PYTEST_ADDOPTS": "-p no:cacheprovider"},
-                              stderr=subprocess.STDOUT, check=False)
+        done = subprocess.run(
+            [sys.executable, *arguments],
+            cwd=PLUGIN,
+            text=True,
+            stdout=subprocess.PIPE,
+            timeout=600,
+            env=os.environ | {"PYTHONPATH": f"{site}:{ROOT}", "PYTEST_ADDOPTS": "-p no:cacheprovider"},
+            stderr=subprocess.STDOUT,
+            check=False,
+        )
         assert done.returncode == 0, done.stdout
         return done.stdout
+
     return run
 
 
 def test_entry_points_are_found(run):
-    run("-c", CHECK + """
+    run(
+        "-c",
+        CHECK
+        + """
 assert "patroni-paused" in FAULTS and "the lease is waited out" in INVARIANTS and "patroni-postgresql" in DAEMONS
 assert topology.packages == {"patroni", "etcd-server", "etcd-client", "postgresql-15"}
 assert {"move", "quorum", "daemon etcd", "component patroni", "failover pg"} <= capabilities_of(topology)
@@ -66,11 +77,15 @@ assert incompatibility(make_fault("patroni-paused"), topology) is None
 assert "Patroni" in topology_schema()["$defs"]
 service = topology.services["pg"]
 assert (service.protocol, service.port) == ("pgsql", 5432) and "pg_is_in_recovery" in service.probe_request
-""")
+""",
+    )
 
 
 def test_unsupported_topologies_are_rejected(run):
-    run("-c", CHECK + """
+    run(
+        "-c",
+        CHECK
+        + """
 for changes, expected in (
         ({"fencing": {"method": "ipmi"}}, "fencing.method: Patroni fences with its watchdog"),
         ({"nodes": {"pg-01": {}, "pg-02": {}}}, "nodes: etcd needs three members"),
@@ -87,11 +102,15 @@ for changes, expected in (
     else:
         raise AssertionError(expected)
 parse_topology(raw | {"stack": raw["stack"] | {"watchdog": "off"}, "mistakes": ["no-watchdog"]}, "x")
-""")
+""",
+    )
 
 
 def test_seed_of_a_member(run):
-    run("-c", CHECK + """
+    run(
+        "-c",
+        CHECK
+        + """
 from fenceline.guest.seed import Seed
 from fenceline.stacks.base import make_stack
 seed = Seed()
@@ -102,11 +121,15 @@ assert patroni_yml["etcd3"]["hosts"] == ["10.95.1.11:2379", "10.95.1.12:2379", "
 assert patroni_yml["postgresql"]["parameters"]["fenceline.node"] == "pg-02"
 assert "ETCD_NAME=pg-02\\n" in seed.files["/etc/default/etcd"][0]
 assert "192.168.90.150/24 dev eth1" in seed.files["/usr/lib/fenceline/patroni-vip"][0]
-""")
+""",
+    )
 
 
 def test_status_is_parsed(run):
-    run("-c", CHECK + """
+    run(
+        "-c",
+        CHECK
+        + """
 from fenceline.core.errors import UnreadableOutput
 from fenceline_patroni import status
 from fenceline_patroni.membership import members
@@ -126,11 +149,15 @@ for noise in ("what?", "{,\\n-- health\\n-- addresses\\n"):
     except UnreadableOutput:
         continue
     raise AssertionError(noise)
-""")
+""",
+    )
 
 
 def test_lease_invariant(run):
-    run("-c", CHECK + """
+    run(
+        "-c",
+        CHECK
+        + """
 from fenceline.judge.verdict import judge
 from tests.judge.logs import Log
 for seconds, wanted in ((3, "FAIL"), (25, "PASS")):
@@ -139,7 +166,8 @@ for seconds, wanted in ((3, "FAIL"), (25, "PASS")):
     log.add(10 + seconds, "guest", "pg-02", "address", ip="192.168.90.150", present=True)
     result, = (each for each in judge(log.events, topology).results if each.check == "the lease is waited out")
     assert result.verdict == wanted, result
-""")
+""",
+    )
 
 
 def test_its_scenarios_are_collected(run):

@@ -16,10 +16,15 @@ from fenceline.scenario.step_requirements import faults_of, topology_of
 
 def test_the_tour_has_one_of_each():
     modules("step")
-    tour = [scenario.render({}).steps for path in shipped("features").rglob("*.feature")
-            for scenario in get_feature(str(path.parent), path.name).scenarios.values() if "tour" in scenario.tags]
+    tour = [
+        scenario.render({}).steps
+        for path in shipped("features").rglob("*.feature")
+        for scenario in get_feature(str(path.parent), path.name).scenarios.values()
+        if "tour" in scenario.tags
+    ]
     topologies = [topology_of(steps) for steps in tour]
     assert {topology.stack.kind for topology in topologies} == set(STACKS)
     assert {kind for topology in topologies for kind in storage_kinds_in(topology)} == set(storage_kinds())
     assert {family(name) for steps in tour for name in faults_of(steps, step_definitions())} == {
-        family(name) for name, fault in FAULTS.items() if fault.__module__.startswith("fenceline.")}
+        family(name) for name, fault in FAULTS.items() if fault.__module__.startswith("fenceline.")
+    }

@@ -30,7 +30,13 @@ from fenceline.model.verdict import Verdict
 from fenceline.scenario.feature_file import FeatureFile, group_by_cluster, collect
 from fenceline.scenario.names import REPEAT, REPEAT_TAG, CONTEXT_FIXTURE
 from fenceline.scenario.options import add_options, add_short_options, option_arguments, option, project_of
-from fenceline.scenario.result_output import TerminalWriter, failover_times, reraise_interrupt, record_in_history, report_result
+from fenceline.scenario.result_output import (
+    TerminalWriter,
+    failover_times,
+    reraise_interrupt,
+    record_in_history,
+    report_result,
+)
 
 if TYPE_CHECKING:
     from pytest_bdd.parser import Scenario, Step
@@ -40,9 +46,11 @@ if TYPE_CHECKING:
     from fenceline.scenario.pool import ClusterPool
 
 #: The feature tags that Fenceline interprets.
-_MARKERS = (f"{REPEAT}(N): run the scenario N times",
-            "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
-            "twin: the control of a known_bad scenario, without the defect; every invariant must hold")
+_MARKERS = (
+    f"{REPEAT}(N): run the scenario N times",
+    "known_bad: the cluster has a seeded defect, and the named invariant must be violated",
+    "twin: the control of a known_bad scenario, without the defect; every invariant must hold",
+)
 
 _CONTEXT: pytest.StashKey[ScenarioContext] = pytest.StashKey()
 _POOL: pytest.StashKey[ClusterPool] = pytest.StashKey()
@@ -72,6 +80,7 @@ def pytest_load_initial_conftests(parser: pytest.Parser) -> Generator[None]:
 
 def pytest_configure(config: pytest.Config) -> None:
     from fenceline.machines.drivers import DRIVERS
+
     trust.grant_options(config.option)
     for marker in (*_MARKERS, *(f"{name}: runs on {kind.title} only" for name, kind in DRIVERS.items())):
         config.addinivalue_line("markers", marker)
@@ -79,8 +88,10 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.fenceline_seed = random.SystemRandom().randrange(2**32)
     if config.getoption("--alluredir", None):
         from fenceline.report.allure_bridge import AllureBridge
-        config.pluginmanager.register(AllureBridge(config, lambda item: isinstance(item.parent, FeatureFile)),
-                                      "fenceline-allure")
+
+        config.pluginmanager.register(
+            AllureBridge(config, lambda item: isinstance(item.parent, FeatureFile)), "fenceline-allure"
+        )
     if _remote_target(config):
         _configure_remote_runs(config)
 
@@ -98,8 +109,11 @@ def _configure_remote_runs(config: pytest.Config) -> None:
     from fenceline.chaos.workers.identity import identity
     from fenceline.chaos.workers.remote_scenarios import RemoteScenarios, run_scenario_job
     from fenceline.machines.drivers import AUTO
+
     if getattr(config.option, "numprocesses", None) or option(config, "deb"):
-        raise pytest.UsageError("fenceline: scenarios that run on other hosts support neither -n (each worker sets its own number of clusters) nor --fenceline-deb (the files are on this host)")
+        raise pytest.UsageError(
+            "fenceline: scenarios that run on other hosts support neither -n (each worker sets its own number of clusters) nor --fenceline-deb (the files are on this host)"
+        )
     target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
     options = option_arguments(config, "seed", "repeat", "rebuild", "release")
     assert target is not None
@@ -109,10 +123,19 @@ def _configure_remote_runs(config: pytest.Config) -> None:
         options += option_arguments(config, "driver", "libvirt-uri")
     else:
         join = functools.partial(SshWorker, target, identity(), progress)
-        options += ["--fenceline-driver=libvirt"] if option(config, "driver") == AUTO else option_arguments(config, "driver")
+        options += (
+            ["--fenceline-driver=libvirt"] if option(config, "driver") == AUTO else option_arguments(config, "driver")
+        )
     config.pluginmanager.register(
-        RemoteScenarios(join, options, _runs_dir(config), Path(allure) if allure else None,
-               lambda folder: record_in_history(config, folder, progress)), "fenceline-elsewhere")
+        RemoteScenarios(
+            join,
+            options,
+            _runs_dir(config),
+            Path(allure) if allure else None,
+            lambda folder: record_in_history(config, folder, progress),
+        ),
+        "fenceline-elsewhere",
+    )
 
 
 def _runs_dir(config: pytest.Config) -> Path:
@@ -163,6 +186,7 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: p
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Group the scenarios by cluster, and skip those that are tagged for another driver."""
     from fenceline.machines.drivers import DRIVERS, resolve_driver_name
+
     features = [item for item in items if isinstance(item.parent, FeatureFile)]
     if not features:
         return
@@ -174,8 +198,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             if item.get_closest_marker(needed):
                 chosen = resolve_driver_name(driver, option(config, "libvirt-uri"))
                 if chosen != needed:
-                    item.add_marker(pytest.mark.skip(reason=f"needs machines of the {needed} driver: "
-                                                            f"--fenceline-driver={needed} (now: {chosen})"))
+                    item.add_marker(
+                        pytest.mark.skip(
+                            reason=f"needs machines of the {needed} driver: --fenceline-driver={needed} (now: {chosen})"
+                        )
+                    )
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -188,8 +215,11 @@ def pytest_cmdline_main(config: pytest.Config) -> None:
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtestloop(session: pytest.Session) -> None:
     """If scenarios were collected and need root, restart pytest as root of a user namespace."""
-    if (not session.config.option.collectonly and not hasattr(session.config, "workerinput")
-            and any(isinstance(item.parent, FeatureFile) for item in session.items)):
+    if (
+        not session.config.option.collectonly
+        and not hasattr(session.config, "workerinput")
+        and any(isinstance(item.parent, FeatureFile) for item in session.items)
+    ):
         _enter_user_namespace(session.config)
 
 
@@ -197,13 +227,18 @@ def _enter_user_namespace(config: pytest.Config) -> None:
     from fenceline.core.errors import HostError
     from fenceline.host import rootless
     from fenceline.machines.drivers import needs_network
-    if (rootless.is_root() or _remote_target(config)
-            or not needs_network(option(config, "driver"), option(config, "libvirt-uri"))):
+
+    if (
+        rootless.is_root()
+        or _remote_target(config)
+        or not needs_network(option(config, "driver"), option(config, "libvirt-uri"))
+    ):
         return
     arguments = list(config.invocation_params.args)
-    if arguments and sys.orig_argv[-len(arguments):] != arguments:
-        raise pytest.UsageError("fenceline: scenarios need root, or `pytest` from the command line, which makes a user "
-                                "namespace")
+    if arguments and sys.orig_argv[-len(arguments) :] != arguments:
+        raise pytest.UsageError(
+            "fenceline: scenarios need root, or `pytest` from the command line, which makes a user namespace"
+        )
     capture = config.pluginmanager.get_plugin("capturemanager")
     if capture is not None:
         capture.stop_global_capturing()
@@ -253,11 +288,19 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
     from fenceline.cluster.cluster import ClusterOptions
     from fenceline.core.progress import Progress
     from fenceline.scenario.pool import ClusterPool
+
     config = request.config
-    options = ClusterOptions(option(config, "driver"), option(config, "libvirt-uri"),
-                             tuple(str(Path(path).absolute()) for path in option(config, "deb")))
-    pool = ClusterPool(options, Progress(TerminalWriter(config)), reuse=not option(config, "rebuild"),
-                       reuse_simulations=option(config, "reuse"))
+    options = ClusterOptions(
+        option(config, "driver"),
+        option(config, "libvirt-uri"),
+        tuple(str(Path(path).absolute()) for path in option(config, "deb")),
+    )
+    pool = ClusterPool(
+        options,
+        Progress(TerminalWriter(config)),
+        reuse=not option(config, "rebuild"),
+        reuse_simulations=option(config, "reuse"),
+    )
     config.stash[_POOL] = pool
     config.add_cleanup(pool.close)  # pytest skips the fixtures' teardown if another plugin fails at the session's end
     yield pool
@@ -269,6 +312,7 @@ def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: ClusterPool)
     """The ``ScenarioContext`` of the current scenario: its run, and its cluster once a step has brought one up."""
     from fenceline.scenario.run import Run, RunInfo
     from fenceline.scenario.context import ScenarioContext
+
     config = request.config
     if request.node.originalname in getattr(request.node.parent, "swept", ()):
         fenceline_pool.close()  # every run of a sweep must be identical up to its point, so it needs a new simulation
@@ -277,8 +321,15 @@ def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: ClusterPool)
     callspec = getattr(request.node, "callspec", None)
     repetition = callspec.params.get(_REPETITION, 1) if callspec is not None else 1
     # each repetition has its own seed, counted up from the session's
-    info = RunInfo(title, request.node.nodeid, tags, option(config, "seed") + repetition - 1, option(config, "driver"),
-                   repetition, request.node.stash.get(_POINT, option(config, "point")))
+    info = RunInfo(
+        title,
+        request.node.nodeid,
+        tags,
+        option(config, "seed") + repetition - 1,
+        option(config, "driver"),
+        repetition,
+        request.node.stash.get(_POINT, option(config, "point")),
+    )
     with reporting_full_disk(_runs_dir(config)):
         require_space(_runs_dir(config))
         run = Run(Run.new_folder(_runs_dir(config), title), info, fenceline_pool.log)
@@ -288,7 +339,9 @@ def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: ClusterPool)
     if context.has_cluster:
         problems = fenceline_pool.release(context.cluster, context.run.judgement)
         if problems:
-            context.cluster.progress("the cluster was taken down, because it could not be healed: " + "; ".join(problems))
+            context.cluster.progress(
+                "the cluster was taken down, because it could not be healed: " + "; ".join(problems)
+            )
 
 
 @pytest.hookimpl(wrapper=True)
@@ -343,16 +396,22 @@ def _hit_full_disk(item: pytest.Item, error: BaseException) -> bool:
     if context is None or (judgement := context.run.judgement) is None:
         return is_caused_by_full_disk(error)
     return judgement.verdict is Verdict.BROKEN and (
-        reports_full_disk(judgement.reason, context.run.folder) or is_full(context.run.folder))
+        reports_full_disk(judgement.reason, context.run.folder) or is_full(context.run.folder)
+    )
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]
-                              ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+def pytest_runtest_makereport(
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Give each rerun of a sweep its own test id. Report a full disk in one line, and end the session."""
     report = yield
-    if report.failed and call.excinfo and isinstance(item.parent, FeatureFile) \
-            and _hit_full_disk(item, call.excinfo.value):
+    if (
+        report.failed
+        and call.excinfo
+        and isinstance(item.parent, FeatureFile)
+        and _hit_full_disk(item, call.excinfo.value)
+    ):
         report.longrepr = f"BROKEN: {DiskFullError(_runs_dir(item.config))}"
         _stop_for_full_disk(item.session, _runs_dir(item.config))
     if (point := item.stash.get(_POINT, None)) is not None:
@@ -392,11 +451,14 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> Generator[None, object, o
         raise error
     if context.span is not None and context.run.info.point_ns is None:
         from fenceline.judge.verdict import load_run
+
         pyfuncitem.stash[_POINTS] = context.span.points(load_run(context.run.folder)[0])
     if judgement is not None and judgement.verdict is not Verdict.PASS:
         kind = InvariantViolated if judgement.verdict is Verdict.FAIL else NotJudged
-        raise kind(f"verdict {judgement.verdict}: {judgement.reason}\n"
-                   f"run folder: {context.run.folder}; judge it again: fenceline judge {context.run.folder}")
+        raise kind(
+            f"verdict {judgement.verdict}: {judgement.reason}\n"
+            f"run folder: {context.run.folder}; judge it again: fenceline judge {context.run.folder}"
+        )
     return result
 
 
@@ -427,12 +489,15 @@ def _check_fault_requirements(config: pytest.Config, scenario: Scenario) -> None
     from fenceline.faults.requirements import unmet_requirements, local_environment
     from fenceline.scenario.feature_checks import step_definitions
     from fenceline.scenario.step_requirements import faults_of
+
     names = faults_of(scenario.steps, step_definitions())
     if not names:
         return
     environment = config.stash.get(_FAULT_ENVIRONMENT, None)
     if environment is None:
-        environment = config.stash[_FAULT_ENVIRONMENT] = local_environment(option(config, "driver"), option(config, "libvirt-uri"))
+        environment = config.stash[_FAULT_ENVIRONMENT] = local_environment(
+            option(config, "driver"), option(config, "libvirt-uri")
+        )
     problems = unmet_requirements(names, environment)
     if problems:
         raise NotJudged("; ".join(problems))
@@ -449,16 +514,22 @@ def pytest_bdd_after_step(request: pytest.FixtureRequest, step: Step) -> None:
 def pytest_bdd_step_error(request: pytest.FixtureRequest, step: Step, exception: BaseException) -> None:
     # Only a failed assertion is the cluster's failure. Other errors have the events `broken` and `fault.unconfirmed`.
     # The judge decides whether a silent cluster was silent for too long.
-    status = ("failed" if isinstance(exception, AssertionError) else
-              "undecided" if isinstance(exception, (ClusterSilent, Undecided)) else "error")
+    status = (
+        "failed"
+        if isinstance(exception, AssertionError)
+        else "undecided"
+        if isinstance(exception, (ClusterSilent, Undecided))
+        else "error"
+    )
     _record_step(request, step, status, str(exception))
 
 
 def _record_step(request: pytest.FixtureRequest, step: Step, status: str, error: str | None = None) -> None:
     context = request.node.stash.get(_CONTEXT, None)
     if context is not None:
-        context.run.log.record("scenario", None, "step", {
-            "text": f"{step.keyword} {step.name}".strip(), "status": status, "error": error})
+        context.run.log.record(
+            "scenario", None, "step", {"text": f"{step.keyword} {step.name}".strip(), "status": status, "error": error}
+        )
         if status == "begin":
             context.moments.mark_step_start(step.type)
             context.progress(f"{step.keyword} {step.name}")

@@ -67,7 +67,9 @@ property cib-bootstrap-options: \\
     no-quorum-policy=stop
 rsc_defaults rsc-options: resource-stickiness=100
 """
-DRBD_CRM = CRM.replace("device=/dev/vg/www", "device=/dev/drbd0").replace("group g vg fs", "group g fs") + """\
+DRBD_CRM = (
+    CRM.replace("device=/dev/vg/www", "device=/dev/drbd0").replace("group g vg fs", "group g fs")
+    + """\
 primitive drbd ocf:linbit:drbd params drbd_resource=r0 \\
     op start timeout=240 op stop timeout=100 op promote timeout=90 op demote timeout=90 \\
     op monitor interval=10 timeout=20 role=Promoted op monitor interval=20 timeout=20 role=Unpromoted
@@ -75,6 +77,7 @@ clone ms drbd meta promotable=true notify=true interleave=true
 colocation on-drbd inf: g ms:Promoted
 order after-drbd Mandatory: ms:promote g:start
 """
+)
 DRBD = """\
 common {
     handlers {
@@ -114,31 +117,46 @@ pcs constraint order start dlm-clone then fs-clone
 pcs constraint colocation add fs-clone with dlm-clone
 """
 #: The first node has two power supplies, on two PDUs.
-CABINET = CRM.replace("""\
+CABINET = (
+    CRM.replace(
+        """\
 primitive fence-one stonith:fence_ipmilan \\
     params ip=10.1.9.1 username=u password=p pcmk_host_list=one pcmk_delay_base=8s \\
     op monitor interval=60s
 primitive fence-two stonith:fence_ipmilan \\
     params ip=10.1.9.2 username=u password=p pcmk_host_list=two \\
     op monitor interval=60s
-""", """\
+""",
+        """\
 primitive p1 stonith:fence_apc_snmp params ip=10.1.9.1 pcmk_host_map=one:1 pcmk_delay_base=8s op monitor interval=60s
 primitive p2 stonith:fence_apc_snmp params ip=10.1.9.2 pcmk_host_map=one:1 pcmk_delay_base=8s op monitor interval=60s
 primitive q stonith:fence_apc_snmp params ip=10.1.9.1 pcmk_host_map=two:2 op monitor interval=60s
 fencing_topology one: p1,p2 two: q
-""").replace("fence-one -inf: one", "p1 -inf: one").replace("not-two fence-two", "not-two q").replace(
-    "location not-two", "location not-one-either p2 -inf: one\nlocation not-two")
+""",
+    )
+    .replace("fence-one -inf: one", "p1 -inf: one")
+    .replace("not-two fence-two", "not-two q")
+    .replace("location not-two", "location not-one-either p2 -inf: one\nlocation not-two")
+)
 SBD_DUMP = """\
 ==Dumping header on disk /dev/disk/by-id/a
 Timeout (watchdog) : 10
 Timeout (msgwait)  : 20
 ==Header on disk /dev/disk/by-id/a is dumped
 """
-SBD_CRM = "\n".join(line for line in CRM.replace("primitive fence-one stonith:fence_ipmilan", "primitive pill stonith:"
-                                                 "external/sbd").splitlines()
-                    if "fence-two" not in line and "fence-one" not in line and "pcmk_host_list" not in line) + "\n"
-SBD_CRM = SBD_CRM.replace("primitive pill stonith:external/sbd \\\n", "primitive pill stonith:external/sbd params "
-                          "pcmk_delay_max=10s \\\n")
+SBD_CRM = (
+    "\n".join(
+        line
+        for line in CRM.replace(
+            "primitive fence-one stonith:fence_ipmilan", "primitive pill stonith:external/sbd"
+        ).splitlines()
+        if "fence-two" not in line and "fence-one" not in line and "pcmk_host_list" not in line
+    )
+    + "\n"
+)
+SBD_CRM = SBD_CRM.replace(
+    "primitive pill stonith:external/sbd \\\n", "primitive pill stonith:external/sbd params pcmk_delay_max=10s \\\n"
+)
 SBD_CRM = SBD_CRM.replace("    op monitor interval=60s\n" * 2, "    op monitor interval=60s\n")
 #: Three nodes that are fenced only by their watchdogs.
 DISKLESS = """\
@@ -233,10 +251,18 @@ CLEAN = {
     "gfs2": {"setup.sh": GFS},
     "sbd": {"crm.txt": SBD_CRM, "corosync.conf": COROSYNC, "dump.txt": SBD_DUMP, "sbd": SBD},
     "diskless": {"crm.txt": DISKLESS, "sbd": "SBD_STARTMODE=always\nSBD_WATCHDOG_TIMEOUT=10\n"},
-    "booth": {"crm.txt": CRM + "rsc_ticket t ticket-a: g loss-policy=stop\n", "corosync.conf": COROSYNC,
-              "booth.conf": BOOTH},
-    "heartbeat": {"one/ha.cf": HA_CF, "two/ha.cf": HA_CF, "one/haresources": HARESOURCES,
-                  "two/haresources": HARESOURCES, "authkeys": AUTHKEYS},
+    "booth": {
+        "crm.txt": CRM + "rsc_ticket t ticket-a: g loss-policy=stop\n",
+        "corosync.conf": COROSYNC,
+        "booth.conf": BOOTH,
+    },
+    "heartbeat": {
+        "one/ha.cf": HA_CF,
+        "two/ha.cf": HA_CF,
+        "one/haresources": HARESOURCES,
+        "two/haresources": HARESOURCES,
+        "authkeys": AUTHKEYS,
+    },
     "keepalived": {"lb1/keepalived.conf": KEEPALIVED, "lb2/keepalived.conf": KEEPALIVED_2},
     "cman": {"cluster.conf": CMAN},
     "database": {"crm.txt": CRM, "corosync.conf": COROSYNC, "postgresql.conf": "# /etc/postgresql.conf\nfsync = on\n"},
@@ -256,13 +282,20 @@ def diagnose(files: dict[str, str]) -> list[Diagnostic]:
 
 def load_case(name: str) -> SourceConfig:
     """Parse the fixture ``cases/<name>``."""
-    return read_source_config(classify_sources([
-        Source(str(path.relative_to(CASES / name)), read_source(str(path)).text)
-        for path in sorted((CASES / name).rglob("*")) if path.is_file() and path.name != "expected.yaml"]))
+    return read_source_config(
+        classify_sources(
+            [
+                Source(str(path.relative_to(CASES / name)), read_source(str(path)).text)
+                for path in sorted((CASES / name).rglob("*"))
+                if path.is_file() and path.name != "expected.yaml"
+            ]
+        )
+    )
 
 
-def apply_marked_changes(files: dict[str, str], *changes: dict[str, list[tuple[str, str]]]) -> tuple[dict[str, str], set[str],
-                                                                                       set[str]]:
+def apply_marked_changes(
+    files: dict[str, str], *changes: dict[str, list[tuple[str, str]]]
+) -> tuple[dict[str, str], set[str], set[str]]:
     """Apply ``changes`` to ``files``, and collect the lines that they mark.
 
     Each change is ``{file: [(old text, new text)]}``. The old text "$" appends to the file.
@@ -276,6 +309,17 @@ def apply_marked_changes(files: dict[str, str], *changes: dict[str, list[tuple[s
             for old, new in pairs:
                 assert old == "$" or old in files[file], (file, old)
                 files[file] = files.get(file, "") + new if old == "$" else files[file].replace(old, new)
-    locations = {mark: {f"{file}:{number}" for file, text in files.items() for number, line in enumerate(
-        text.splitlines(), 1) if mark in line} for mark in "§¤"}
-    return {file: text.replace("§", "").replace("¤", "") for file, text in files.items()}, locations["§"], locations["¤"]
+    locations = {
+        mark: {
+            f"{file}:{number}"
+            for file, text in files.items()
+            for number, line in enumerate(text.splitlines(), 1)
+            if mark in line
+        }
+        for mark in "§¤"
+    }
+    return (
+        {file: text.replace("§", "").replace("¤", "") for file, text in files.items()},
+        locations["§"],
+        locations["¤"],
+    )

@@ -18,9 +18,14 @@ from tests.importers.fuzz import main, corrupt
 
 def examples() -> list[dict[str, str]]:
     """Return the files of each example: the cases, the field configurations and the clean clusters."""
-    cases = [{str(path.relative_to(case)): read_source(str(path)).text for path in sorted(case.rglob("*"))
-              if path.is_file() and path.name != "expected.yaml"}
-             for case in (*sorted(CASES.iterdir()), *sorted((CASES.parent / "field").iterdir()))]
+    cases = [
+        {
+            str(path.relative_to(case)): read_source(str(path)).text
+            for path in sorted(case.rglob("*"))
+            if path.is_file() and path.name != "expected.yaml"
+        }
+        for case in (*sorted(CASES.iterdir()), *sorted((CASES.parent / "field").iterdir()))
+    ]
     return cases + [dict(files) for files in CLEAN.values()]
 
 
@@ -31,7 +36,14 @@ def failures(files: dict[str, str], times: int, seed: int) -> Iterator[str]:
         name = rng.choice(list(files))
         text = corrupt(rng, files[name]) if rng.random() < 0.7 else corrupt(rng, corrupt(rng, files[name]))
         try:
-            make_project(classify_sources([Source(file_name, text if file_name == name else original) for file_name, original in files.items()]))
+            make_project(
+                classify_sources(
+                    [
+                        Source(file_name, text if file_name == name else original)
+                        for file_name, original in files.items()
+                    ]
+                )
+            )
         except FencelineError as error:
             if not any(file_name in error.message for file_name in files):
                 yield f"{name}: a message that names no file: {error.message}"

@@ -71,9 +71,18 @@ def test_killing_accept_stops_the_scenarios(project, tmp_path):
     scenarios = tmp_path / "python"
     scenarios.write_text(f"#!/bin/sh\necho $$ >{tmp_path}/new && mv {tmp_path}/new {tmp_path}/pid\nexec sleep 600\n")
     scenarios.chmod(0o755)
-    accepting = subprocess.Popen([sys.executable, "-c", (
-        "import sys, pathlib; from fenceline.config.adopt import acceptance; sys.executable = sys.argv[1]; "
-        "acceptance.run_scenarios(pathlib.Path(sys.argv[2]), pathlib.Path(sys.argv[2]), [])"), scenarios, project])
+    accepting = subprocess.Popen(
+        [
+            sys.executable,
+            "-c",
+            (
+                "import sys, pathlib; from fenceline.config.adopt import acceptance; sys.executable = sys.argv[1]; "
+                "acceptance.run_scenarios(pathlib.Path(sys.argv[2]), pathlib.Path(sys.argv[2]), [])"
+            ),
+            scenarios,
+            project,
+        ]
+    )
     eventually((tmp_path / "pid").is_file)
     stat = Path("/proc", (tmp_path / "pid").read_text().strip(), "stat")
     accepting.kill()
@@ -91,18 +100,35 @@ def row(verdict, outage=None, name="The node hangs", expected=False):
     return Row(name, verdict, "because", outage, expected=expected)
 
 
-@pytest.mark.parametrize(("rows", "planned", "problems", "expected"), [
-    ([row(Verdict.PASS, 12.3)], 1, 0, "pair survives what it must: all 1 scenarios were survived, the longest outage "
-                                      "was 12.3 s of 45 s, and no mistake can be seen in its configuration."),
-    ([row(Verdict.PASS)], 1, 0, "no client saw an outage"),
-    ([row(Verdict.PASS, 12.3), row(Verdict.PASS, 207.5, expected=True)], 2, 0, "the longest outage was 12.3 s of 45 s"),
-    ([row(Verdict.PASS), row(Verdict.FAIL)], 2, 1, "pair does not survive what it must: 1 of 2 scenarios were not "
-                                                   "survived, first of all: the node hangs; 1 mistake can be seen"),
-    ([row(Verdict.PASS), row(Verdict.UNKNOWN)], 2, 0,
-     "is not accepted yet: 1 of 2 scenarios were not decided"),
-    ([row(Verdict.PASS)], 3, 0, "is not accepted yet: 2 of 3 were not run"),
-    ([row(Verdict.PASS)], 1, 2, "survived all 1 scenarios, no client saw an outage; but 2 mistakes"),
-])
+@pytest.mark.parametrize(
+    ("rows", "planned", "problems", "expected"),
+    [
+        (
+            [row(Verdict.PASS, 12.3)],
+            1,
+            0,
+            "pair survives what it must: all 1 scenarios were survived, the longest outage "
+            "was 12.3 s of 45 s, and no mistake can be seen in its configuration.",
+        ),
+        ([row(Verdict.PASS)], 1, 0, "no client saw an outage"),
+        (
+            [row(Verdict.PASS, 12.3), row(Verdict.PASS, 207.5, expected=True)],
+            2,
+            0,
+            "the longest outage was 12.3 s of 45 s",
+        ),
+        (
+            [row(Verdict.PASS), row(Verdict.FAIL)],
+            2,
+            1,
+            "pair does not survive what it must: 1 of 2 scenarios were not "
+            "survived, first of all: the node hangs; 1 mistake can be seen",
+        ),
+        ([row(Verdict.PASS), row(Verdict.UNKNOWN)], 2, 0, "is not accepted yet: 1 of 2 scenarios were not decided"),
+        ([row(Verdict.PASS)], 3, 0, "is not accepted yet: 2 of 3 were not run"),
+        ([row(Verdict.PASS)], 1, 2, "survived all 1 scenarios, no client saw an outage; but 2 mistakes"),
+    ],
+)
 def test_the_verdict_is_one_sentence(rows, planned, problems, expected):
     assert expected in summary_sentence("pair", rows, planned, problems, 45.0)
 
@@ -119,9 +145,15 @@ def test_accept_needs_an_adopted_project(tmp_path, monkeypatch, capsys):
         acceptance.read_adoption(tmp_path)
 
 
-@pytest.mark.parametrize(("arguments", "xdist_options"), [
-    (["--driver=virtual"], ["-n", "3", "--dist=worksteal"]), (["--driver=virtual", "--jobs=1"], []),
-    (["--driver=uml"], []), (["--driver=uml", "-j2"], ["-n", "2", "--dist=worksteal"])])
+@pytest.mark.parametrize(
+    ("arguments", "xdist_options"),
+    [
+        (["--driver=virtual"], ["-n", "3", "--dist=worksteal"]),
+        (["--driver=virtual", "--jobs=1"], []),
+        (["--driver=uml"], []),
+        (["--driver=uml", "-j2"], ["-n", "2", "--dist=worksteal"]),
+    ],
+)
 def test_simulations_run_in_parallel_one_per_cpu(project, monkeypatch, arguments, xdist_options):
     passed = []
     monkeypatch.chdir(project)
@@ -154,6 +186,7 @@ def test_report_shows_the_verdict_of_the_judge(project):
     base = project / "reports" / "a"
     folder = run_folder(base, "The active node hangs")
     from fenceline.judge import judge_folder
+
     verdict = json.loads(judgement_to_json(judge_folder(folder)))["verdict"]
     page = acceptance.write_report(project, base, expected=1).page.read_text()
     assert f"<td>{verdict}</td>" in page

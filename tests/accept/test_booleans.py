@@ -16,10 +16,20 @@ def test_no_spelling_is_both_true_and_false(name):
     assert syntax.parse("maybe") is None and not syntax.is_true("maybe") and not syntax.is_false("maybe")
 
 
-@pytest.mark.parametrize(("name", "text", "expected"), [
-    ("PACEMAKER", "y", True), ("SAMBA", "y", None), ("KEEPALIVED", "1", None), ("QDEVICE", "true", None),
-    ("DRBD", "", True), ("PACEMAKER", "", None), ("POSTGRESQL", "f", False), ("POSTGRESQL", "o", None),
-    ("MYSQL", "yes", None)])
+@pytest.mark.parametrize(
+    ("name", "text", "expected"),
+    [
+        ("PACEMAKER", "y", True),
+        ("SAMBA", "y", None),
+        ("KEEPALIVED", "1", None),
+        ("QDEVICE", "true", None),
+        ("DRBD", "", True),
+        ("PACEMAKER", "", None),
+        ("POSTGRESQL", "f", False),
+        ("POSTGRESQL", "o", None),
+        ("MYSQL", "yes", None),
+    ],
+)
 def test_formats_accept_different_spellings(name, text, expected):
     assert SYNTAXES[name].parse(text) is expected
 
@@ -30,8 +40,10 @@ def reported_rules(name, text):
     return {rule for diagnostic in diagnostics for rule in diagnostic.rule.split(", ")}
 
 
-@pytest.mark.parametrize(("value", "is_reported"), [
-    ("yes", True), ("on", True), ("On", True), ("true", True), ("1", True), ("no", False), ("off", False)])
+@pytest.mark.parametrize(
+    ("value", "is_reported"),
+    [("yes", True), ("on", True), ("On", True), ("true", True), ("1", True), ("no", False), ("off", False)],
+)
 def test_samba_binds_to_its_interfaces_in_every_spelling(value, is_reported):
     smb_conf = f"[global]\ninterfaces = lo 172.31.9.1\nbind interfaces only = {value}\n"
     assert ("samba-shut-in" in reported_rules("smb.conf", smb_conf)) is is_reported

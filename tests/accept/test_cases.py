@@ -20,7 +20,11 @@ def test_case_gets_exactly_its_expected_diagnostics(name):
         assert [phrase for phrase in expected["refused"] if phrase not in refused.value.message] == []
         return
     config = load_case(name)
-    reported = [list(diagnostic.locations) for diagnostic in run_rules(config, failover_budget(config).total) if not diagnostic.is_note]
+    reported = [
+        list(diagnostic.locations)
+        for diagnostic in run_rules(config, failover_budget(config).total)
+        if not diagnostic.is_note
+    ]
     wanted = expected["findings"]
     assert len(reported) == len(wanted), reported
     for locations in wanted:
@@ -37,9 +41,18 @@ def test_every_diagnostic_has_a_line_a_reference_and_a_scenario(name):
         assert 1 <= int(line) <= len(text.splitlines())
 
 
-@pytest.mark.parametrize(("name", "most"), [("01-web-iscsi-lvm", 45), ("02-pgsql-drbd", 60),
-                                            ("03-mariadb-multipath", 60), ("04-nfs-pair", 90), ("06-hana-sbd", 180),
-                                            ("07-git-vmware", 95), ("11-kvm-hosts", 90)])
+@pytest.mark.parametrize(
+    ("name", "most"),
+    [
+        ("01-web-iscsi-lvm", 45),
+        ("02-pgsql-drbd", 60),
+        ("03-mariadb-multipath", 60),
+        ("04-nfs-pair", 90),
+        ("06-hana-sbd", 180),
+        ("07-git-vmware", 95),
+        ("11-kvm-hosts", 90),
+    ],
+)
 def test_budget_is_the_sum_of_the_configured_timeouts(name, most):
     budget = failover_budget(load_case(name))
     assert budget.sum <= budget.total <= most

@@ -27,8 +27,13 @@ PROJECTS = {}
 
 
 def input_files(folder):
-    return classify_sources([Source(str(path.relative_to(folder)), read_source(str(path)).text)
-                       for path in sorted(folder.rglob("*")) if path.is_file() and path.name != "expected.yaml"])
+    return classify_sources(
+        [
+            Source(str(path.relative_to(folder)), read_source(str(path)).text)
+            for path in sorted(folder.rglob("*"))
+            if path.is_file() and path.name != "expected.yaml"
+        ]
+    )
 
 
 def project(folder):
@@ -60,13 +65,19 @@ def test_adoption_matches_expected_yaml(name):
     for path, value in expected.get("topology", {}).items():
         assert value_at(adopted.topology, path) == value, path
     for location, kind, expected_text in expected.get("says", ()):
-        assert any(actual_location == location and expected_text in text for actual_location, text in adopted.dispositions.all(kind)), (location, expected_text)
+        assert any(
+            actual_location == location and expected_text in text
+            for actual_location, text in adopted.dispositions.all(kind)
+        ), (location, expected_text)
     for path, parts in expected.get("made", {}).items():
         assert [part for part in parts if part not in adopted.files[path][0]] == []
 
 
-ADOPTABLE = [path for path in (*sorted(CASES.iterdir()), *sorted(FIELD.iterdir()))
-         if "refused" not in yaml.safe_load((path / "expected.yaml").read_text())]
+ADOPTABLE = [
+    path
+    for path in (*sorted(CASES.iterdir()), *sorted(FIELD.iterdir()))
+    if "refused" not in yaml.safe_load((path / "expected.yaml").read_text())
+]
 
 
 @pytest.mark.parametrize("folder", ADOPTABLE, ids=lambda path: path.name)
@@ -80,19 +91,32 @@ def test_every_line_has_a_disposition_and_no_secret_leaks(folder):
     assert all(text in page for _, text in adopted.dispositions.all("left out") if "..." not in text)
     originals = [(path, text) for path, (text, _) in adopted.files.items() if path.startswith("config/")]
     hidden = {value for value in Secrets(originals).values if len(value) > 7}
-    assert {(path, secret) for path, (text, _) in adopted.files.items() if not path.startswith("config/")
-            for secret in hidden if secret in text} == set()
+    assert {
+        (path, secret)
+        for path, (text, _) in adopted.files.items()
+        if not path.startswith("config/")
+        for secret in hidden
+        if secret in text
+    } == set()
 
 
 OLD_STACKS = ("heartbeat", "keepalived", "rhcs", "hb-", "ka-", "cman-")
 
 
 @in_image
-@pytest.mark.parametrize("folder", [path for path in ADOPTABLE if not any(stack in path.name for stack in OLD_STACKS)],
-                         ids=lambda path: path.name)
+@pytest.mark.parametrize(
+    "folder",
+    [path for path in ADOPTABLE if not any(stack in path.name for stack in OLD_STACKS)],
+    ids=lambda path: path.name,
+)
 def test_crm_verify_accepts_the_generated_cib(folder):
     adopted = project(folder)
-    errors = verification_errors(TOOLS, Source("x", ""), adopted.config.cib.as_written, adopted.files["adopted/cib.xml"][0],
-                    adopted.files.get("adopted/corosync.conf", ("", 0))[0])
+    errors = verification_errors(
+        TOOLS,
+        Source("x", ""),
+        adopted.config.cib.as_written,
+        adopted.files["adopted/cib.xml"][0],
+        adopted.files.get("adopted/corosync.conf", ("", 0))[0],
+    )
     allowed = ("STONITH", "stonith", "fencing", "CLOUD")
     assert [message for _, message in errors if not any(phrase in message for phrase in allowed)] == []

@@ -86,9 +86,13 @@ def test_pasted_files_are_split_and_keep_their_line_numbers(tmp_path):
     assert [diagnostic.location for diagnostic in diagnostics] == [f"run.md.corosync.conf:{line}"]
 
 
-@pytest.mark.parametrize(("text", "message"), [
-    ("<resources><group/></resources>", "<resources> is a part of a CIB: give the whole"),
-    ('<pacemaker-result api-version="2.25"/>', "is the output of crm_mon")])
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("<resources><group/></resources>", "<resources> is a part of a CIB: give the whole"),
+        ('<pacemaker-result api-version="2.25"/>', "is the output of crm_mon"),
+    ],
+)
 def test_xml_that_is_not_a_complete_cib_is_identified(text, message):
     with pytest.raises(FencelineError, match=message):
         classify_sources([Source("x.xml", text)])
@@ -114,11 +118,19 @@ def test_import_uses_the_files_of_the_first_node(tmp_path, capsys):
     assert "two/ha.cf: another node's version of one/ha.cf: the file is not read" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("text", "tool"), [
-    (STATUS, "pcs status or crm_mon"), (f"[root@a ~]# pcs status\n{STATUS}[root@a ~]# pcs constraint show\nOrdering "
-                                        "Constraints:\n  start (a) b\n", "pcs status or crm_mon"),
-    ("Cluster Name: a\nCorosync Nodes:\n one two\n", "pcs config"),
-    ("r0 role:Primary\n  disk:UpToDate\n", "drbdadm status"), ("Cluster Status for c @ Mon\n", "clustat")])
+@pytest.mark.parametrize(
+    ("text", "tool"),
+    [
+        (STATUS, "pcs status or crm_mon"),
+        (
+            f"[root@a ~]# pcs status\n{STATUS}[root@a ~]# pcs constraint show\nOrdering Constraints:\n  start (a) b\n",
+            "pcs status or crm_mon",
+        ),
+        ("Cluster Name: a\nCorosync Nodes:\n one two\n", "pcs config"),
+        ("r0 role:Primary\n  disk:UpToDate\n", "drbdadm status"),
+        ("Cluster Status for c @ Mon\n", "clustat"),
+    ],
+)
 def test_tool_output_is_identified(text, tool):
     status = Source("x.txt", text)
     with pytest.raises(FencelineError, match=f"x.txt is the output of {tool}, not a configuration"):
@@ -130,38 +142,74 @@ def test_tool_output_is_identified(text, tool):
 
 
 def test_only_service_is_adopted_even_if_stopped():
-    project = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM.replace(
-        "group g vg fs ip web", "group g vg fs ip web meta target-role=Stopped"))]))
+    project = make_project(
+        classify_sources(
+            [
+                Source("corosync.conf", COROSYNC),
+                Source("crm.txt", CRM.replace("group g vg fs ip web", "group g vg fs ip web meta target-role=Stopped")),
+            ]
+        )
+    )
     assert list(project.topology.services) == ["g"]
     assert [diagnostic.rule for diagnostic in project.diagnostics] == ["left-stopped"]
 
 
 def test_file_that_is_merely_named_template_is_a_service_file():
-    project = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
-                                    Source("aws.template", '{"Parameters": {"KeyName": {}}}\n')]))
+    project = make_project(
+        classify_sources(
+            [
+                Source("corosync.conf", COROSYNC),
+                Source("crm.txt", CRM),
+                Source("aws.template", '{"Parameters": {"KeyName": {}}}\n'),
+            ]
+        )
+    )
     assert list(project.topology.services) == ["g"]
 
 
-@pytest.mark.parametrize("script", [
-    "crm configure property maintenance-mode=true\napt-get -y upgrade\ncrm configure property maintenance-mode=false\n",
-    "crm node standby $(uname -n)\n", "crm node standby one\n", "pcs resource move g two\npcs resource clear g\n",
-    "crm resource stop web\ntar czf /srv/b.tgz /srv/www\ncrm resource start web\n"])
+@pytest.mark.parametrize(
+    "script",
+    [
+        "crm configure property maintenance-mode=true\napt-get -y upgrade\ncrm configure property maintenance-mode=false\n",
+        "crm node standby $(uname -n)\n",
+        "crm node standby one\n",
+        "pcs resource move g two\npcs resource clear g\n",
+        "crm resource stop web\ntar czf /srv/b.tgz /srv/www\ncrm resource start web\n",
+    ],
+)
 def test_maintenance_script_is_not_configuration(script):
-    project = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM),
-                                    Source("night.sh", f"#!/bin/sh\n{script}")]))
+    project = make_project(
+        classify_sources(
+            [Source("corosync.conf", COROSYNC), Source("crm.txt", CRM), Source("night.sh", f"#!/bin/sh\n{script}")]
+        )
+    )
     assert list(project.topology.services) == ["g"] and project.diagnostics == []
 
 
 def test_script_extends_the_crm_configuration():
-    project = make_project(classify_sources([Source("corosync.conf", COROSYNC), Source("crm.txt", CRM), Source(
-        "more.sh", "#!/bin/sh\ncrm configure location never g -inf: two\ncrm node standby $(uname -n)\n")]))
+    project = make_project(
+        classify_sources(
+            [
+                Source("corosync.conf", COROSYNC),
+                Source("crm.txt", CRM),
+                Source(
+                    "more.sh", "#!/bin/sh\ncrm configure location never g -inf: two\ncrm node standby $(uname -n)\n"
+                ),
+            ]
+        )
+    )
     assert [diagnostic.locations for diagnostic in project.diagnostics] == [("more.sh:2",)]
-    assert any(location == "more.sh:3" and "the node that it runs on is not known" in message for location, message in project.dispositions.all("left out"))
+    assert any(
+        location == "more.sh:3" and "the node that it runs on is not known" in message
+        for location, message in project.dispositions.all("left out")
+    )
 
 
 def test_refusal_includes_the_diagnostics():
-    text = ("node 1: one\nnode 2: two\nprimitive d ocf:linbit:drbd params drbd_resource=r0\nms m d meta notify=true\n"
-            "property stonith-enabled=false\n")
+    text = (
+        "node 1: one\nnode 2: two\nprimitive d ocf:linbit:drbd params drbd_resource=r0\nms m d meta notify=true\n"
+        "property stonith-enabled=false\n"
+    )
     with pytest.raises(FencelineError, match=r"has no service that can be observed(.|\n)*crm.txt:5: stonith-enabled"):
         make_project(classify_sources([Source("crm.txt", text)]))
 
@@ -169,24 +217,39 @@ def test_refusal_includes_the_diagnostics():
 def test_corosync_1_service_file_is_not_a_second_corosync_conf():
     files = {**CLEAN["pacemaker"], "service.d/pcmk": "service {\n    name: pacemaker\n    ver: 1\n}\n"}
     sources = [Source(*item) for item in files.items()]
-    assert [diagnostic for diagnostic in make_project(classify_sources(sources)).diagnostics if not diagnostic.is_note] == []
+    assert [
+        diagnostic for diagnostic in make_project(classify_sources(sources)).diagnostics if not diagnostic.is_note
+    ] == []
     assert import_sources(sources, "x").cluster_nodes == ["one", "two"]
 
 
-@pytest.mark.parametrize("text", [
-    f"[root@one ~]# cibadmin -Q\n{CIB}[root@one ~]#\n", "".join(f"> {line}\n" for line in CRM.splitlines()),
-    "".join(f"{number:6}\t{line}\n" for number, line in enumerate(CRM.splitlines(), 1)),
-    "".join(f"\x1b[32m{line.partition(' ')[0]}\x1b[0m{line.removeprefix(line.partition(' ')[0])}\n"
-            for line in CRM.splitlines()),
-    CRM.replace("    ", "\u00a0\u00a0").replace("primitive ip ", "primitive\u00a0ip ")])
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"[root@one ~]# cibadmin -Q\n{CIB}[root@one ~]#\n",
+        "".join(f"> {line}\n" for line in CRM.splitlines()),
+        "".join(f"{number:6}\t{line}\n" for number, line in enumerate(CRM.splitlines(), 1)),
+        "".join(
+            f"\x1b[32m{line.partition(' ')[0]}\x1b[0m{line.removeprefix(line.partition(' ')[0])}\n"
+            for line in CRM.splitlines()
+        ),
+        CRM.replace("    ", "\u00a0\u00a0").replace("primitive ip ", "primitive\u00a0ip "),
+    ],
+)
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 def test_quoting_and_terminal_noise_are_stripped(text, encoding, tmp_path):
     (tmp_path / "x.txt").write_bytes(text.encode(encoding))
     project = make_project(read_input_files([str(tmp_path)]))
-    assert "10.1.4.80" in [str(part.address) for service in project.topology.services.values() for part in service.group
-                           if part.kind == "vip"]
+    assert "10.1.4.80" in [
+        str(part.address)
+        for service in project.topology.services.values()
+        for part in service.group
+        if part.kind == "vip"
+    ]
     line_number = next(number for number, line in enumerate(text.splitlines(), 1) if "10.1.4.80" in line)
-    assert f"x.txt:{line_number}" in {resource.parameters["ip"][1] for resource in project.config.cib.resources if resource.type == "IPaddr2"}
+    assert f"x.txt:{line_number}" in {
+        resource.parameters["ip"][1] for resource in project.config.cib.resources if resource.type == "IPaddr2"
+    }
 
 
 def test_no_name_in_an_archive_leads_out_of_the_project(tmp_path):
@@ -197,14 +260,22 @@ def test_no_name_in_an_archive_leads_out_of_the_project(tmp_path):
             tar.addfile(member, io.BytesIO(text.encode()))
     project = make_project(read_input_files([str(tmp_path / "x.tar")]))
     assert sorted(name for name in project.files if name.startswith("config/")) == [
-        "config/abs/corosync.conf", "config/up/crm.txt", "config/up/crm.txt-2"]
+        "config/abs/corosync.conf",
+        "config/up/crm.txt",
+        "config/up/crm.txt-2",
+    ]
     project.write(tmp_path / "a" / "b" / "c")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["a", "x.tar"]
 
 
-@pytest.mark.parametrize(("name", "raw"), [
-    ("x.tgz", b"\x1f\x8b\x08" + b"\0\7" * 30), ("x.zip", b"PK\3\4" + b"x" * 90),
-    ("x.tar.xz", b"\xfd7zXZ\0" + b"x" * 90)])
+@pytest.mark.parametrize(
+    ("name", "raw"),
+    [
+        ("x.tgz", b"\x1f\x8b\x08" + b"\0\7" * 30),
+        ("x.zip", b"PK\3\4" + b"x" * 90),
+        ("x.tar.xz", b"\xfd7zXZ\0" + b"x" * 90),
+    ],
+)
 def test_corrupt_archive_gives_one_error(name, raw, tmp_path):
     (tmp_path / name).write_bytes(raw)
     with pytest.raises(FencelineError, match=f"{name}: the archive cannot be read"):

@@ -29,6 +29,7 @@ def lint(tmp_path, monkeypatch, capsys):
             path.write_text(text)
         status = main(["lint", "etc", *options])
         return status, *capsys.readouterr()
+
     return run
 
 
@@ -79,11 +80,14 @@ def test_sarif_output_has_rule_metadata_and_all_locations(lint):
     assert all(rule["shortDescription"]["text"] and rule["defaultConfiguration"]["level"] for rule in rules)
     locations = [entry["physicalLocation"] for entry in result["locations"] + result["relatedLocations"]]
     assert {(entry["artifactLocation"]["uri"], entry["region"]["startLine"]) for entry in locations} == {
-        ("etc/lb%201/keepalived.conf", 9), ("etc/lb%202/keepalived.conf", 9)}
+        ("etc/lb%201/keepalived.conf", 9),
+        ("etc/lb%202/keepalived.conf", 9),
+    }
 
 
-@pytest.mark.parametrize("options", [["--ignore", "fencing-off,token-short"],
-                                     ["--ignore", "fencing-off", "--ignore", "token-short"]])
+@pytest.mark.parametrize(
+    "options", [["--ignore", "fencing-off,token-short"], ["--ignore", "fencing-off", "--ignore", "token-short"]]
+)
 def test_rules_can_be_ignored(lint, options):
     files = cluster(NO_FENCING, COROSYNC.replace("token: 3000", "token: 500"))
     assert sorted(reported_rules(lint(files, "--format", "json")[1])) == [["fencing-off"], ["token-short"]]
@@ -105,27 +109,38 @@ def test_an_unknown_rule_is_a_usage_error_that_suggests_ids(lint):
     assert "no rule 'fencing-of'; the nearest ids are fencing-off" in errors
 
 
-@pytest.mark.parametrize("files", [{}, {"letter.txt": "Dear Sir,\n"}, {"cib.xml": "<cib><configuration>"},
-                                   {"crm.txt": CRM + "#" * MAX_FILE_BYTES}],
-                         ids=["missing", "unrecognised", "malformed", "too large"])
+@pytest.mark.parametrize(
+    "files",
+    [{}, {"letter.txt": "Dear Sir,\n"}, {"cib.xml": "<cib><configuration>"}, {"crm.txt": CRM + "#" * MAX_FILE_BYTES}],
+    ids=["missing", "unrecognised", "malformed", "too large"],
+)
 def test_bad_input_exits_with_2(lint, files):
     status, output, errors = lint(files)
     assert (status, output) == (2, "")
     assert errors.startswith("fenceline: ") and "FENCELINE_DEBUG" not in errors
 
 
-@pytest.mark.parametrize(("files", "rule_id"), [
-    ({"corosync.conf": COROSYNC.replace("token: 3000", "token: 500")}, "token-short"),
-    ({"r0.res": DRBD.replace("protocol C;", "protocol C; ko-count 0;")}, "drbd-words")])
+@pytest.mark.parametrize(
+    ("files", "rule_id"),
+    [
+        ({"corosync.conf": COROSYNC.replace("token: 3000", "token: 500")}, "token-short"),
+        ({"r0.res": DRBD.replace("protocol C;", "protocol C; ko-count 0;")}, "drbd-words"),
+    ],
+)
 def test_an_incomplete_cluster_is_checked_with_a_warning(lint, files, rule_id):
     status, output, errors = lint(files, "--format", "json")
     assert (status, reported_rules(output)) == (1, [[rule_id]])
     assert "not a complete cluster" in errors and "not a complete cluster" in json.loads(output)["warnings"][0]
 
 
-@pytest.mark.parametrize("files", [
-    {"r0.res": DRBD.replace("/usr/lib/drbd/crm-fence-peer.sh", "/usr/lib/heartbeat/drbd-peer-outdater")},
-    {"ha.cf": "node one two\nbcast eth0 eth1\nkeepalive 1\ndeadtime 10\ncrm respawn\n"}], ids=["no ha.cf", "no CIB"])
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"r0.res": DRBD.replace("/usr/lib/drbd/crm-fence-peer.sh", "/usr/lib/heartbeat/drbd-peer-outdater")},
+        {"ha.cf": "node one two\nbcast eth0 eth1\nkeepalive 1\ndeadtime 10\ncrm respawn\n"},
+    ],
+    ids=["no ha.cf", "no CIB"],
+)
 def test_a_missing_file_is_not_reported_as_a_missing_setting(lint, files):
     status, _, errors = lint(files)
     assert status == 0 and "not a complete cluster" in errors
@@ -154,6 +169,7 @@ def test_every_rule_has_a_product_and_a_one_line_summary():
 def test_a_note_rule_yields_only_notes():
     def function(_config, _budget):
         yield diagnostic_at("file:1", message="advice")
+
     (diagnostic,) = Rule("advice", function, "manual", "scenario", "note", needs_cib=False)(None, 0)
     assert (diagnostic.rule, diagnostic.severity) == ("advice", "note")
 

@@ -15,25 +15,66 @@ NO_LIMIT = (" migration-threshold=1", "")
 #: (rule id, cluster, {file: [(old text, new text)]})
 FIELD_DEFECTS = [
     ("replicas-not-told", "crm-pgsql-replication", {"crm.txt": [NO_LIMIT, ("rep_mode=sync", "rep_mode=none§")]}),
-    ("heartbeat-wrong-bmc", "hb-nfs-dopd", {"*/ha.cf": [("right 10.14.9.12", "right 10.14.9.1X§"), (
-        "left 10.14.9.11", "left 10.14.9.12§"), ("1X", "11")]}),
+    (
+        "heartbeat-wrong-bmc",
+        "hb-nfs-dopd",
+        {"*/ha.cf": [("right 10.14.9.12", "right 10.14.9.1X§"), ("left 10.14.9.11", "left 10.14.9.12§"), ("1X", "11")]},
+    ),
     ("heartbeat-wrong-bmc", "hb-directors", {"*/ha.cf": [("dir1 10.70.9.1", "dir1 10.70.9.2§")]}),
-    ("fences-another", "hb-crm-old-cib", {"cib.xml": [('"10.5.9.1"', '"10.5.9.X"§'), ('"10.5.9.2"', '"10.5.9.1"§'), (
-        "9.X", "9.2")]}),
-    ("cman-services", "cman-nfs", {NAS: [('"10.90.9.1"', '"10.90.9.X"§'), ('"10.90.9.2"', '"10.90.9.1"§'), (
-        "9.X", "9.2")]}),
-    ("cman-services", "cman-nfs", {NAS: [('name="nas-a-drac" delay="10"/>', 'name="nas-X-drac" delay="10"/>§'), (
-        'device name="nas-b-drac"/>', 'device name="nas-a-drac"/>§'), ("-X-", "-b-")]}),
+    (
+        "fences-another",
+        "hb-crm-old-cib",
+        {"cib.xml": [('"10.5.9.1"', '"10.5.9.X"§'), ('"10.5.9.2"', '"10.5.9.1"§'), ("9.X", "9.2")]},
+    ),
+    (
+        "cman-services",
+        "cman-nfs",
+        {NAS: [('"10.90.9.1"', '"10.90.9.X"§'), ('"10.90.9.2"', '"10.90.9.1"§'), ("9.X", "9.2")]},
+    ),
+    (
+        "cman-services",
+        "cman-nfs",
+        {
+            NAS: [
+                ('name="nas-a-drac" delay="10"/>', 'name="nas-X-drac" delay="10"/>§'),
+                ('device name="nas-b-drac"/>', 'device name="nas-a-drac"/>§'),
+                ("-X-", "-b-"),
+            ]
+        },
+    ),
     ("cman-services", "cman-nfs", {NAS: [(' delay="10"', ""), ('"nas-b-drac"/>', '"nas-b-drac" delay="10"/>§')]}),
-    ("two-masters", "ka-three-vmac", {"gw3/*": [("100\n    advert_int 0.5\n    virtual_ipaddress {\n        203",
-                                                 "120§\n    advert_int 0.5\n    virtual_ipaddress {\n        203")]}),
+    (
+        "two-masters",
+        "ka-three-vmac",
+        {
+            "gw3/*": [
+                (
+                    "100\n    advert_int 0.5\n    virtual_ipaddress {\n        203",
+                    "120§\n    advert_int 0.5\n    virtual_ipaddress {\n        203",
+                )
+            ]
+        },
+    ),
     ("directors-differ", "ka-three-vmac", {"gw3/*": [("vrrp_version 3", "vrrp_version 2§")]}),
     ("weight-cannot-matter", "ka-three-vmac", {LB: [("weight -70", "weight -25§")]}),
     ("directors-differ", "ka-firewalls", {"keepalived.conf": [("@fw-south 192.0.2.2\n", "@fw-south 192.0.2.3§\n")]}),
-    ("sync-group-alone", "ka-firewalls", {"keepalived.conf": [("    group {\n        OUTSIDE\n        INSIDE",
-                                                               "    group {§\n        OUTSIDE")]}),
-    ("condition-unknown", "ka-firewalls", {"keepalived.conf": [("@fw-south priority 90\n    advert_int 1\n    virtual",
-        "@fw-suoth priority 90§\n    advert_int 1\n    virtual")]}),
+    (
+        "sync-group-alone",
+        "ka-firewalls",
+        {"keepalived.conf": [("    group {\n        OUTSIDE\n        INSIDE", "    group {§\n        OUTSIDE")]},
+    ),
+    (
+        "condition-unknown",
+        "ka-firewalls",
+        {
+            "keepalived.conf": [
+                (
+                    "@fw-south priority 90\n    advert_int 1\n    virtual",
+                    "@fw-suoth priority 90§\n    advert_int 1\n    virtual",
+                )
+            ]
+        },
+    ),
     ("check-pings-itself", "ka-firewalls", {"conf.d/scripts.conf": [("192.0.2.6", "192.0.2.1§")]}),
     ("check-pings-itself", "ka-firewalls", {"conf.d/scripts.conf": [("192.0.2.6", "192.0.2.2§")]}),
     ("check-of-no-daemon", "ka-nginx-unicast", {LB: [("process nginx\n", "process ngnix§\n")]}),
@@ -41,21 +82,40 @@ FIELD_DEFECTS = [
     ("pool-never-up", "ka-sorry-server", {LB: [("quorum 2\n", "quorum 40§\n")]}),
     ("pool-never-up", "ka-sorry-server", {LB: [("2.30 443", "2.21 443§")]}),
     ("server-left-out", "ka-sorry-server", {LB: [("22 443 {\n        weight 10", "22 443 {\n        weight 0§")]}),
-    ("checked-elsewhere", "ka-sorry-server", {LB: [("23 443 {\n        weight 10\n        SSL_GET {",
-        "23 443 {\n        weight 10\n        SSL_GET {\n            connect_port 8443§")]}),
+    (
+        "checked-elsewhere",
+        "ka-sorry-server",
+        {
+            LB: [
+                (
+                    "23 443 {\n        weight 10\n        SSL_GET {",
+                    "23 443 {\n        weight 10\n        SSL_GET {\n            connect_port 8443§",
+                )
+            ]
+        },
+    ),
     ("virtual-servers-differ", "ka-sorry-server", {"dir-b/*": [("2.30 443", "2.31 443§")]}),
     ("real-server-answers-arp", "ka-sorry-server", {"60*": [("arp_ignore = 1", "arp_ignore = 0§")]}),
     ("sync-daemon-unknown", "ka-sorry-server", {LB: [("VI_SHOP id 33", "VI_WEB id 33§")]}),
-    ("proxy-not-ready", "ka-proxies-with-peers", {HA: [(" transparent", "")], "99-lb.conf": [
-        ("", "# /etc/sysctl.d/99-lb.conf\nnet.ipv4.ip_nonlocal_bind = 0§\n")]}),
+    (
+        "proxy-not-ready",
+        "ka-proxies-with-peers",
+        {
+            HA: [(" transparent", "")],
+            "99-lb.conf": [("", "# /etc/sysctl.d/99-lb.conf\nnet.ipv4.ip_nonlocal_bind = 0§\n")],
+        },
+    ),
     ("proxy-server-twice", "ka-proxies-with-peers", {HA: [("cookie web3", "cookie web2§")]}),
     ("proxy-refuses", "ka-proxies-with-peers", {HA: [("default_backend web", "default_backend wbe§")]}),
     ("proxy-refuses", "ka-proxies-with-peers", {HA: [("30m peers lbs", "30m peers lb§")]}),
     ("proxy-refuses", "ka-proxies-with-peers", {HA: [("server web3", "server web2§")]}),
     ("proxy-peer-unknown", "ka-proxies-with-peers", {HA: [("peer px2", "peer px3§")]}),
     ("proxy-refuses", "ka-proxies-with-peers", {HA: [("5.32:9000 check", "5.32:9000 check resolvers dns§")]}),
-    ("proxy-refuses", "ka-proxies-with-peers", {HA: [("102:443 transparent ssl crt /etc/haproxy/certs/",
-                                                        "102:443 transparent§ ssl")]}),
+    (
+        "proxy-refuses",
+        "ka-proxies-with-peers",
+        {HA: [("102:443 transparent ssl crt /etc/haproxy/certs/", "102:443 transparent§ ssl")]},
+    ),
     ("proxy-left-disabled", "ka-proxies-with-peers", {HA: [("9000 check\n", "9000 check weight 0§\n")]}),
     ("proxy-left-disabled", "ka-proxies-with-peers", {HA: [("9000 check\n", "9000 check disabled§\n")]}),
     ("proxy-slow-check", "ka-proxies-with-peers", {HA: [("inter 3s", "inter 3m§")]}),
@@ -81,8 +141,11 @@ FIELD_DEFECTS = [
     ("ldirectord-servers", "hb-directors", {LD: [("=connect", "=off§")]}),
     ("ldirectord-servers", "hb-directors", {LD: [("quiescent=no", "quiescent=yes§")]}),
     ("cman-services", "cman-nfs", {NAS: [('vg_name="vg_nas"', 'vg_name="vg_nass"§')]}),
-    ("cman-other-disk", "cman-nfs", {NAS: [('      <lvm ref="halvm">\n', ""), ("      </lvm>\n", ""), (
-        '<fs ref="export">', '<fs ref="export">§')]}),
+    (
+        "cman-other-disk",
+        "cman-nfs",
+        {NAS: [('      <lvm ref="halvm">\n', ""), ("      </lvm>\n", ""), ('<fs ref="export">', '<fs ref="export">§')]},
+    ),
     ("cman-wrong-bmc", "cman-nfs", {NAS: [('pdu2" port="6" action="off"', 'pdu2" port="5" action="off"§')]}),
     ("cman-service-words", "cman-nfs", {NAS: [('recovery="relocate"', 'recovery="restrat"§')]}),
     ("exports-lose-writes", "cman-nfs", {NAS: [("rw,sync", "rw,async§")]}),
@@ -90,12 +153,15 @@ FIELD_DEFECTS = [
     ("cman-fencing-late", "cman-nfs", {NAS: [('drac5" ipaddr="10.90.9.1"', 'manual" ipaddr="10.90.9.1"§')]}),
     ("copies-differ", "cman-nfs", {"b/cluster.conf": [("", '<cluster name="nascl" config_version="36"/>§')]}),
     ("cman-services", "cman-four-with-disk", {NAS: [("mpath-crm", "§mpath-billing")]}),
-    ("quorum-disk-asks-itself", "cman-four-with-disk", {NAS: [("10.33.0.1\" score", "10.33.0.101\" §score")]}),
+    ("quorum-disk-asks-itself", "cman-four-with-disk", {NAS: [('10.33.0.1" score', '10.33.0.101" §score')]}),
     ("quorum-disk-asks-itself", "cman-four-with-disk", {NAS: [('tko="4"', 'tko="40"§')]}),
     ("quorum-disk-asks-itself", "cman-four-with-disk", {NAS: [('poll="50000"', 'poll="5000"§')]}),
     ("cman-service-words", "cman-four-with-disk", {NAS: [("service:billing", "service:biling§")]}),
-    ("cman-guest-of-another", "cman-four-with-disk", {NAS: [("4211aa30-1f2e-7c1b-aa10-000000000003",
-                                                            "4211aa20-1f2e-7c1b-aa10-000000000002§")]}),
+    (
+        "cman-guest-of-another",
+        "cman-four-with-disk",
+        {NAS: [("4211aa30-1f2e-7c1b-aa10-000000000003", "4211aa20-1f2e-7c1b-aa10-000000000002§")]},
+    ),
     ("cman-other-disk", "cman-four-with-disk", {NAS: [('"/data/billing/pg', '§"/data/crm/pg')]}),
     ("guest-of-one-node", "cman-vms", {NAS: [("/srv/vm/conf/wiki.xml", "/etc/libvirt/qemu/wiki.xml§")]}),
     ("guest-twice", "cman-vms", {NAS: [("conf/wiki.xml", "conf/mail.xml§")]}),
@@ -121,14 +187,27 @@ FIELD_DEFECTS = [
     ("proxy-modes", "ka-proxies-with-peers", {HA: [("bind 127.0.0.1:8404", "bind 172.30.4.101:80 transparent§")]}),
     ("proxy-modes", "ka-proxies-with-peers", {HA: [("server  50s", "server  50§")]}),
     ("proxy-refuses", "ka-proxies-with-peers", {HA: [("if is_api", "if is_ap§")]}),
-    ("cman-not-unfenced", "cman-scsi", {NAS: [('nodeid', '§nodeid'), ("<unfence>", "<!--"), ("</unfence>", "-->")]}),
+    ("cman-not-unfenced", "cman-scsi", {NAS: [("nodeid", "§nodeid"), ("<unfence>", "<!--"), ("</unfence>", "-->")]}),
     ("cman-domain-without-order", "cman-scsi", {NAS: [('ordered="1"', 'ordered="0"§')]}),
     ("votes-of-one", "cman-scsi", {NAS: [('nodeid="1"', 'nodeid="1" votes="3"§'), ('votes="3"/>', 'votes="5"/>')]}),
     ("drbd-hosts", "hb-nfs-dopd", {"*/drbd.conf": [("on nfs-right", "§on nfs-right.example.org")]}),
-    ("corosync-refuses", "crm-guests", {"corosync.conf": [("node {\n        name: kvm-c\n        nodeid: 3",
-                                                           "node {§\n        name: kvm-c")]}),
-    ("corosync-refuses", "crm-guests", {"corosync.conf": [("votequorum\n", (
-        "votequorum\n    auto_tie_breaker: 1\n    wait_for_all: 1\n    auto_tie_breaker_node: 5§\n"))]}),
+    (
+        "corosync-refuses",
+        "crm-guests",
+        {"corosync.conf": [("node {\n        name: kvm-c\n        nodeid: 3", "node {§\n        name: kvm-c")]},
+    ),
+    (
+        "corosync-refuses",
+        "crm-guests",
+        {
+            "corosync.conf": [
+                (
+                    "votequorum\n",
+                    ("votequorum\n    auto_tie_breaker: 1\n    wait_for_all: 1\n    auto_tie_breaker_node: 5§\n"),
+                )
+            ]
+        },
+    ),
     ("sbd-settings", "sbd-copies", {"crm.txt": [("params pcmk", "params sbd_device=/dev/disk/by-id/x§ pcmk")]}),
     ("not-on-its-disk", "drbd-copies", {"crm.txt": [("directory=/var/lib/mysql", "§directory=/var/lib/mysq")]}),
     ("replicas-alike", "ka-mysql", {"db2/my.cnf": [("server_id = 2", "server_id = 1§")]}),
@@ -141,8 +220,11 @@ FIELD_DEFECTS = [
     ("check-on-some-only", "ka-web-three", {"web2/*": [("track_script {\n        nginx_alive", "track_script {§")]}),
     ("haresources-differ", "hb-own-lines", {"gw1/ha.cf": [("node gw2", "node gw3§")]}),
     ("initdead", "hb-own-lines", {"gw1/ha.cf": [("deadtime 15", "deadtime 45§")]}),
-    ("heartbeat-wrong-bmc", "hb-own-lines", {"gw1/ha.cf": [("172.20.9.2", "172.20.9.1§")],
-                                             "gw2/ha.cf": [("172.20.9.1", "172.20.9.2§")]}),
+    (
+        "heartbeat-wrong-bmc",
+        "hb-own-lines",
+        {"gw1/ha.cf": [("172.20.9.2", "172.20.9.1§")], "gw2/ha.cf": [("172.20.9.1", "172.20.9.2§")]},
+    ),
     ("quorum-disk-asks-itself", "cman-oracle", {NAS: [("/dev/mapper/qd", "§/dev/vgora/u02")]}),
     ("cman-one-node", "cman-oracle", {NAS: [('<failoverdomainnode name="ora-b" priority="2"/>', "§")]}),
     ("drbd-hosts", "hb-nfs-dopd", {"*/drbd.conf": [("on nfs-right", "§on nfs-left")]}),
@@ -150,10 +232,16 @@ FIELD_DEFECTS = [
     ("galera-starts-alone", "ka-galera", {"60*": [("72,10.61.0.73", "72,10.61.0.37§")]}),
     ("samba-not-clustered", "pcs-ctdb-samba", {"smb.conf": [("clustering = yes", "clustering = no§")]}),
     ("samba-not-clustered", "crm-ctdb", {"smb.conf": [("", "# /etc/samba/smb.conf\n[global]§\n")]}),
-    ("samba-started-twice", "crm-ctdb", {"crm.txt": [("manages_samba=false", "manages_samba=true§"), (
-        "smb systemd", "smb §systemd")]}),
-    ("ctdb-lock-missing", "pcs-ctdb-samba", {"ctdb.conf": [("recovery lock", "recovry lock"), ("[cluster]", "[cluster]§"
-                                                                                                )]}),
+    (
+        "samba-started-twice",
+        "crm-ctdb",
+        {"crm.txt": [("manages_samba=false", "manages_samba=true§"), ("smb systemd", "smb §systemd")]},
+    ),
+    (
+        "ctdb-lock-missing",
+        "pcs-ctdb-samba",
+        {"ctdb.conf": [("recovery lock", "recovry lock"), ("[cluster]", "[cluster]§")]},
+    ),
     ("ctdb-lock-missing", "pcs-ctdb-samba", {"ctdb.conf": [("/srv/share/.ctdb", "§/var/lib/ctdb")]}),
     ("ctdb-nodes", "pcs-ctdb-samba", {"nodes": [("2.13", "2.31§")]}),
     ("ctdb-nodes", "pcs-ctdb-samba", {"nodes": [("10.12.2.13\n", ""), ("2.12", "2.12§")]}),
@@ -164,8 +252,11 @@ FIELD_DEFECTS = [
     ("alias-unknown", "crm-mysql-multipath", {"crm.txt": [("mapper/mysqldata", "mapper/mpathb§")]}),
     ("disk-left-out", "crm-mysql-multipath", {"multipath.conf": [("^sda$", "^sd[a-z]§")]}),
     ("disk-left-out", "crm-mysql-multipath", {"multipath.conf": [('devnode "^sda$"', 'wwid "36005.*"§')]}),
-    ("agent-and-file-differ", "crm-mysql-multipath", {"my.cnf": [("pid-file = /run/mysqld/mysqld.pid",
-                                                                 "pid-file = /run/mysqld/mysql.pid§")]}),
+    (
+        "agent-and-file-differ",
+        "crm-mysql-multipath",
+        {"my.cnf": [("pid-file = /run/mysqld/mysqld.pid", "pid-file = /run/mysqld/mysql.pid§")]},
+    ),
     ("not-on-its-disk", "crm-mysql-multipath", {"my.cnf": [("/data/mysql/binlog", "§/var/log/mysql")]}),
     ("database-not-durable", "crm-mysql-multipath", {"my.cnf": [("sync_binlog = 1", "sync-binlog = 0§")]}),
     ("listens-for-itself", "crm-mysql-multipath", {"my.cnf": [("bind-address = 0.0.0.0", "skip-networking§")]}),
@@ -178,9 +269,21 @@ FIELD_DEFECTS = [
     ("page-not-there", "crm-nginx-status", {"nginx.conf": [("listen 8080", "listen 80§")]}),
     ("host-without-port", "crm-apache-status", {"shop.conf": [("*:8080>", "*:8088>§")]}),
     ("pages-elsewhere", "crm-nginx-status", {"nginx.conf": [("root /srv/www", "root /var/www§")]}),
-    ("quorum-device-uneven", "crm-guests", {"corosync.conf": [("votequorum\n", (
-        "votequorum\n    device {\n        model: net\n        votes: 1\n        net {\n            host: 10.9.9.9\n"
-        "            algorithm: ffsplit§\n        }\n    }\n"))]}),
+    (
+        "quorum-device-uneven",
+        "crm-guests",
+        {
+            "corosync.conf": [
+                (
+                    "votequorum\n",
+                    (
+                        "votequorum\n    device {\n        model: net\n        votes: 1\n        net {\n            host: 10.9.9.9\n"
+                        "            algorithm: ffsplit§\n        }\n    }\n"
+                    ),
+                )
+            ]
+        },
+    ),
     ("keepalived-refuses", "ka-web-three", {"web1/*": [("priority 130", "priority 300§")]}),
     ("keepalived-refuses", "ka-galera", {LB: [("auth_type PASS", "auth_type PSS§")]}),
     ("agent-refuses", "crm-pgsql-replication", {"crm.txt": [("rep_mode=sync", "rep_mode=snyc§"), NO_LIMIT]}),
@@ -191,63 +294,131 @@ FIELD_DEFECTS = [
     ("exported-to-nobody", "cman-nfs", {NAS: [("10.90.0.0/24", "10.9.0.0/24§")]}),
     ("galera-refuses", "ka-galera", {"60*": [("= row", "= STATEMENT§")]}),
     ("galera-for-itself", "ka-galera", {"60*": [("0.0.0.0", "127.0.0.1§")]}),
-    *(("replica-not-let-in", "crm-pgsql-replication", {"crm.txt": [NO_LIMIT], file: [
-        ("", f"# /etc/postgresql/15/main/{file}\n{text}§\n")]})
-      for file, text in (("postgresql.conf", "max_wal_senders = 1"),
-                         ("postgresql.conf", "synchronous_standby_names = 'pg9'"),
-                         ("pg_hba.conf", "local all all peer\nhost all all 10.61.3.0/24 md5"),
-                         ("pg_hba.conf", "local all all peer\nhost replication replica 10.16.4.0/24 md5"))),
+    *(
+        (
+            "replica-not-let-in",
+            "crm-pgsql-replication",
+            {"crm.txt": [NO_LIMIT], file: [("", f"# /etc/postgresql/15/main/{file}\n{text}§\n")]},
+        )
+        for file, text in (
+            ("postgresql.conf", "max_wal_senders = 1"),
+            ("postgresql.conf", "synchronous_standby_names = 'pg9'"),
+            ("pg_hba.conf", "local all all peer\nhost all all 10.61.3.0/24 md5"),
+            ("pg_hba.conf", "local all all peer\nhost replication replica 10.16.4.0/24 md5"),
+        )
+    ),
     ("redis-for-itself", "crm-redis", {"redis.conf": [("", "# /etc/redis/redis.conf\nbind 127.0.0.1§\n")]}),
     ("redis-for-itself", "crm-redis", {"redis.conf": [("", "# /etc/redis/redis.conf\nport 6380§\n")]}),
-    ("address-beside-nothing", "crm-redis", {"crm.txt": [("colocation vip-with-redis inf: vip redis-clone:Promoted\n",
-                                                          ""), ("order redis", "§order redis")]}),
+    (
+        "address-beside-nothing",
+        "crm-redis",
+        {
+            "crm.txt": [
+                ("colocation vip-with-redis inf: vip redis-clone:Promoted\n", ""),
+                ("order redis", "§order redis"),
+            ]
+        },
+    ),
     ("drbd-clone", "crm-nfs-drbd", {"crm.txt": [("clone-node-max=1", "clone-node-max=2§")]}),
     ("partners-differ", "crm-sap-ensa2", {"crm.txt": [("/usr/sap/HA1/ERS10", "§/usr/sap/HA1/ERS11")]}),
     ("nopreempt-of-the-lower", "ka-galera", {"lb1/*": [("    nopreempt\n", ""), ("state BACKUP", "state BACKUP§")]}),
     ("replicas-alike", "ka-mysql", {"db2/my.cnf": [("log_bin = mysql-bin\n", ""), ("server_id", "§server_id")]}),
-    ("locks-missing", "pcs-ctdb-samba", {"filer.sh": [(
-        "pcs resource create dlm ocf:pacemaker:controld op monitor interval=30s on-fail=fence --group locking\n", ""), (
-            "pcs resource create lvmlockd", "§pcs resource create lvmlockd")]}),
-    *(("redis-for-itself", "crm-redis", {"redis.conf": [("", f"# /etc/redis/redis.conf\n{line}§\n")]})
-      for line in ("requirepass pea", "replicaof 10.8.8.1 6379", "min-replicas-to-write 2", 'save ""')),
+    (
+        "locks-missing",
+        "pcs-ctdb-samba",
+        {
+            "filer.sh": [
+                (
+                    "pcs resource create dlm ocf:pacemaker:controld op monitor interval=30s on-fail=fence --group locking\n",
+                    "",
+                ),
+                ("pcs resource create lvmlockd", "§pcs resource create lvmlockd"),
+            ]
+        },
+    ),
+    *(
+        ("redis-for-itself", "crm-redis", {"redis.conf": [("", f"# /etc/redis/redis.conf\n{line}§\n")]})
+        for line in ("requirepass pea", "replicaof 10.8.8.1 6379", "min-replicas-to-write 2", 'save ""')
+    ),
     ("galera-not-one", "ka-galera", {"61.cnf": [("", "wsrep_cluster_name = other§\n")]}),
     ("proxy-speaks-otherwise", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.5.31:443§")]}),
     ("proxy-speaks-otherwise", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.5.31:5432§")]}),
-    *(("name-of-another-address", "corosync-hostnames", {"hosts": [("", f"10.90.10.1 n1-hb1\n{line}§\n")]})
-      for line in ("127.0.1.1 n2 n2-hb1", "10.90.10.1 n2-hb1")),
+    *(
+        ("name-of-another-address", "corosync-hostnames", {"hosts": [("", f"10.90.10.1 n1-hb1\n{line}§\n")]})
+        for line in ("127.0.1.1 n2 n2-hb1", "10.90.10.1 n2-hb1")
+    ),
     ("proxy-asks-itself", "ka-proxies-with-peers", {HA: [("172.30.5.31:9000", "172.30.4.101:80§")]}),
     ("node-file-wrong", "ka-galera", {"60*": [("[galera]", '[galera]\nwsrep_provider_options="pc.ignore_sb=yes"§')]}),
     ("node-file-wrong", "crm-guests", {"libvirt-guests": [("", "ON_BOOT=start§\n")]}),
     ("guest-disk-of-one-node", "crm-guests", {"dns.xml": [("", "<domain>\n<source file='/dns.img'/>§\n</domain>")]}),
     ("filtered-out", "ka-mysql", {"rules.v4": [("", ":INPUT DROP [0:0]§\n-A INPUT -p tcp -j ACCEPT\n")]}),
-    *(("settings-differ", "ka-mysql", {"db2/my.cnf": [("server_id = 2", f"server_id = 2\n{line}§")]})
-      for line in ("lower_case_table_names = 1", "gtid-mode = ON", "replicate-do-db = shop")),
-    ("settings-differ", "ka-mysql", {"db1/smb.conf": [("", "# /etc/samba/smb.conf\n[global]\nnetbios name = a§\n")],
-                                     "db2/smb.conf": [("", "# /etc/samba/smb.conf\n[global]\nnetbios name = b§\n")]}),
+    *(
+        ("settings-differ", "ka-mysql", {"db2/my.cnf": [("server_id = 2", f"server_id = 2\n{line}§")]})
+        for line in ("lower_case_table_names = 1", "gtid-mode = ON", "replicate-do-db = shop")
+    ),
+    (
+        "settings-differ",
+        "ka-mysql",
+        {
+            "db1/smb.conf": [("", "# /etc/samba/smb.conf\n[global]\nnetbios name = a§\n")],
+            "db2/smb.conf": [("", "# /etc/samba/smb.conf\n[global]\nnetbios name = b§\n")],
+        },
+    ),
     ("mounted-read-only", "hb-mail-web", {"*/haresources": [("mail::ext3", "mail::ext3::ro§")]}),
     ("cman-no-delay", "cman-nfs", {NAS: [('"nas-b-drac"/>', '"nas-b-drac" delay="10"/>§')]}),
-    ("master-stops-service", "ka-nginx-unicast", {LB: [("notify_master \"/etc/keepalived/notify.sh master",
-                                                        "notify_master \"/bin/systemctl stop nginx§")]}),
+    (
+        "master-stops-service",
+        "ka-nginx-unicast",
+        {LB: [('notify_master "/etc/keepalived/notify.sh master', 'notify_master "/bin/systemctl stop nginx§')]},
+    ),
     ("asked-by-tcp", "ka-sorry-server", {LB: [("300\n    protocol TCP", "300\n    protocol UDP§")]}),
-    ("migration-void", "crm-guests", {"crm.txt": [
-        ("allow-migrate=true\norder o-dns", "allow-migrate=true§\nprimitive own Filesystem params device=/dev/sdq1 "
-         "directory=/srv/dns fstype=ext4 op start timeout=60s op stop timeout=60s op monitor interval=20s timeout=40s\n"
-         "group dns own vm-dns\norder o-dns")]}),
-    ("cman-value-voids", "cman-nfs", {NAS: [('<device name="nas-b-drac"/>',
-                                             '<device name="nas-b-drac" action="status"/>§')]}),
+    (
+        "migration-void",
+        "crm-guests",
+        {
+            "crm.txt": [
+                (
+                    "allow-migrate=true\norder o-dns",
+                    "allow-migrate=true§\nprimitive own Filesystem params device=/dev/sdq1 "
+                    "directory=/srv/dns fstype=ext4 op start timeout=60s op stop timeout=60s op monitor interval=20s timeout=40s\n"
+                    "group dns own vm-dns\norder o-dns",
+                )
+            ]
+        },
+    ),
+    (
+        "cman-value-voids",
+        "cman-nfs",
+        {NAS: [('<device name="nas-b-drac"/>', '<device name="nas-b-drac" action="status"/>§')]},
+    ),
     ("cman-value-voids", "cman-nfs", {NAS: [('token="21000"', 'token="210000"§')]}),
-    ("node-file-wrong", "ka-mysql", {"*/my.cnf": [("server_id", "read_only = 1§\nserver_id")], "master.sh": [
-        ("read_only=0", "wait_timeout=99")]}),
+    (
+        "node-file-wrong",
+        "ka-mysql",
+        {"*/my.cnf": [("server_id", "read_only = 1§\nserver_id")], "master.sh": [("read_only=0", "wait_timeout=99")]},
+    ),
     ("director-value-voids", "ka-sorry-server", {LB: [("    interface ", "    interface lo§ #")]}),
     ("director-value-voids", "ka-three", {LB: [('"/usr/bin/dig +short @127.0.0.1 health.local"', '"/tmp/dns.sh"§')]}),
     ("proxy-modes", "ka-proxies-with-peers", {HA: [("server  50s", "server  30ms§")]}),
-    ("proxy-modes", "ka-galera", {HA: [("3306\n    option httpchk\n", (
-        "3306\n    option httpchk\n    http-check expect status 500§\n"))]}),
+    (
+        "proxy-modes",
+        "ka-galera",
+        {HA: [("3306\n    option httpchk\n", ("3306\n    option httpchk\n    http-check expect status 500§\n"))]},
+    ),
     ("director-value-voids", "ka-mysql", {LB: [("    interface ", "    interface lo§ #")]}),
     ("address-wrong", "ka-mysql", {LB: [("10.88.0.100/24", "10.88.0.255§")]}),
     ("address-wrong", "hb-nfs-dopd", {"*/haresources": [("10.14.0.50/24/eth0", "10.14.0.255§")]}),
-    ("replicas-number-alike", "ka-mysql", {"*/my.cnf": [("auto_increment_increment = 2\n", ""), (
-        "auto_increment_offset", "# auto_increment_offset"), ("server_id", "§server_id")]}),
+    (
+        "replicas-number-alike",
+        "ka-mysql",
+        {
+            "*/my.cnf": [
+                ("auto_increment_increment = 2\n", ""),
+                ("auto_increment_offset", "# auto_increment_offset"),
+                ("server_id", "§server_id"),
+            ]
+        },
+    ),
     ("replicas-number-alike", "ka-mysql", {"*/my.cnf": [("increment = 2\n", "increment = 1§\n")]}),
     ("value-voids", "crm-guests", {"crm.txt": [('dns.xml" hypervisor', 'dns.xml" force_stop=yes§ hypervisor')]}),
     ("value-voids", "crm-booth", {"crm.txt": [("=10min", "=10min multiple-active=block§")]}),
@@ -256,76 +427,239 @@ FIELD_DEFECTS = [
     ("promoted-twice", "crm-redis", {"crm.txt": [("notify=true", "notify=true promoted-max=2§")]}),
     ("no-other-node", "crm-guests", {"crm.txt": [("interleave=true", "interleave=true clone-max=2§")]}),
     ("device-may-not", "crm-booth", {"crm.txt": [("base=5s", "base=5s pcmk_delay_max=2s§")]}),
-    ("group-out-of-order", "crm-booth", {"crm.txt": [("group g-ledger db-fs db-ip", (
-        "primitive src IPsrcaddr params ipaddress=10.71.4.31 op start timeout=20s interval=0 op stop timeout=20s "
-        "interval=0 op monitor interval=10s timeout=20s§\ngroup g-ledger db-fs src db-ip"))]}),
-    ("listens-too-early", "crm-booth", {"kamailio.cfg": [("", "listen=udp:10.71.4.31:5060\n")], "crm.txt": [
-        ("primitive db ", "primitive kam systemd:kamailio op start timeout=100s interval=0 op stop timeout=100s "
-         "interval=0 op monitor interval=10s timeout=100s§\nprimitive db "), ("db-fs db-ip", "db-fs kam db-ip")]}),
-    ("order-without-colocation", "crm-booth", {"crm.txt": [("group g-ledger", (
-        "primitive web systemd:nginx op start timeout=100s interval=0 op stop timeout=100s interval=0 op monitor "
-        "interval=10s timeout=100s\norder web-last Mandatory: g-ledger web§\ngroup g-ledger"))]}),
-    ("last-man-standing", "crm-haproxy-everywhere", {"corosync.conf": [
-        ("quorum\n", "quorum\n    last_man_standing: 1§\n")]}),
+    (
+        "group-out-of-order",
+        "crm-booth",
+        {
+            "crm.txt": [
+                (
+                    "group g-ledger db-fs db-ip",
+                    (
+                        "primitive src IPsrcaddr params ipaddress=10.71.4.31 op start timeout=20s interval=0 op stop timeout=20s "
+                        "interval=0 op monitor interval=10s timeout=20s§\ngroup g-ledger db-fs src db-ip"
+                    ),
+                )
+            ]
+        },
+    ),
+    (
+        "listens-too-early",
+        "crm-booth",
+        {
+            "kamailio.cfg": [("", "listen=udp:10.71.4.31:5060\n")],
+            "crm.txt": [
+                (
+                    "primitive db ",
+                    "primitive kam systemd:kamailio op start timeout=100s interval=0 op stop timeout=100s "
+                    "interval=0 op monitor interval=10s timeout=100s§\nprimitive db ",
+                ),
+                ("db-fs db-ip", "db-fs kam db-ip"),
+            ],
+        },
+    ),
+    (
+        "order-without-colocation",
+        "crm-booth",
+        {
+            "crm.txt": [
+                (
+                    "group g-ledger",
+                    (
+                        "primitive web systemd:nginx op start timeout=100s interval=0 op stop timeout=100s interval=0 op monitor "
+                        "interval=10s timeout=100s\norder web-last Mandatory: g-ledger web§\ngroup g-ledger"
+                    ),
+                )
+            ]
+        },
+    ),
+    (
+        "last-man-standing",
+        "crm-haproxy-everywhere",
+        {"corosync.conf": [("quorum\n", "quorum\n    last_man_standing: 1§\n")]},
+    ),
     ("ticket-of-a-part", "crm-booth", {"crm.txt": [("g-ledger loss-policy=fence", "db-ip loss-policy=stop§")]}),
-    ("attribute-nowhere", "crm-booth", {"crm.txt": [("property", (
-        "primitive net ethmonitor params interface=bond1 op start timeout=60 op stop timeout=20 op monitor interval=10 "
-        "timeout=60\nclone cl-net net\nlocation wired g-ledger rule -inf: ethmonitor-bond0 eq 0§\nproperty"))]}),
-    ("serves-its-own-node", "ka-three", {"site.conf": [(
-        "", "server:\n    interface: 127.0.0.1§\n    interface: ::1\n")]}),
+    (
+        "attribute-nowhere",
+        "crm-booth",
+        {
+            "crm.txt": [
+                (
+                    "property",
+                    (
+                        "primitive net ethmonitor params interface=bond1 op start timeout=60 op stop timeout=20 op monitor interval=10 "
+                        "timeout=60\nclone cl-net net\nlocation wired g-ledger rule -inf: ethmonitor-bond0 eq 0§\nproperty"
+                    ),
+                )
+            ]
+        },
+    ),
+    (
+        "serves-its-own-node",
+        "ka-three",
+        {"site.conf": [("", "server:\n    interface: 127.0.0.1§\n    interface: ::1\n")]},
+    ),
     ("address-of-other-family", "ka-mysql", {LB: [("label bond0:1", "label bond0:1\n        2001:db8::5/64§")]}),
-    ("listens-by-ipv4-only", "ka-nginx-unicast", {LB: [("    virtual_ipaddress {", (
-        "    virtual_ipaddress_excluded {\n        2001:db8::5/64\n    }\n    virtual_ipaddress {"))], "site.conf": [
-            ("", "# /etc/nginx/conf.d/site.conf\nserver {\n    listen 443 ssl;§\n}\n")]}),
+    (
+        "listens-by-ipv4-only",
+        "ka-nginx-unicast",
+        {
+            LB: [
+                (
+                    "    virtual_ipaddress {",
+                    ("    virtual_ipaddress_excluded {\n        2001:db8::5/64\n    }\n    virtual_ipaddress {"),
+                )
+            ],
+            "site.conf": [("", "# /etc/nginx/conf.d/site.conf\nserver {\n    listen 443 ssl;§\n}\n")],
+        },
+    ),
     ("group-of-servers-unknown", "ka-nat", {LB: [("virtual_server group WEB", "§virtual_server group WBE")]}),
     ("answers-go-past", "ka-nat", {"ifcfg-eth0": [("", "IPADDR=192.168.50.11\nGATEWAY=192.168.50.2§\n")]}),
-    ("checks-another", "ka-nat", {LB: [("weight 1\n        TCP_CHECK {", (
-        "weight 1\n        TCP_CHECK {\n            connect_ip 192.168.50.11§"))]}),
-    ("roles-exchanged", "ka-mysql", {LB: [(
-        'notify_master "/etc/keepalived/master.sh"', "notify_master /etc/role backup§")]}),
-    ("check-never-ends", "ka-three", {LB: [
-        ("/usr/bin/dig +short @127.0.0.1 health.local", "/bin/ping -c 3 10.63.1.254"), ("timeout 1", "timeout 1§")]}),
-    ("nothing-tracked", "ka-mysql", {LB: [("    track_script {\n        chk_mysql\n    }\n", ""), (
-        "vrrp_script chk", "§vrrp_script chk")]}),
-    ("router-forwards-nothing", "ka-mysql", {"nat.conf": [("", "table ip nat {\n  oif eth0 masquerade\n}\n")],
-                                             "sysctl.conf": [("", "net.ipv4.ip_forward = 0§\n")]}),
-    ("connections-not-copied", "ka-mysql", {
-        "db1/conntrackd.conf": [("", "IPv4_address 10.1.1.1\nIPv4_Destination_Address 10.1.1.2\n")],
-        "db2/conntrackd.conf": [("", "IPv4_address 10.1.1.2\nIPv4_Destination_Address 10.1.1.2§\n")]}),
-    ("route-leads-nowhere", "ka-mysql", {LB: [("    track_script", (
-        "    virtual_routes {\n        default via 10.88.0.100§\n    }\n    track_script"))]}),
-    ("replica-follows-itself", "ka-mysql", {f"db{number}/follow.sql": [
-        ("", "CHANGE MASTER TO MASTER_HOST='10.88.0.1';§\n")] for number in (1, 2)}),
+    (
+        "checks-another",
+        "ka-nat",
+        {
+            LB: [
+                (
+                    "weight 1\n        TCP_CHECK {",
+                    ("weight 1\n        TCP_CHECK {\n            connect_ip 192.168.50.11§"),
+                )
+            ]
+        },
+    ),
+    (
+        "roles-exchanged",
+        "ka-mysql",
+        {LB: [('notify_master "/etc/keepalived/master.sh"', "notify_master /etc/role backup§")]},
+    ),
+    (
+        "check-never-ends",
+        "ka-three",
+        {
+            LB: [
+                ("/usr/bin/dig +short @127.0.0.1 health.local", "/bin/ping -c 3 10.63.1.254"),
+                ("timeout 1", "timeout 1§"),
+            ]
+        },
+    ),
+    (
+        "nothing-tracked",
+        "ka-mysql",
+        {LB: [("    track_script {\n        chk_mysql\n    }\n", ""), ("vrrp_script chk", "§vrrp_script chk")]},
+    ),
+    (
+        "router-forwards-nothing",
+        "ka-mysql",
+        {
+            "nat.conf": [("", "table ip nat {\n  oif eth0 masquerade\n}\n")],
+            "sysctl.conf": [("", "net.ipv4.ip_forward = 0§\n")],
+        },
+    ),
+    (
+        "connections-not-copied",
+        "ka-mysql",
+        {
+            "db1/conntrackd.conf": [("", "IPv4_address 10.1.1.1\nIPv4_Destination_Address 10.1.1.2\n")],
+            "db2/conntrackd.conf": [("", "IPv4_address 10.1.1.2\nIPv4_Destination_Address 10.1.1.2§\n")],
+        },
+    ),
+    (
+        "route-leads-nowhere",
+        "ka-mysql",
+        {
+            LB: [
+                (
+                    "    track_script",
+                    ("    virtual_routes {\n        default via 10.88.0.100§\n    }\n    track_script"),
+                )
+            ]
+        },
+    ),
+    (
+        "replica-follows-itself",
+        "ka-mysql",
+        {f"db{number}/follow.sql": [("", "CHANGE MASTER TO MASTER_HOST='10.88.0.1';§\n")] for number in (1, 2)},
+    ),
     ("replica-without-password", "ka-mysql", {"redis.conf": [("", "requirepass pea§\nreplicaof 10.88.0.100 6379\n")]}),
     ("check-asks-other-port", "ka-mysql", {"chk_mysql.sh": [("--connect", "§--port=3307 --connect")]}),
-    ("proxied-to-unknown", "ka-nginx-unicast", {"site.conf": [
-        ("", "upstream shop_app {\n}\nserver {\n  location / { proxy_pass http://shop_ap; }§\n}\n")]}),
-    ("proxy-asks-itself", "ka-galera", {HA: [("*:3307", "*:3306§"), ("*:3306\n", "*:3308\n"), (
-        "db3 10.61.0.73:3306 check\n", "db3 10.61.0.73:3306 check\n    server lb1 10.61.0.70:3306 check\n")]}),
-    ("proxy-check-of-no-http", "ka-galera", {HA: [("port 9200 inter 2s fall 2 rise 3\n    server", (
-        "inter 2s fall 2 rise 3\n    §server"))]}),
-    ("proxy-writes-to-replicas", "ka-proxies-with-peers", {HA: [("listen stats", (
-        "listen pg\n    bind *:5000\n    mode tcp\n    option httpchk GET /health§\n"
-        "    server a 10.1.1.1:5432 check port 8008\n    server b 10.1.1.2:5432 check port 8008\n\nlisten stats"))]}),
+    (
+        "proxied-to-unknown",
+        "ka-nginx-unicast",
+        {"site.conf": [("", "upstream shop_app {\n}\nserver {\n  location / { proxy_pass http://shop_ap; }§\n}\n")]},
+    ),
+    (
+        "proxy-asks-itself",
+        "ka-galera",
+        {
+            HA: [
+                ("*:3307", "*:3306§"),
+                ("*:3306\n", "*:3308\n"),
+                ("db3 10.61.0.73:3306 check\n", "db3 10.61.0.73:3306 check\n    server lb1 10.61.0.70:3306 check\n"),
+            ]
+        },
+    ),
+    (
+        "proxy-check-of-no-http",
+        "ka-galera",
+        {HA: [("port 9200 inter 2s fall 2 rise 3\n    server", ("inter 2s fall 2 rise 3\n    §server"))]},
+    ),
+    (
+        "proxy-writes-to-replicas",
+        "ka-proxies-with-peers",
+        {
+            HA: [
+                (
+                    "listen stats",
+                    (
+                        "listen pg\n    bind *:5000\n    mode tcp\n    option httpchk GET /health§\n"
+                        "    server a 10.1.1.1:5432 check port 8008\n    server b 10.1.1.2:5432 check port 8008\n\nlisten stats"
+                    ),
+                )
+            ]
+        },
+    ),
     ("cman-no-multicast", "cman-gfs2", {NAS: [("239.1.2.3", "§192.168.2.3")]}),
     ("clvmd-locks-alone", "cman-gfs2", {"lvm.conf": [("", "# /etc/lvm/lvm.conf\nlocking_type = 1§\n")]}),
-    ("cman-services", "cman-nfs", {"lvm.conf": [
-        ("", '# /etc/lvm/lvm.conf\nvolume_list = [ "vg_root", "vg_nas", "@a" ]§\n')]}),
+    (
+        "cman-services",
+        "cman-nfs",
+        {"lvm.conf": [("", '# /etc/lvm/lvm.conf\nvolume_list = [ "vg_root", "vg_nas", "@a" ]§\n')]},
+    ),
     ("guest-called-otherwise", "cman-vms", {"mail.xml": [("", "<domain>\n<name>post</name>§\n</domain>\n")]}),
     ("ldirectord-servers", "hb-ldirectord", {"ldirectord.cf": [(":80", ":443"), ("service=http", "service=http§")]}),
-    ("alias-on-some-only", "hb-mail-web", {"*/haresources": [("LVM::vg_www Filesystem::/dev/vg_www/data", (
-        "Filesystem::/dev/mapper/www"))], **{f"{name}/multipath.conf": [
-            ("", f"multipaths {{\n  multipath {{\n    wwid 36\n    alias {alias}\n  }}\n}}\n")]
-            for name, alias in (("mail", "www"), ("web", "mpathb§"))}}),
+    (
+        "alias-on-some-only",
+        "hb-mail-web",
+        {
+            "*/haresources": [("LVM::vg_www Filesystem::/dev/vg_www/data", ("Filesystem::/dev/mapper/www"))],
+            **{
+                f"{name}/multipath.conf": [
+                    ("", f"multipaths {{\n  multipath {{\n    wwid 36\n    alias {alias}\n  }}\n}}\n")
+                ]
+                for name, alias in (("mail", "www"), ("web", "mpathb§"))
+            },
+        },
+    ),
     ("heartbeat-services", "hb-mail-web", {"dovecot.conf": [("", "mail_location = maildir:/srv/mail§\n")]}),
     ("heartbeat-services", "hb-mail-web", {"site.conf": [("", "Listen 192.168.3.51:80§\nDocumentRoot /srv/www\n")]}),
-    ("value-voids", "crm-guests", {"crm.txt": [('dns.xml" hypervisor="qemu:', 'dns.xml" §hypervisor="qemu+ssh://kvm-a')]}),
-    ("group-out-of-order", "crm-zfs-store", {"crm.txt": [("nas tank exp-vm exp-iso smb vip", (
-        "nas exp-vm exp-iso smb tank vip§"))]}),
-    *(("agents-folder-misspelt", "crm-zfs-store", {"crm.txt": [pair]})
-      for pair in (("pool=tank", "pool=tnak§"), ("directory=/tank/iso", "directory=/tnak/iso§"))),
-    ("agents-folder-misspelt", "crm-names-and-proxy", {"crm.txt": [(
-        "named_config=/srv/infra/", "named_config=/srv/infar/§")]}),
+    (
+        "value-voids",
+        "crm-guests",
+        {"crm.txt": [('dns.xml" hypervisor="qemu:', 'dns.xml" §hypervisor="qemu+ssh://kvm-a')]},
+    ),
+    (
+        "group-out-of-order",
+        "crm-zfs-store",
+        {"crm.txt": [("nas tank exp-vm exp-iso smb vip", ("nas exp-vm exp-iso smb tank vip§"))]},
+    ),
+    *(
+        ("agents-folder-misspelt", "crm-zfs-store", {"crm.txt": [pair]})
+        for pair in (("pool=tank", "pool=tnak§"), ("directory=/tank/iso", "directory=/tnak/iso§"))
+    ),
+    (
+        "agents-folder-misspelt",
+        "crm-names-and-proxy",
+        {"crm.txt": [("named_config=/srv/infra/", "named_config=/srv/infar/§")]},
+    ),
     ("group-out-of-order", "crm-firewalls", {"crm.txt": [("gw-out way-out", "way-out gw-out§")]}),
     ("group-out-of-order", "crm-names-and-proxy", {"crm.txt": [("fs0 ip0 dns", "fs0 dns ip0§")]}),
     ("address-of-another", "crm-firewalls", {"crm.txt": [("source=198.51.100.2", "source=198.51.100.3§")]}),
@@ -339,63 +673,144 @@ FIELD_DEFECTS = [
     ("word-unknown", "pcs-paf", {"pcs.txt": [("bindir=", "§bindri=")]}),
     ("address-of-a-replica", "crm-hana-azure", {"crm.txt": [("4000: g_ip", "-4000: g_ip§")]}),
     ("multicast-in-a-cloud", "crm-hana-azure", {"corosync.conf": [("transport:      udpu", "transport: udp§")]}),
-    ("multicast-in-a-cloud", "crm-hana-azure", {
-        "corosync.conf": [("transport:      udpu", "transport: udp§")],
-        "crm.txt": [("azure-lb port=62503", "awseip elastic_ip=1.2.3.4 allocation_id=e"), (
-            "fence_azure_arm", "fence_openstack"), ("azure-events op", "Dummy op")]}),
-    ("locks-missing", "cib-oracle-listener", {"cib.xml": [
-        ('id="ora_vg">', 'id="ora_vg">§'), ('value="system_id"', 'value="clvmd"'), (
-            'class="ocf" provider="heartbeat" type="LVM-activate"', '§class="ocf" provider="heartbeat" '
-            'type="LVM-activate"')]}),
-    *(("time-never", "cib-guests-by-rules", {"cib.xml": [pair]})
-      for pair in (('weekdays="7"', 'weekdays="0"§'), ('hours="2-4"', 'hours="24"§'))),
-    ("routes-differ", "ka-mail", {"mx12/*": [(
-        "    virtual_routes {\n        10.78.0.0/16 via 10.77.0.1 dev ens224\n    }\n", ""), (
-            "vrrp_instance MX_IN {", "vrrp_instance MX_IN {§")]}),
+    (
+        "multicast-in-a-cloud",
+        "crm-hana-azure",
+        {
+            "corosync.conf": [("transport:      udpu", "transport: udp§")],
+            "crm.txt": [
+                ("azure-lb port=62503", "awseip elastic_ip=1.2.3.4 allocation_id=e"),
+                ("fence_azure_arm", "fence_openstack"),
+                ("azure-events op", "Dummy op"),
+            ],
+        },
+    ),
+    (
+        "locks-missing",
+        "cib-oracle-listener",
+        {
+            "cib.xml": [
+                ('id="ora_vg">', 'id="ora_vg">§'),
+                ('value="system_id"', 'value="clvmd"'),
+                (
+                    'class="ocf" provider="heartbeat" type="LVM-activate"',
+                    '§class="ocf" provider="heartbeat" type="LVM-activate"',
+                ),
+            ]
+        },
+    ),
+    *(
+        ("time-never", "cib-guests-by-rules", {"cib.xml": [pair]})
+        for pair in (('weekdays="7"', 'weekdays="0"§'), ('hours="2-4"', 'hours="24"§'))
+    ),
+    (
+        "routes-differ",
+        "ka-mail",
+        {
+            "mx12/*": [
+                ("    virtual_routes {\n        10.78.0.0/16 via 10.77.0.1 dev ens224\n    }\n", ""),
+                ("vrrp_instance MX_IN {", "vrrp_instance MX_IN {§"),
+            ]
+        },
+    ),
     ("sync-group-unknown", "ka-mail", {"mx12/*": [("MX_IN\n    }", "MX_INN§\n    }")]}),
     ("heartbeat-word-unknown", "hb-two-lines", {"*/ha.cf": [("auto_failback", "auto_failbak§")]}),
     ("deadping", "hb-two-lines", {"*/ha.cf": [("baud 19200", "deadping 1§")]}),
     ("deadtime", "hb-two-lines", {"*/ha.cf": [("keepalive 500ms", "keepalive 500§")]}),
     ("cman-service-words", "cman-fabric", {NAS: [('depend="service:pg"', 'depend="service:tc"§')]}),
-    ("cman-services", "cman-fabric", {NAS: [('domain="pgdom"', 'domain="pgdom" depend="service:tc"'), (
-        'depend="service:pg"', 'depend="service:pg"§')]}),
+    (
+        "cman-services",
+        "cman-fabric",
+        {
+            NAS: [
+                ('domain="pgdom"', 'domain="pgdom" depend="service:tc"'),
+                ('depend="service:pg"', 'depend="service:pg"§'),
+            ]
+        },
+    ),
     ("cman-other-disk", "cman-fabric", {NAS: [('lv_name="lvtc"', 'lv_name="lvpg"§')]}),
-    ("cman-path-left", "cman-fabric", {NAS: [(
-        '<device name="sanswitch1" port="12"/><device name="sanswitch2" port="12"/></method>',
-        '<device name="sanswitch1" port="12"/></method>§')]}),
+    (
+        "cman-path-left",
+        "cman-fabric",
+        {
+            NAS: [
+                (
+                    '<device name="sanswitch1" port="12"/><device name="sanswitch2" port="12"/></method>',
+                    '<device name="sanswitch1" port="12"/></method>§',
+                )
+            ]
+        },
+    ),
     ("not-on-its-disk", "crm-two-groups", {"crm.txt": [("dove post", "dove\ngroup g-smtp§ post")]}),
     ("not-on-its-disk", "crm-two-groups", {"postgresql.conf": [("/srv/pg/15", "/srv/mail/15§")]}),
     ("listens-elsewhere", "crm-two-groups", {"main.cf": [("= 10.11.0.51", "= 10.11.0.15§")]}),
     ("left-alone", "pcs-kdump-first", {"cfg.sh": [("interval=10s --group db", "interval=10s --group dbs§")]}),
-    ("asked-too-late", "pcs-kdump-first", {"cfg.sh": [
-        ("add 1 db-a kdump", "add 3 db-a kdump§"), ("add 1 db-b kdump", "add 1 db-b kdump")]}),
+    (
+        "asked-too-late",
+        "pcs-kdump-first",
+        {"cfg.sh": [("add 1 db-a kdump", "add 3 db-a kdump§"), ("add 1 db-b kdump", "add 1 db-b kdump")]},
+    ),
     ("corosync-word-unknown", "pcs-kdump-first", {"corosync.conf": [("link_priority: 5", "link_priorty: 5§")]}),
     ("links-of-one-port", "pcs-kdump-first", {"corosync.conf": [("linknumber: 1", "linknumber: 2§")]}),
-    *(("group-out-of-order", "crm-array-with-key", {"crm.txt": [("login-b md key fs", f"{order}§")]})
-      for order in ("md login-b key fs", "login-b key md fs", "login-b md fs key")),
+    *(
+        ("group-out-of-order", "crm-array-with-key", {"crm.txt": [("login-b md key fs", f"{order}§")]})
+        for order in ("md login-b key fs", "login-b key md fs", "login-b md fs key")
+    ),
     ("drbd-not-fenced", "crm-gcp-rsync", {"data.res": [("quorum majority", "quorum 1§")]}),
     ("volume-not-active", "pcs-kdump-first", {"cfg.sh": [("vgdb", "vdata"), ("lvname=lvdb", "lvname=lvdb2§")]}),
 ]
 #: The connections of three replicas, each in its own section.
-LINKS = "".join(f"connection {{ host {host} address 10.44.2.1:{port}; host {other} address 10.44.2.2:{port}; }}\n"
-                for port, host, other in ((1, "kvm-a", "kvm-b"), (2, "kvm-a", "kvm-c"), (3, "kvm-b", "kvm-c")))
+LINKS = "".join(
+    f"connection {{ host {host} address 10.44.2.1:{port}; host {other} address 10.44.2.2:{port}; }}\n"
+    for port, host, other in ((1, "kvm-a", "kvm-b"), (2, "kvm-a", "kvm-c"), (3, "kvm-b", "kvm-c"))
+)
 #: Changes that resemble a defect, but are correct.
 LOOKALIKES = [
     ("drbd-9-quorum", {"data.res": [("connection-mesh { hosts kvm-a kvm-b kvm-c; }", LINKS)]}),
     ("crm-redis", {"redis.conf": [("", "# /etc/redis/redis.conf\nrequirepass pea\nmasterauth pea\n")]}),
     ("ka-proxies-with-peers", {HA: [("    default_backend web", "    default_backend web\n    timeout\n    bind")]}),
     ("corosync-hostnames", {"rules.v4": [("", ":INPUT DROP [0:0]\n-A INPUT -p udp --dport 5404: -j ACCEPT\n")]}),
-    ("crm-redis", {"crm.txt": [("property", (  # It connects to the database over the network.
-        "primitive queue systemd:sidekiq op start timeout=100 interval=0 op stop timeout=100 interval=0 op monitor "
-        "interval=10 timeout=100\norder redis-first Mandatory: vip queue\nproperty"))]}),
-    ("crm-booth", {"crm.txt": [('mysql \\\n\tparams config="/etc/mysql/my.cnf" datadir="/srv/ledger/mysql"', (
-        'pgsql \\\n\tparams pgdata="/srv/ledger/pg"'))]}),
+    (
+        "crm-redis",
+        {
+            "crm.txt": [
+                (
+                    "property",
+                    (  # It connects to the database over the network.
+                        "primitive queue systemd:sidekiq op start timeout=100 interval=0 op stop timeout=100 interval=0 op monitor "
+                        "interval=10 timeout=100\norder redis-first Mandatory: vip queue\nproperty"
+                    ),
+                )
+            ]
+        },
+    ),
+    (
+        "crm-booth",
+        {
+            "crm.txt": [
+                (
+                    'mysql \\\n\tparams config="/etc/mysql/my.cnf" datadir="/srv/ledger/mysql"',
+                    ('pgsql \\\n\tparams pgdata="/srv/ledger/pg"'),
+                )
+            ]
+        },
+    ),
     ("crm-redis", {"main.cf": [("", "# /etc/postfix/main.cf\nvirtual_mailbox_base = /srv/mail\n")]}),
     ("corosync-hostnames", {"hosts": [("", "127.0.1.1 n1\n10.90.10.1 n1-hb1\n10.90.10.2 n2-hb1\n")]}),
     ("corosync-hostnames", {"rules.v4": [("", ":INPUT DROP [0:0]\n-A INPUT -s 10.90.0.0/16 -j ACCEPT\n")]}),
     ("ka-mysql", {"rules.v4": [("", ":INPUT DROP [0:0]\n-A INPUT -p 112 -j ACCEPT\n")]}),
-    ("corosync-hostnames", {"rules.v4": [("", ":INPUT DROP [0:0]\n-A INPUT -p udp -m multiport --dports 5404,5405 -m "
-                                          "state --state NEW,ESTABLISHED -j ACCEPT\n")]}),
+    (
+        "corosync-hostnames",
+        {
+            "rules.v4": [
+                (
+                    "",
+                    ":INPUT DROP [0:0]\n-A INPUT -p udp -m multiport --dports 5404,5405 -m "
+                    "state --state NEW,ESTABLISHED -j ACCEPT\n",
+                )
+            ]
+        },
+    ),
     ("corosync-hostnames", {"ifcfg-eth0": [("", "IPADDR=10.1.4.11\nGATEWAY=10.1.4.80\n")]}),
     ("ka-mysql", {"*/my.cnf": [("bind-address", "lower_case_table_names = 1\nreplicate-do-db = a\nbind-address")]}),
     ("ka-sorry-server", {"notify.sh": [("", "systemctl restart nginx\n")]}),
@@ -403,33 +818,67 @@ LOOKALIKES = [
     ("ka-mysql", {"*/my.cnf": [("auto_", "# auto_"), ("server_id", "read_only = 1\nserver_id")]}),
     ("ka-mysql", {LB: [("10.88.0.100/24", "10.88.0.100/23\n        10.88.0.255")]}),
     ("ka-mysql", {"chk_mysql.sh": [("", "# /etc/keepalived/chk_mysql.sh\nmysqladmin -h 127.0.0.1 ping >/dev/null\n")]}),
-    ("hb-pgsql", {f"pg-{node}/my.cnf": [("", "[mysqld]\ndatadir = /var/lib/pgsql/my\nserver_id = 1\n")]
-                  for node in "ab"}),
+    (
+        "hb-pgsql",
+        {f"pg-{node}/my.cnf": [("", "[mysqld]\ndatadir = /var/lib/pgsql/my\nserver_id = 1\n")] for node in "ab"},
+    ),
     ("ka-three", {LB: [("/usr/bin/dig +short @127.0.0.1 health.local", "/usr/bin/test ! -e /tmp/maintenance")]}),
     ("ka-galera", {HA: [("option httpchk\n", "option httpchk\n    http-check expect ! status 500\n")]}),
     ("crm-guests", {"crm.txt": [("order o-dns", "order turns Serialize: vm-ldap vm-jira\norder o-dns")]}),
     ("corosync-hostnames", {"main.cf": [("", "# /etc/postfix/main.cf\nsmtp_bind_address = 10.1.4.1\n")]}),
     ("ka-mail", {"mx12/*": [("via 10.77.0.1 ", "via 10.77.0.2 ")]}),  # Each director has its own router.
-    *(("ka-mail", {f"mx1{number}/*": [("10.78.0.0/16 via 10.77.0.1", said)] for number, said in enumerate(pair, 1)})
-      for pair in (("10.78.0.1 via 10.77.0.1", "10.78.0.1/32 via 10.77.0.1"), (
-          "default via fe80::1", "::/0 via fe80::1"))),
+    *(
+        ("ka-mail", {f"mx1{number}/*": [("10.78.0.0/16 via 10.77.0.1", said)] for number, said in enumerate(pair, 1)})
+        for pair in (
+            ("10.78.0.1 via 10.77.0.1", "10.78.0.1/32 via 10.77.0.1"),
+            ("default via fe80::1", "::/0 via fe80::1"),
+        )
+    ),
     ("crm-names-and-proxy", {"crm.txt": [("monitor_ip=10.30.0.53", "monitor_ip=127.0.0.1")]}),
     ("cib-guests-by-rules", {"cib.xml": [('weekdays="7"', 'weekdays="6-7" months="1-12"')]}),
     # The device mapper doubles the hyphens in a name.
-    *(("cman-fabric", {NAS: [("/dev/vgpg/lvpg", device), ('lv_name="lvpg"', 'lv_name="lv-pg"')]})
-      for device in ("/dev/vgpg/lv-pg", "/dev/mapper/vgpg-lv--pg")),
+    *(
+        ("cman-fabric", {NAS: [("/dev/vgpg/lvpg", device), ('lv_name="lvpg"', 'lv_name="lv-pg"')]})
+        for device in ("/dev/vgpg/lv-pg", "/dev/mapper/vgpg-lv--pg")
+    ),
     ("hb-mail-web", {"*/haresources": [("vg_www", "vg-www")]}),
-    ("cman-fabric", {NAS: [('depend="service:pg"', 'depend="vm:tc"'), (
-        '<service name="pg"', '<vm name="tc" path="/srv/vm"/><service name="pg"')]}),
+    (
+        "cman-fabric",
+        {
+            NAS: [
+                ('depend="service:pg"', 'depend="vm:tc"'),
+                ('<service name="pg"', '<vm name="tc" path="/srv/vm"/><service name="pg"'),
+            ]
+        },
+    ),
     ("crm-two-groups", {"crm.txt": [("ip-pg pg", "ip-pg\ncolocation with-disk 5000: pg g-pg\norder o g-pg pg")]}),
-    ("crm-firewalls", {  # The third node only votes.
-        "crm.txt": [("node 168427522: fw-b", "node 168427522: fw-b\nnode 3: fw-c"), ("=ignore", "=stop"), (
-            "eth-out meta", "eth-out meta clone-max=2"), ("location needs-wan", (
-                "primitive st-c stonith:fence_ilo4 params ipaddr=10.16.9.3 login=fence passwd=Ilo-5 pcmk_host_list=fw-c"
-                " op monitor interval=300s timeout=60s\nlocation st-c-not-c st-c -inf: fw-c\n"
-                "location c-votes { router cl-link ms-ctd } -inf: fw-c\nlocation needs-wan"))],
-        "corosync.conf": [("        two_node: 1\n", ""), ("nodelist {\n", (
-            "nodelist {\nnode {\nring0_addr: 10.16.250.3\nring1_addr: 10.16.251.3\nnodeid: 3\nname: fw-c\n}\n"))]}),
+    (
+        "crm-firewalls",
+        {  # The third node only votes.
+            "crm.txt": [
+                ("node 168427522: fw-b", "node 168427522: fw-b\nnode 3: fw-c"),
+                ("=ignore", "=stop"),
+                ("eth-out meta", "eth-out meta clone-max=2"),
+                (
+                    "location needs-wan",
+                    (
+                        "primitive st-c stonith:fence_ilo4 params ipaddr=10.16.9.3 login=fence passwd=Ilo-5 pcmk_host_list=fw-c"
+                        " op monitor interval=300s timeout=60s\nlocation st-c-not-c st-c -inf: fw-c\n"
+                        "location c-votes { router cl-link ms-ctd } -inf: fw-c\nlocation needs-wan"
+                    ),
+                ),
+            ],
+            "corosync.conf": [
+                ("        two_node: 1\n", ""),
+                (
+                    "nodelist {\n",
+                    (
+                        "nodelist {\nnode {\nring0_addr: 10.16.250.3\nring1_addr: 10.16.251.3\nnodeid: 3\nname: fw-c\n}\n"
+                    ),
+                ),
+            ],
+        },
+    ),
 ]
 
 
@@ -441,19 +890,28 @@ def seed_defect(name, changes):
             for old, new in pairs:
                 assert old in files.setdefault(file, ""), (file, old)
                 files[file] = files[file].replace(old, new) if old else new
-    locations = {f"{file}:{number}" for file, text in files.items()
-              for number, line in enumerate(text.splitlines(), 1) if "§" in line}
+    locations = {
+        f"{file}:{number}"
+        for file, text in files.items()
+        for number, line in enumerate(text.splitlines(), 1)
+        if "§" in line
+    }
     return {file: text.replace("§", "") for file, text in files.items()}, locations
 
 
 @pytest.mark.parametrize(("name", "changes"), LOOKALIKES)
 def test_a_lookalike_is_not_an_error(name, changes):
-    assert [diagnostic.message for diagnostic in diagnose(seed_defect(name, changes)[0]) if not diagnostic.is_note] == []
+    assert [
+        diagnostic.message for diagnostic in diagnose(seed_defect(name, changes)[0]) if not diagnostic.is_note
+    ] == []
 
 
-@pytest.mark.parametrize(("rule", "name", "changes"), FIELD_DEFECTS,
-                         ids=[f"{defect[0]}-{index}" for index, defect in enumerate(FIELD_DEFECTS)])
+@pytest.mark.parametrize(
+    ("rule", "name", "changes"),
+    FIELD_DEFECTS,
+    ids=[f"{defect[0]}-{index}" for index, defect in enumerate(FIELD_DEFECTS)],
+)
 def test_a_seeded_defect_gives_one_error_at_its_line(rule, name, changes):
     files, required = seed_defect(name, changes)
-    error, = (diagnostic for diagnostic in diagnose(files) if not diagnostic.is_note)
+    (error,) = (diagnostic for diagnostic in diagnose(files) if not diagnostic.is_note)
     assert error.rule == rule and required and required <= set(error.locations), error

@@ -18,8 +18,21 @@ from fenceline.stacks.keepalived.config import keepalived_conf
 from tests.accept.clusters import CASES, CLEAN, CMAN, COROSYNC, CRM, KEEPALIVED
 
 NAMES = [path.name for path in sorted(CASES.iterdir()) if not path.name.startswith("12")]
-SECRETS = ("Wq7-chair", "tin-drum-88", "b7Kq0paper", "maple44", "velvet-91-hook", "n0t-in-the-wiki", "sm1-fence",
-           "Ocelot_77!", "Zs8-ftp-pair-0117", "k0rnblum-5", "Kelp-3030", "apc-Kelp", "Reed+Pond7")
+SECRETS = (
+    "Wq7-chair",
+    "tin-drum-88",
+    "b7Kq0paper",
+    "maple44",
+    "velvet-91-hook",
+    "n0t-in-the-wiki",
+    "sm1-fence",
+    "Ocelot_77!",
+    "Zs8-ftp-pair-0117",
+    "k0rnblum-5",
+    "Kelp-3030",
+    "apc-Kelp",
+    "Reed+Pond7",
+)
 
 #: An operation with an invalid attribute name.
 INVALID_OPERATION = CLEAN["pacemaker"]["crm.txt"].replace("interval=10s timeout", "{interval=10s timeout")
@@ -37,13 +50,15 @@ def clean_project(cluster, **options):
 def test_rgmanager_service_without_failback_can_be_moved():
     """With a stickiness of INFINITY the service could not be moved, because a move scores no more than that."""
     cib, _ = adopted("10-rhcs-three").files["adopted/cib.xml"]
-    assert [pair.get("value") for pair in ET.fromstring(cib).iter("nvpair")
-            if pair.get("name") == "resource-stickiness"] == ["10000", "10000"]
+    assert [
+        pair.get("value") for pair in ET.fromstring(cib).iter("nvpair") if pair.get("name") == "resource-stickiness"
+    ] == ["10000", "10000"]
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_case_becomes_a_project_that_can_be_collected(name, tmp_path, monkeypatch):
     from pytest_bdd.feature import get_feature
+
     project = adopted(name)
     project.write(tmp_path)
     for path in (CASES / name).rglob("*"):
@@ -67,13 +82,19 @@ def test_secrets_are_only_in_the_config_folder(name):
             assert [secret for secret in SECRETS if secret in text] == [], path
 
 
-@pytest.mark.parametrize(("cluster", "old", "new"), [
-    ("pacemaker", "fstype=ext4", 'fstype=cifs options="user=a,password=Pea-7"'),
-    ("pacemaker", "configfile=/etc/apache2/apache2.conf", 'statusurl="http://u:Pea-7@localhost/"'),
-    ("pacemaker", "node 1: one", "node 1: one attributes ipmi_password=Pea-7"),
-    ("keepalived", "advert_int 1", 'notify "/x.sh --password Pea-7"')])
+@pytest.mark.parametrize(
+    ("cluster", "old", "new"),
+    [
+        ("pacemaker", "fstype=ext4", 'fstype=cifs options="user=a,password=Pea-7"'),
+        ("pacemaker", "configfile=/etc/apache2/apache2.conf", 'statusurl="http://u:Pea-7@localhost/"'),
+        ("pacemaker", "node 1: one", "node 1: one attributes ipmi_password=Pea-7"),
+        ("keepalived", "advert_int 1", 'notify "/x.sh --password Pea-7"'),
+    ],
+)
 def test_secret_inside_a_value_is_only_in_the_config_folder(cluster, old, new):
-    project = make_project(classify_sources([Source(name, text.replace(old, new)) for name, text in CLEAN[cluster].items()]))
+    project = make_project(
+        classify_sources([Source(name, text.replace(old, new)) for name, text in CLEAN[cluster].items()])
+    )
     for path, (text, _) in project.files.items():
         assert path.startswith("config/") or "Pea-7" not in text, path
 
@@ -92,17 +113,38 @@ def test_generated_cib_keeps_the_source_settings():
     project = adopted("01-web-iscsi-lvm")
     root = ET.fromstring(project.files["adopted/cib.xml"][0])
     ids = {element.get("id") for element in root.iter() if element.tag in ("primitive", "group", "rsc_location")}
-    assert {"fence-alpha", "fence-beta", "p-apache", "p-fs-www", "p-ip-www", "p-iscsi-www", "p-vg-web", "g-web",
-            "cli-ban-g-web-on-beta", "l-fence-alpha", "l-fence-beta"} == ids
+    assert {
+        "fence-alpha",
+        "fence-beta",
+        "p-apache",
+        "p-fs-www",
+        "p-ip-www",
+        "p-iscsi-www",
+        "p-vg-web",
+        "g-web",
+        "cli-ban-g-web-on-beta",
+        "l-fence-alpha",
+        "l-fence-beta",
+    } == ids
     apache = root.find(".//primitive[@id='p-apache']")
     assert [(op.get("name"), op.get("timeout")) for op in apache.iter("op")] == [
-        ("start", "60s"), ("stop", "60s"), ("monitor", "20s")]
+        ("start", "60s"),
+        ("stop", "60s"),
+        ("monitor", "20s"),
+    ]
     device = root.find(".//primitive[@id='fence-alpha']")
     values = {pair.get("name"): pair.get("value") for pair in device.iter("nvpair")}
     assert (device.get("type"), values["ip"], values["password"], values["pcmk_delay_base"]) == (
-        "fence_ipmilan", "10.20.9.11", "@bmc-password@", "8s")
-    assert all(re.fullmatch(r"[A-Za-z_][\w.-]*", element.get("id")) for element in root.iter()
-               if element.get("id") and element.tag != "node")
+        "fence_ipmilan",
+        "10.20.9.11",
+        "@bmc-password@",
+        "8s",
+    )
+    assert all(
+        re.fullmatch(r"[A-Za-z_][\w.-]*", element.get("id"))
+        for element in root.iter()
+        if element.get("id") and element.tag != "node"
+    )
     corosync = project.files["adopted/corosync.conf"][0]
     assert "wait_for_all: 0" in corosync and "ring1_addr: 10.20.2.12" in corosync and "token: 3000" in corosync
 
@@ -127,7 +169,11 @@ def test_pdu_outlets_and_fencing_levels_are_kept():
     assert fencing.pdus["pdu-left"].outlets == {3: "nas1", 4: "nas2"}
     root = ET.fromstring(project.files["adopted/cib.xml"][0])
     assert [(level.get("target"), level.get("devices")) for level in root.iter("fencing-level")] == [
-        ("nas1", "ipmi-nas1"), ("nas1", "pdu-left,pdu-right"), ("nas2", "ipmi-nas2"), ("nas2", "pdu-left,pdu-right")]
+        ("nas1", "ipmi-nas1"),
+        ("nas1", "pdu-left,pdu-right"),
+        ("nas2", "ipmi-nas2"),
+        ("nas2", "pdu-left,pdu-right"),
+    ]
     values = {pair.get("name"): pair.get("value") for pair in root.find(".//primitive[@id='pdu-left']").iter("nvpair")}
     assert values["ip"] == "@pdu pdu-left@" and values["pcmk_delay_base"] == "nas1:6s;nas2:0s"
 
@@ -136,7 +182,11 @@ def test_pdu_outlets_and_fencing_levels_are_kept():
 def test_every_operation_has_an_interval_and_every_element_an_id_of_its_own(name):
     root = ET.fromstring(adopted(name).files["adopted/cib.xml"][0])
     assert all(element.get("interval") and element.get("name") for element in root.iter("op"))
-    ids = [element.get("id") for element in root.iter() if element.tag not in ("resource_ref", "obj_ref", "role") and element.get("id")]
+    ids = [
+        element.get("id")
+        for element in root.iter()
+        if element.tag not in ("resource_ref", "obj_ref", "role") and element.get("id")
+    ]
     assert len(set(ids)) == len(ids)
     named = ("nvpair", "op", "rule", "expression", "resource_set")
     assert all(element.get("id") for element in root.iter() if element.tag in named)
@@ -196,8 +246,9 @@ def test_dc_scenarios_need_more_than_two_nodes():
         assert f"    When {fault}\n" in three and fault not in two
 
 
-@pytest.mark.parametrize(("name", "then"), [
-    ("04-nfs-pair", "no service ran without quorum"), ("09-haproxy-keepalived", 'answers within')])
+@pytest.mark.parametrize(
+    ("name", "then"), [("04-nfs-pair", "no service ran without quorum"), ("09-haproxy-keepalived", "answers within")]
+)
 def test_one_node_starts_alone(name, then):
     text = adopted(name).files["features/acceptance.feature"][0]
     alone = text.partition("and one node starts alone\n")[2].partition("@acceptance")[0]
@@ -208,16 +259,20 @@ def test_one_node_starts_alone(name, then):
 def test_pacemaker_1_properties_are_upgraded():
     text = CLEAN["pacemaker"]["crm.txt"] + (
         "property default-action-timeout=77s default-resource-stickiness=42 is-managed-default=true "
-        "expected-quorum-votes=2\n")
-    project = make_project(classify_sources([Source("crm.txt", text),
-                                       Source("corosync.conf", CLEAN["pacemaker"]["corosync.conf"])]))
+        "expected-quorum-votes=2\n"
+    )
+    project = make_project(
+        classify_sources([Source("crm.txt", text), Source("corosync.conf", CLEAN["pacemaker"]["corosync.conf"])])
+    )
     root = ET.fromstring(project.files["adopted/cib.xml"][0])
     values = {pair.get("name"): pair.get("value") for pair in root.iter("nvpair")}
     assert values.keys() & {"default-action-timeout", "default-resource-stickiness", "expected-quorum-votes"} == set()
     assert [pair.get("value") for pair in root.find(".//op_defaults").iter("nvpair")] == ["77s"]
     # A value in rsc_defaults takes precedence.
     assert {pair.get("name"): pair.get("value") for pair in root.find(".//rsc_defaults").iter("nvpair")} == {
-        "resource-stickiness": "100", "is-managed": "true"}
+        "resource-stickiness": "100",
+        "is-managed": "true",
+    }
 
 
 def test_stub_can_be_forced():
@@ -232,16 +287,27 @@ def with_resources(text, cluster="pacemaker", **options):
     """Return the project of a clean cluster with ``text`` appended to its configuration."""
     files = dict(CLEAN[cluster])
     name = next(name for name in files if name in ("crm.txt", "setup.sh"))
-    return make_project(classify_sources([Source(file_name, content + text if file_name == name else content) for file_name, content in files.items()]),
-                        **options)
+    return make_project(
+        classify_sources(
+            [
+                Source(file_name, content + text if file_name == name else content)
+                for file_name, content in files.items()
+            ]
+        ),
+        **options,
+    )
 
 
 def test_two_instances_of_an_application_become_stubs_on_different_ports():
-    project = with_resources("primitive web2 apache params configfile=/etc/apache2/two.conf op monitor interval=10s "
-                             "timeout=20s\nprimitive ip2 IPaddr2 params ip=10.1.4.81 op monitor interval=10s\n"
-                             "group g2 ip2 web2\n")
-    ports = [next(part.port for part in project.topology.services[name].group if getattr(part, "port", None))
-             for name in ("g", "g2")]
+    project = with_resources(
+        "primitive web2 apache params configfile=/etc/apache2/two.conf op monitor interval=10s "
+        "timeout=20s\nprimitive ip2 IPaddr2 params ip=10.1.4.81 op monitor interval=10s\n"
+        "group g2 ip2 web2\n"
+    )
+    ports = [
+        next(part.port for part in project.topology.services[name].group if getattr(part, "port", None))
+        for name in ("g", "g2")
+    ]
     assert len(set(ports)) == 2 and not project.topology.packages
     assert {"web", "web2"} <= {text.partition(" ")[0] for _, text in project.dispositions.all("stood in")}
 
@@ -260,34 +326,43 @@ def test_locks_that_pacemaker_does_not_start_are_started():
 
 
 def test_project_is_named_after_the_cluster_if_a_file_is_superseded():
-    cib = ('<cib epoch="2"><configuration><nodes><node id="1" uname="one"/><node id="2" uname="two"/></nodes>'
-           '<resources><primitive id="ip" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes id="i">'
-           '<nvpair id="p" name="ip" value="10.1.4.80"/></instance_attributes></primitive></resources>'
-           '</configuration></cib>')
+    cib = (
+        '<cib epoch="2"><configuration><nodes><node id="1" uname="one"/><node id="2" uname="two"/></nodes>'
+        '<resources><primitive id="ip" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes id="i">'
+        '<nvpair id="p" name="ip" value="10.1.4.80"/></instance_attributes></primitive></resources>'
+        "</configuration></cib>"
+    )
     files = {**CLEAN["pacemaker"], "cib.xml": cib}
     project = make_project(classify_sources([Source(name, text) for name, text in files.items()]))
     assert project.topology.name == "pair"
-    assert project.dispositions.by_file["crm.txt"] == ("left out", "superseded by cib.xml, which is the cluster's current CIB")
+    assert project.dispositions.by_file["crm.txt"] == (
+        "left out",
+        "superseded by cib.xml, which is the cluster's current CIB",
+    )
 
 
 def test_diagnostic_about_a_node_gets_a_scenario_for_that_node():
     """The active node's fence device works, so losing the active node would not demonstrate this diagnostic."""
     project = adopted("11-kvm-hosts")
-    assert ("# shows cib.xml:198: device-nowhere\n  @acceptance\n  Scenario: kvm3 loses power\n"
-            in project.files["features/acceptance.feature"][0])
+    assert (
+        "# shows cib.xml:198: device-nowhere\n  @acceptance\n  Scenario: kvm3 loses power\n"
+        in project.files["features/acceptance.feature"][0]
+    )
     assert "shown by: kvm3 loses its power" in project.files["adoption.md"][0].replace("Shown", "shown")
 
 
 def test_fencing_devices_keep_their_addresses():
     """In case 04 the BMCs have the storage host's default address, so the storage host gets another."""
     from fenceline.model.addressing import bmc_address, management_address
+
     project = adopted("04-nfs-pair")
     assert [str(bmc_address(project.topology, node)) for node in ("nas1", "nas2")] == ["172.16.99.41", "172.16.99.42"]
     assert 'name="ip" value="172.16.99.41"' in project.files["adopted/cib.xml"][0]
     assert str(management_address(project.topology, "storage-host")) == "172.16.99.202"
     # The fabric has only one management network, so BMCs in two networks get new addresses.
-    elsewhere = classify_sources([Source(name, text.replace("ip=10.1.9.2", "ip=10.1.8.2"))
-                            for name, text in CLEAN["pacemaker"].items()])
+    elsewhere = classify_sources(
+        [Source(name, text.replace("ip=10.1.9.2", "ip=10.1.8.2")) for name, text in CLEAN["pacemaker"].items()]
+    )
     assert "@bmc one@" in make_project(elsewhere).files["adopted/cib.xml"][0]
 
 
@@ -312,27 +387,36 @@ def test_folders_and_archives_are_read(tmp_path):
     assert [file.kind for file in files] == ["corosync.conf", "cib"]
 
 
-@pytest.mark.parametrize(("files", "message"), [
-    ({"x.txt": "hello\n"}, "not recognised"),
-    ({"haproxy.cfg": "backend x\n  server a 10.1.1.1:80 check\n"}, "the input has only haproxy.cfg: the definition of the cluster's services"),
-    ({"x.txt": ""}, "empty"),
-    ({"crm.txt": "node 1: {{ name }}\n"}, "template"),
-    ({"cib.xml": "<cib><configuration>"}, "the file is incomplete"),
-    ({"cib.xml": "<html/>"}, "neither"),
-    ({"cib.xml": "<cib/>"}, "no <configuration>"),
-    ({"cib.xml": "<cib><configuration><resources/></configuration></cib>"}, "no resources"),
-    ({"ha.cf": "node a b\n"}, "haresources together"),
-    ({"ha.cf": "node a b\n", "haresources": "# nothing yet\n"}, "haresources has only comments"),
-    ({"keepalived.conf": "virtual_server 10.0.0.1 80 {\n}\n"}, "keepalived.conf has no vrrp_instance"),
-    ({"drbd.conf": "resource r { on a { address 1.1.1.1:1; } }\n"}, "the definition of the cluster's services"),
-    ({"haproxy.cfg": "backend a\n    server b 10.0.0.2:80\n"}, "only haproxy.cfg: the definition of the cluster's services"),
-    ({"keepalived.conf": "include conf.d/*.conf\n"}, r"no vrrp_instance(.|\n)*conf.d/\*.conf"),
-    ({"cluster.conf": CMAN[:CMAN.index("<rm>")] + "</cluster>"}, "has no service (.|\n)*CIB"),
-    ({"cluster.conf": "<cluster><rm><service/></rm></cluster>"}, "has no <clusternode>"),
-    ({**CLEAN["pacemaker"], "crm.txt": INVALID_OPERATION}, "crm.txt:14: '{interval' is not a valid CIB attribute"),
-    ({"crm.txt": CLEAN["pacemaker"]["crm.txt"], "keepalived.conf": KEEPALIVED}, "two different clusters"),
-    ({"crm.txt": CLEAN["pacemaker"]["crm.txt"], "b.txt": CLEAN["pacemaker"]["crm.txt"] + "\n"}, "occurs twice"),
-])
+@pytest.mark.parametrize(
+    ("files", "message"),
+    [
+        ({"x.txt": "hello\n"}, "not recognised"),
+        (
+            {"haproxy.cfg": "backend x\n  server a 10.1.1.1:80 check\n"},
+            "the input has only haproxy.cfg: the definition of the cluster's services",
+        ),
+        ({"x.txt": ""}, "empty"),
+        ({"crm.txt": "node 1: {{ name }}\n"}, "template"),
+        ({"cib.xml": "<cib><configuration>"}, "the file is incomplete"),
+        ({"cib.xml": "<html/>"}, "neither"),
+        ({"cib.xml": "<cib/>"}, "no <configuration>"),
+        ({"cib.xml": "<cib><configuration><resources/></configuration></cib>"}, "no resources"),
+        ({"ha.cf": "node a b\n"}, "haresources together"),
+        ({"ha.cf": "node a b\n", "haresources": "# nothing yet\n"}, "haresources has only comments"),
+        ({"keepalived.conf": "virtual_server 10.0.0.1 80 {\n}\n"}, "keepalived.conf has no vrrp_instance"),
+        ({"drbd.conf": "resource r { on a { address 1.1.1.1:1; } }\n"}, "the definition of the cluster's services"),
+        (
+            {"haproxy.cfg": "backend a\n    server b 10.0.0.2:80\n"},
+            "only haproxy.cfg: the definition of the cluster's services",
+        ),
+        ({"keepalived.conf": "include conf.d/*.conf\n"}, r"no vrrp_instance(.|\n)*conf.d/\*.conf"),
+        ({"cluster.conf": CMAN[: CMAN.index("<rm>")] + "</cluster>"}, "has no service (.|\n)*CIB"),
+        ({"cluster.conf": "<cluster><rm><service/></rm></cluster>"}, "has no <clusternode>"),
+        ({**CLEAN["pacemaker"], "crm.txt": INVALID_OPERATION}, "crm.txt:14: '{interval' is not a valid CIB attribute"),
+        ({"crm.txt": CLEAN["pacemaker"]["crm.txt"], "keepalived.conf": KEEPALIVED}, "two different clusters"),
+        ({"crm.txt": CLEAN["pacemaker"]["crm.txt"], "b.txt": CLEAN["pacemaker"]["crm.txt"] + "\n"}, "occurs twice"),
+    ],
+)
 def test_incomplete_input_is_refused_with_one_message(files, message):
     with pytest.raises(FencelineError, match=message):
         make_project(classify_sources([Source(name, text) for name, text in files.items()]))
@@ -345,18 +429,34 @@ def test_the_budget_is_in_the_topology_with_its_sum():
     assert "set to 33 s by --budget" in text
 
 
-@pytest.mark.parametrize(("unit", "port"), [
-    ("postgresql-8.4", 5432), ("postgresql@14-main", 5432), ("mysqld", 3306), ("redis-server", 6379),
-    ("tomcat9", 8080), ("db2", 50000), ("ledger", 7001)])
+@pytest.mark.parametrize(
+    ("unit", "port"),
+    [
+        ("postgresql-8.4", 5432),
+        ("postgresql@14-main", 5432),
+        ("mysqld", 3306),
+        ("redis-server", 6379),
+        ("tomcat9", 8080),
+        ("db2", 50000),
+        ("ledger", 7001),
+    ],
+)
 def test_stub_listens_on_the_well_known_port(unit, port):
-    project = with_resources("primitive ip2 IPaddr2 params ip=10.1.4.81 op monitor interval=10s\ngroup g2 ip2 x\n"
-                             f"primitive x lsb:{unit} op monitor interval=10s\n")
+    project = with_resources(
+        "primitive ip2 IPaddr2 params ip=10.1.4.81 op monitor interval=10s\ngroup g2 ip2 x\n"
+        f"primitive x lsb:{unit} op monitor interval=10s\n"
+    )
     assert project.topology.services["g2"].group[-1].port == port
 
 
-@pytest.mark.parametrize(("location", "nodes", "ordered"), [
-    ("rule $role=Master 50: #uname eq two", ["two", "one"], True), ("role=Promoted 50: two", ["two", "one"], True),
-    ("50: two", ["one", "two"], False)])
+@pytest.mark.parametrize(
+    ("location", "nodes", "ordered"),
+    [
+        ("rule $role=Master 50: #uname eq two", ["two", "one"], True),
+        ("role=Promoted 50: two", ["two", "one"], True),
+        ("50: two", ["one", "two"], False),
+    ],
+)
 def test_service_inherits_the_preference_of_the_promoted_instance(location, nodes, ordered):
     files = dict(CLEAN["drbd"])
     files["crm.txt"] = files["crm.txt"].replace("location home g 50: one", f"location home ms {location}")
@@ -379,15 +479,20 @@ colocation r inf: ip-r msdb:Unpromoted
 
 def test_promoted_instance_is_probed_at_one_address():
     services = with_resources(PROMOTED).topology.services
-    assert {name: [getattr(part, "port", None) for part in service.group] for name, service in services.items()
-            if name.startswith("ip")} == {"ip-w": [None, 5432], "ip-w2": [None], "ip-r": [None]}
+    assert {
+        name: [getattr(part, "port", None) for part in service.group]
+        for name, service in services.items()
+        if name.startswith("ip")
+    } == {"ip-w": [None, 5432], "ip-w2": [None], "ip-r": [None]}
 
 
 def test_service_inherits_the_bans_of_its_clone():
     files = dict(CLEAN["gfs2"])
-    files["setup.sh"] += ("pcs resource create ip IPaddr2 ip=10.1.4.90\n"
-                          "pcs constraint colocation add ip with fs-clone\n"
-                          "pcs constraint order fs-clone then ip\npcs constraint location fs-clone avoids c\n")
+    files["setup.sh"] += (
+        "pcs resource create ip IPaddr2 ip=10.1.4.90\n"
+        "pcs constraint colocation add ip with fs-clone\n"
+        "pcs constraint order fs-clone then ip\npcs constraint location fs-clone avoids c\n"
+    )
     domain = make_project(classify_sources([Source(*item) for item in files.items()])).topology.services["ip"].domain
     assert (domain.nodes, domain.restricted) == (("a", "b"), True)
 
@@ -395,6 +500,7 @@ def test_service_inherits_the_bans_of_its_clone():
 def changed_project(cluster, changes):
     """Return the project of a clean cluster with ``changes``: {file name: [(old text, new text)]}."""
     from tests.accept.test_lint_rules import with_changes
+
     return make_project(classify_sources([Source(*item) for item in with_changes(cluster, changes).items()]))
 
 
@@ -411,16 +517,30 @@ def test_two_sbd_disks_become_one():
 
 def test_pdu_for_only_some_nodes_becomes_a_fence_stub():
     """In a topology, each fencing level must cover all nodes."""
-    project = changed_project("pacemaker", {"crm.txt": [(
-        "two stonith:fence_ipmilan \\\n    params ip=10.1.9.2 username=u password=p pcmk_host_list=two",
-        "two stonith:fence_apc_snmp \\\n    params ip=10.1.9.2 pcmk_host_map=two:7")]})
-    assert (project.topology.fencing.method, dict(project.topology.fencing.pdus), project.diagnostics) == ("ipmi", {}, [])
+    project = changed_project(
+        "pacemaker",
+        {
+            "crm.txt": [
+                (
+                    "two stonith:fence_ipmilan \\\n    params ip=10.1.9.2 username=u password=p pcmk_host_list=two",
+                    "two stonith:fence_apc_snmp \\\n    params ip=10.1.9.2 pcmk_host_map=two:7",
+                )
+            ]
+        },
+    )
+    assert (project.topology.fencing.method, dict(project.topology.fencing.pdus), project.diagnostics) == (
+        "ipmi",
+        {},
+        [],
+    )
     assert "two) H='@bmc two@'" in project.files["adopted/files/usr/sbin/fence_apc_snmp"][0]
 
 
 def test_order_cycle_is_a_diagnostic_and_not_an_error():
-    more = "".join(f"primitive i{number} IPaddr2 params ip=10.1.4.9{number} op monitor interval=10s timeout=20s\n"
-                   for number in (1, 2))
+    more = "".join(
+        f"primitive i{number} IPaddr2 params ip=10.1.4.9{number} op monitor interval=10s timeout=20s\n"
+        for number in (1, 2)
+    )
     project = with_resources(f"{more}order a inf: i1 i2\norder b inf: i2 i1\n")
     services = project.topology.services
     assert [services["i1"].after, services["i2"].after].count(()) == 1
@@ -438,18 +558,27 @@ def test_keepalived_mistakes_are_reproduced():
     project = adopted("09-haproxy-keepalived")
     stack, service = project.topology.stack, project.topology.services["PUBLIC4"]
     assert (stack.priorities, stack.states, stack.check_weight, service.domain.failback) == (
-        {"lb1": 150, "lb2": 100}, {"lb1": "MASTER", "lb2": "MASTER"}, -20, False)
+        {"lb1": 150, "lb2": 100},
+        {"lb1": "MASTER", "lb2": "MASTER"},
+        -20,
+        False,
+    )
     assert 'When the process of "PUBLIC4" is killed' in project.files["features/acceptance.feature"][0]
     text = keepalived_conf(project.topology, "lb1")
     assert "    weight -20\n" in text and "    nopreempt\n" in text and "    state MASTER\n" in text
-    clean = project_from({name: text.replace("nopreempt", "").replace("-20", "-60") for name, text in files_of(
-        "09-haproxy-keepalived").items()})
+    clean = project_from(
+        {
+            name: text.replace("nopreempt", "").replace("-20", "-60")
+            for name, text in files_of("09-haproxy-keepalived").items()
+        }
+    )
     assert (clean.topology.stack.check_weight, clean.topology.services["PUBLIC4"].domain.failback) == (-60, True)
 
 
 def test_a_weight_in_a_sync_group_that_ignores_it_does_not_matter():
-    files = {name: text.replace("sync_group_tracking_weight", "") for name, text in files_of(
-        "09-haproxy-keepalived").items()}
+    files = {
+        name: text.replace("sync_group_tracking_weight", "") for name, text in files_of("09-haproxy-keepalived").items()
+    }
     assert project_from(files).topology.stack.check_weight == -1
 
 
@@ -460,8 +589,11 @@ def test_fence_agent_for_testing_runs_unchanged():
 
 
 def files_of(name):
-    return {str(path.relative_to(CASES / name)): path.read_text() for path in sorted((CASES / name).rglob("*"))
-            if path.is_file() and path.name != "expected.yaml"}
+    return {
+        str(path.relative_to(CASES / name)): path.read_text()
+        for path in sorted((CASES / name).rglob("*"))
+        if path.is_file() and path.name != "expected.yaml"
+    }
 
 
 def project_from(files):
@@ -469,9 +601,11 @@ def project_from(files):
 
 
 def test_members_are_inferred_from_constraints():
-    files = {"crm.txt": "primitive ip IPaddr2 params ip=10.1.4.80 op monitor interval=10s timeout=20s\n"
-                       "primitive web nginx op monitor interval=10s timeout=30s\nclone webs web\n"
-                       "location l ip rule 10: #uname eq one rule 5: #uname eq two\n"}
+    files = {
+        "crm.txt": "primitive ip IPaddr2 params ip=10.1.4.80 op monitor interval=10s timeout=20s\n"
+        "primitive web nginx op monitor interval=10s timeout=30s\nclone webs web\n"
+        "location l ip rule 10: #uname eq one rule 5: #uname eq two\n"
+    }
     project = make_project(classify_sources([Source(name, text) for name, text in files.items()]))
     assert project.topology.cluster_nodes == ("one", "two")
     assert any("one, two, inferred from its constraints" in assumed for _, _, assumed in project.questions)
@@ -484,40 +618,63 @@ def test_cluster_with_fewer_than_two_inferred_members_is_refused():
         make_project(classify_sources([Source("crm.txt", crm)]))
 
 
-@pytest.mark.parametrize(("agent", "parameters", "expected"), [
-    ("fence_ipmilan", "ip=10.1.9.2 username=u password=p cipher=1 ipport=6230", {"lanplus": "1"}),
-    ("fence_ipmilan", "ip=10.1.9.2 password_script=/root/p", {"lanplus": "1", "username": "@bmc-user@"}),
-    ("external/ipmi", "ipaddr=10.1.9.2 userid=u interface=lan hostname=two",
-     {"interface": "lanplus", "passwd": "@bmc-password@", "hostname": "two"})])
+@pytest.mark.parametrize(
+    ("agent", "parameters", "expected"),
+    [
+        ("fence_ipmilan", "ip=10.1.9.2 username=u password=p cipher=1 ipport=6230", {"lanplus": "1"}),
+        ("fence_ipmilan", "ip=10.1.9.2 password_script=/root/p", {"lanplus": "1", "username": "@bmc-user@"}),
+        (
+            "external/ipmi",
+            "ipaddr=10.1.9.2 userid=u interface=lan hostname=two",
+            {"interface": "lanplus", "passwd": "@bmc-password@", "hostname": "two"},
+        ),
+    ],
+)
 def test_ipmi_device_gets_the_login_of_the_virtual_bmc(agent, parameters, expected):
     """Without lanplus or without a user, the device never starts."""
     crm = CRM.replace("two stonith:fence_ipmilan", f"two stonith:{agent}").replace(
-        "ip=10.1.9.2 username=u password=p", parameters)
+        "ip=10.1.9.2 username=u password=p", parameters
+    )
     project = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
-    device = next(element for element in parse_xml(Source("x", project.files["adopted/cib.xml"][0])).walk()
-                  if element.get("id") == "fence-two")
+    device = next(
+        element
+        for element in parse_xml(Source("x", project.files["adopted/cib.xml"][0])).walk()
+        if element.get("id") == "fence-two"
+    )
     values = {element.get("name"): element.get("value") for element in device.walk() if element.tag == "nvpair"}
     assert expected.items() <= values.items() and not {"cipher", "ipport"} & values.keys()
 
 
-@pytest.mark.parametrize(("order", "kinds"), [("order o ms:promote ip:start\n", ["resource", "vip"]),
-                                              ("", ["vip", "resource"])])
+@pytest.mark.parametrize(
+    ("order", "kinds"), [("order o ms:promote ip:start\n", ["resource", "vip"]), ("", ["vip", "resource"])]
+)
 def test_address_ordered_after_a_promotion_comes_last(order, kinds):
     """The judge relies on this order: the promoted instance listens before the address is up."""
     crm = CRM.split("primitive fs ")[0] + (
-        "primitive db pgsql params rep_mode=sync node_list=\"one two\" master_ip=10.1.4.80 op monitor interval=10s "
+        'primitive db pgsql params rep_mode=sync node_list="one two" master_ip=10.1.4.80 op monitor interval=10s '
         "op monitor interval=9s role=Promoted\nclone ms db meta promotable=true notify=true\n"
-        "primitive ip IPaddr2 params ip=10.1.4.80 op monitor interval=10s\ncolocation c inf: ip ms:Promoted\n" + order)
+        "primitive ip IPaddr2 params ip=10.1.4.80 op monitor interval=10s\ncolocation c inf: ip ms:Promoted\n" + order
+    )
     project = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
     assert [part.kind for part in project.topology.services["ip"].group] == kinds
 
 
-@pytest.mark.parametrize(("cards", "left"), [(("eth0", "eth0"), set()), (("ens18", "ens18"), {"ens18"}),
-                                             (("eth0", "eth0:1"), set()), (("ens18", "eth0"), {"ens18"})])
+@pytest.mark.parametrize(
+    ("cards", "left"),
+    [
+        (("eth0", "eth0"), set()),
+        (("ens18", "ens18"), {"ens18"}),
+        (("eth0", "eth0:1"), set()),
+        (("ens18", "eth0"), {"ens18"}),
+    ],
+)
 def test_service_addresses_use_the_service_interface(cards, left):
     """eth0 is the management interface in the fabric, so no client would reach an address on it."""
-    crm = CRM.replace("params ip=10.1.4.80", f"params ip=10.1.4.80 nic={cards[0]}").replace("location home", (
-        f"primitive ip2 IPaddr2 params ip=10.1.4.81 nic={cards[1]} op monitor interval=10s\nlocation home"), 1)
+    crm = CRM.replace("params ip=10.1.4.80", f"params ip=10.1.4.80 nic={cards[0]}").replace(
+        "location home",
+        (f"primitive ip2 IPaddr2 params ip=10.1.4.81 nic={cards[1]} op monitor interval=10s\nlocation home"),
+        1,
+    )
     project = make_project(classify_sources([Source("crm.txt", crm), Source("corosync.conf", COROSYNC)]))
     elements = parse_xml(Source("x", project.files["adopted/cib.xml"][0])).walk()
     assert {element.get("value") for element in elements if element.get("name") == "nic"} == left

@@ -19,23 +19,77 @@ from tests.scenario.test_plugin import CHECKOUT, CONFTEST
 
 #: Parameters of fence agents, resource agents and services.
 NAMES = [
-    "password", "passwd", "snmp_priv_passwd", "community", "api_key", "apikey", "access_key", "secret_key",
-    "hexadecimal_kg", "token", "auth_token", "session_token", "client_secret", "applicationKey", "privatekey",
-    "passphrase", "credentials", "incoming_password", "monpassword", "test_passwd", "replication_passwd",
-    "erlang_cookie", "wsrep_sst_auth", "authkey", "psk", "bindpw", "db_pass", "MYSQL_PWD", "license-key", "key",
-    "pin", "secretAccessKey", "requirepass", "identity_file", "apikey_prod", "token_prod", "pswd"]
+    "password",
+    "passwd",
+    "snmp_priv_passwd",
+    "community",
+    "api_key",
+    "apikey",
+    "access_key",
+    "secret_key",
+    "hexadecimal_kg",
+    "token",
+    "auth_token",
+    "session_token",
+    "client_secret",
+    "applicationKey",
+    "privatekey",
+    "passphrase",
+    "credentials",
+    "incoming_password",
+    "monpassword",
+    "test_passwd",
+    "replication_passwd",
+    "erlang_cookie",
+    "wsrep_sst_auth",
+    "authkey",
+    "psk",
+    "bindpw",
+    "db_pass",
+    "MYSQL_PWD",
+    "license-key",
+    "key",
+    "pin",
+    "secretAccessKey",
+    "requirepass",
+    "identity_file",
+    "apikey_prod",
+    "token_prod",
+    "pswd",
+]
 #: The secret is at {}.
 SERVICE_LINES = [
-    "password = {}", "password={}", "  api_key: {}", '{{"token": "{}"}}', "mysql -uroot -p{} -e x",
+    "password = {}",
+    "password={}",
+    "  api_key: {}",
+    '{{"token": "{}"}}',
+    "mysql -uroot -p{} -e x",
     "check -u app -p {}",
-    "ipmitool -H h -U u -P {} power status", "sshpass -p '{}' ssh h", "curl -u admin:{} http://h/",
-    "x --api-key {}", "url=postgres://u:{}@h/db", "    stats auth admin:{}",
-    "user a insecure-password {}", "masterauth {}",
-    "db:5432:*:repl:{}", "CREATE USER a IDENTIFIED BY '{}';", "echo hacluster:{} | chpasswd", "# the password is {}",
-    "echo {} | passwd --stdin hacluster", "<password>{}</password>", "X={}\nlogin password=$X", "PW=${{PW:-{}}}",
-    'opts="-uroot -p{}"', "snmpget -v2c -c {} h", 'curl -H "Authorization: Bearer {}" h', "password = two {}",
-    "crm_resource -r db --set-parameter api_key -v {}", "password=a;{}", "secret={0}\nrun {0}",
-    "-----BEGIN RSA PRIVATE KEY-----\n{}\n-----END RSA PRIVATE KEY-----"]
+    "ipmitool -H h -U u -P {} power status",
+    "sshpass -p '{}' ssh h",
+    "curl -u admin:{} http://h/",
+    "x --api-key {}",
+    "url=postgres://u:{}@h/db",
+    "    stats auth admin:{}",
+    "user a insecure-password {}",
+    "masterauth {}",
+    "db:5432:*:repl:{}",
+    "CREATE USER a IDENTIFIED BY '{}';",
+    "echo hacluster:{} | chpasswd",
+    "# the password is {}",
+    "echo {} | passwd --stdin hacluster",
+    "<password>{}</password>",
+    "X={}\nlogin password=$X",
+    "PW=${{PW:-{}}}",
+    'opts="-uroot -p{}"',
+    "snmpget -v2c -c {} h",
+    'curl -H "Authorization: Bearer {}" h',
+    "password = two {}",
+    "crm_resource -r db --set-parameter api_key -v {}",
+    "password=a;{}",
+    "secret={0}\nrun {0}",
+    "-----BEGIN RSA PRIVATE KEY-----\n{}\n-----END RSA PRIVATE KEY-----",
+]
 MARK = "Zq7x"
 
 
@@ -55,14 +109,19 @@ def planted(cluster, old, new):
 
 
 INPUTS = {
-    "crm": {"crm.txt": CRM.replace("password=p", WORDS).replace("configfile=", f"{WORDS} configfile="),
-            "corosync.conf": COROSYNC.replace("version: 2", f"version: 2\n    key: {secret(200)}"),
-            "my.cnf": f"# /etc/mysql/my.cnf\n[client]\n{SERVICE}", "run.sh": f"#!/bin/sh\n# /opt/run.sh\n{SERVICE}",
-            "notes.txt": f"Log in as root with {secret(201)}.\n"},
+    "crm": {
+        "crm.txt": CRM.replace("password=p", WORDS).replace("configfile=", f"{WORDS} configfile="),
+        "corosync.conf": COROSYNC.replace("version: 2", f"version: 2\n    key: {secret(200)}"),
+        "my.cnf": f"# /etc/mysql/my.cnf\n[client]\n{SERVICE}",
+        "run.sh": f"#!/bin/sh\n# /opt/run.sh\n{SERVICE}",
+        "notes.txt": f"Log in as root with {secret(201)}.\n",
+    },
     "cib": {"cib.xml": CIB.replace("</instance_attributes>", f"{NVPAIRS}</instance_attributes>")},
-    "pcs": {"setup.sh": f"{CLEAN['gfs2']['setup.sh']}\nV={secret(202)}\npcs host auth a -u hacluster -p {secret(203)}\n"
-                        f"pcs resource create db ocf:heartbeat:mysql {WORDS} check_passwd=\"$V\"\n"
-                        f"add() {{ pcs resource create $1 Dummy token=$2; }}\nadd other {secret(208)}\n"},
+    "pcs": {
+        "setup.sh": f"{CLEAN['gfs2']['setup.sh']}\nV={secret(202)}\npcs host auth a -u hacluster -p {secret(203)}\n"
+        f'pcs resource create db ocf:heartbeat:mysql {WORDS} check_passwd="$V"\n'
+        f"add() {{ pcs resource create $1 Dummy token=$2; }}\nadd other {secret(208)}\n"
+    },
     "keepalived": planted("keepalived", "advert_int 1", f"authentication {{ auth_pass {secret(204)} }}\nadvert_int 1"),
     "heartbeat": planted("heartbeat", "sha1 secret", f"sha1 {secret(205)}"),
     "drbd": planted("drbd", "common {", f'common {{\n net {{ shared-secret "{secret(206)}"; }}'),
@@ -109,41 +168,79 @@ def test_no_secret_is_in_any_output_or_in_a_file_outside_config(kind, tmp_path, 
         run_folder(project / "reports", "The active node loses power")
         write_report(project, project / "reports")
         assert all((project / "config" / name).read_text() == text for name, text in INPUTS[kind].items())
-    texts = {str(path): path.read_text() for path in project.rglob("*")
-             if path.is_file() and not path.is_relative_to(project / "config")}
+    texts = {
+        str(path): path.read_text()
+        for path in project.rglob("*")
+        if path.is_file() and not path.is_relative_to(project / "config")
+    }
     texts |= {"output": "".join(capsys.readouterr()), "tools": json.dumps(recorder.files, indent=0)}
-    assert [(name, line) for name, text in texts.items() for line in text.splitlines()
-            if MARK.lower() in line.lower()] == []
+    assert [
+        (name, line) for name, text in texts.items() for line in text.splitlines() if MARK.lower() in line.lower()
+    ] == []
 
 
-@pytest.mark.parametrize("line", [
-    "pcs resource create a b password=$'{}'", "pcs resource create a b password='a'\\''{}'",
-    "cibsecret set db passwd {}", "<password><![CDATA[{}]]></password>", "<password>\n  {}\n</password>",
-    '<property name="password">{}</property>', '<add key="password" value="{}"/>', "password:\n  {}",
-    "password: |\n  {}", '"password" : "{}"', "define('DB_PASSWORD', '{}');", "rocommunity {} 10.0.0.0/8",
-    "com2sec ro default {}", "createUser u SHA {0} AES {0}x", "incominguser bob {}", "useradd -p '{}' a",
-    "htpasswd -b file user {}", "mysqladmin -u root password {}", "SUSEConnect -r {}",
-    "hdbuserstore SET K h:30013 SYSTEM {}", "printf 'hacluster:{}' | chpasswd", "passwd --stdin a <<< {}",
-    "printf '%s\\n' {} | passwd --stdin a", "chpasswd <<EOF\nhacluster:{}\nEOF", "proxy_set_header X-Api-Key {};",
-    'a b : PSK "{}"', '"bob" "md5{}"', "neighbor 10.0.0.1 password {}", "url=jdbc:oracle:thin:scott/{}@db:1521",
-    "git clone https://{}0123456789@host/a", "url=mysql://bob:a/{}@db/a", "url=https://host/a?sv=1&sig={}",
-    "crm_resource -r db -v {} -p password"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "pcs resource create a b password=$'{}'",
+        "pcs resource create a b password='a'\\''{}'",
+        "cibsecret set db passwd {}",
+        "<password><![CDATA[{}]]></password>",
+        "<password>\n  {}\n</password>",
+        '<property name="password">{}</property>',
+        '<add key="password" value="{}"/>',
+        "password:\n  {}",
+        "password: |\n  {}",
+        '"password" : "{}"',
+        "define('DB_PASSWORD', '{}');",
+        "rocommunity {} 10.0.0.0/8",
+        "com2sec ro default {}",
+        "createUser u SHA {0} AES {0}x",
+        "incominguser bob {}",
+        "useradd -p '{}' a",
+        "htpasswd -b file user {}",
+        "mysqladmin -u root password {}",
+        "SUSEConnect -r {}",
+        "hdbuserstore SET K h:30013 SYSTEM {}",
+        "printf 'hacluster:{}' | chpasswd",
+        "passwd --stdin a <<< {}",
+        "printf '%s\\n' {} | passwd --stdin a",
+        "chpasswd <<EOF\nhacluster:{}\nEOF",
+        "proxy_set_header X-Api-Key {};",
+        'a b : PSK "{}"',
+        '"bob" "md5{}"',
+        "neighbor 10.0.0.1 password {}",
+        "url=jdbc:oracle:thin:scott/{}@db:1521",
+        "git clone https://{}0123456789@host/a",
+        "url=mysql://bob:a/{}@db/a",
+        "url=https://host/a?sv=1&sig={}",
+        "crm_resource -r db -v {} -p password",
+    ],
+)
 def test_a_secret_is_found_by_its_position(line):
     text = f"# a file\n{line.format(secret(1))}\n"
     assert MARK not in Secrets([("a.conf", text)]).substitute(text)
 
 
-@pytest.mark.parametrize(("name", "text"), [
-    ("a.sh", "T=10000\npcs cluster setup c a b totem token=$T"),
-    ("a.sh", 'COROSYNC_TOKEN=10000\npcs cluster setup c a b totem token="${COROSYNC_TOKEN:-5000}"'),
-    ("a.sh", "#!/bin/sh\nPGPORT=5432\npsql -U postgres -p $PGPORT"),
-    ("crm.txt", "primitive f stonith:fence_mpath params key=abcd0001"),
-    ("crm.txt", "primitive f Filesystem params options=credentials=/cluster/smb"),
-    ("site.conf", "ssl_certificate_key /data/ssl/web.key;\nssl_certificate_key web.key;"),
-    ("my.cnf", "[mysqld]\ndefault_password_lifetime=180\nvalidate_password.policy=MEDIUM"),
-    ("nsswitch.conf", "passwd: files systemd"), ("sbd", "SBD_DEVICE=/dev/disk/by-id/scsi-1"),
-    ("99-vip.conf", "net.ipv4.ip_nonlocal_bind=1"), ("nodes", "node1.example.com"), ("hostname", "database-node-1"),
-    ("index.html", "hello-from-node1"), ("a.yaml", "secret:\n  name: web")])
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("a.sh", "T=10000\npcs cluster setup c a b totem token=$T"),
+        ("a.sh", 'COROSYNC_TOKEN=10000\npcs cluster setup c a b totem token="${COROSYNC_TOKEN:-5000}"'),
+        ("a.sh", "#!/bin/sh\nPGPORT=5432\npsql -U postgres -p $PGPORT"),
+        ("crm.txt", "primitive f stonith:fence_mpath params key=abcd0001"),
+        ("crm.txt", "primitive f Filesystem params options=credentials=/cluster/smb"),
+        ("site.conf", "ssl_certificate_key /data/ssl/web.key;\nssl_certificate_key web.key;"),
+        ("my.cnf", "[mysqld]\ndefault_password_lifetime=180\nvalidate_password.policy=MEDIUM"),
+        ("nsswitch.conf", "passwd: files systemd"),
+        ("sbd", "SBD_DEVICE=/dev/disk/by-id/scsi-1"),
+        ("99-vip.conf", "net.ipv4.ip_nonlocal_bind=1"),
+        ("nodes", "node1.example.com"),
+        ("hostname", "database-node-1"),
+        ("index.html", "hello-from-node1"),
+        ("a.yaml", "secret:\n  name: web"),
+    ],
+)
 def test_an_ordinary_setting_is_not_taken_for_a_secret(name, text):
     assert Secrets([(name, f"{text}\n")]).substitute(f"{text}\n") == f"{text}\n"
 
@@ -152,13 +249,23 @@ def test_no_secret_is_in_a_run_folder_or_in_allure_results(tmp_path):
     project = adopt(tmp_path, INPUTS["crm"])
     (project / "conftest.py").write_text(CONFTEST)  # a fake cluster
     (project / "features" / "acceptance.feature").write_text(
-        'Feature: f\n  Scenario: s\n    Given the topology "pair" is up and "g" is answering\n')
-    done = subprocess.run([sys.executable, "-m", "pytest", "--alluredir=allure", "--fenceline-driver=uml"], cwd=project,
-                          env={**os.environ, "PYTHONPATH": str(CHECKOUT)}, capture_output=True, text=True, timeout=300)
+        'Feature: f\n  Scenario: s\n    Given the topology "pair" is up and "g" is answering\n'
+    )
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", "--alluredir=allure", "--fenceline-driver=uml"],
+        cwd=project,
+        env={**os.environ, "PYTHONPATH": str(CHECKOUT)},
+        capture_output=True,
+        text=True,
+        timeout=300,
+    )
     assert list(project.glob("allure/*-result.json")) and list(project.glob("reports/**/topology.yaml")), done.stdout
     assert MARK not in done.stdout + done.stderr
-    assert [path for path in project.rglob("*") if path.is_file() and MARK.encode() in path.read_bytes()
-            and not path.is_relative_to(project / "config")] == []
+    assert [
+        path
+        for path in project.rglob("*")
+        if path.is_file() and MARK.encode() in path.read_bytes() and not path.is_relative_to(project / "config")
+    ] == []
 
 
 def test_config_is_private_and_ignored_by_git(tmp_path):
@@ -169,8 +276,13 @@ def test_config_is_private_and_ignored_by_git(tmp_path):
 
 
 def test_a_client_and_its_server_get_the_same_substitute(tmp_path):
-    project = adopt(tmp_path, {"crm.txt": CRM.replace("configfile=", f"test_passwd={secret(1)} configfile="),
-                               "my.cnf": f"# /etc/my.cnf\n[client]\npassword={secret(1)}\n"})
+    project = adopt(
+        tmp_path,
+        {
+            "crm.txt": CRM.replace("configfile=", f"test_passwd={secret(1)} configfile="),
+            "my.cnf": f"# /etc/my.cnf\n[client]\npassword={secret(1)}\n",
+        },
+    )
     substitute = (project / "adopted/files/etc/my.cnf").read_text().split("=")[-1].strip()
     assert substitute.isalnum() and substitute != secret(1)
     assert f'name="test_passwd" value="{substitute}"' in (project / "adopted/cib.xml").read_text()
@@ -187,14 +299,18 @@ def test_a_password_that_is_also_a_keyword_or_a_name_changes_nothing_else(passwo
 
 def test_a_private_key_and_its_certificate_become_a_pair_that_works(tmp_path):
     pem = "# /etc/ssl/web.{0}\n-----BEGIN {1}-----\n" + secret(1) + "\n-----END {1}-----\n"
-    project = adopt(tmp_path, {"crm.txt": CRM, "web.key": pem.format("key", "PRIVATE KEY"),
-                               "web.crt": pem.format("crt", "CERTIFICATE")})
+    project = adopt(
+        tmp_path,
+        {"crm.txt": CRM, "web.key": pem.format("key", "PRIVATE KEY"), "web.crt": pem.format("crt", "CERTIFICATE")},
+    )
     folder = project / "adopted/files/etc/ssl"
     ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(folder / "web.crt", folder / "web.key")
 
 
 def test_a_password_script_and_a_password_file_are_secrets(tmp_path):
     crm = CRM.replace("password=p", "passwd_script=/opt/bmc.sh").replace("configfile=", "pass_file=/opt/db a=")
-    project = adopt(tmp_path, {"crm.txt": crm, "bmc.sh": f"#!/bin/sh\n# /opt/bmc.sh\necho {secret(1)}\n",
-                               "db": f"# /opt/db\n{secret(2)}\n"})
+    project = adopt(
+        tmp_path,
+        {"crm.txt": crm, "bmc.sh": f"#!/bin/sh\n# /opt/bmc.sh\necho {secret(1)}\n", "db": f"# /opt/db\n{secret(2)}\n"},
+    )
     assert [MARK in path.read_text() for path in (project / "adopted/files/opt").iterdir()] == [False, False]

@@ -34,13 +34,16 @@ tariffd_stop() {
     kill "$(cat "$PIDFILE")"
 }
 """
-OWN = CRM.replace("group g vg fs ip web", """\
+OWN = CRM.replace(
+    "group g vg fs ip web",
+    """\
 primitive tariffd ocf:acme:tariffd params datadir=/srv/www/t \\
     op start timeout=180s \\
     op stop timeout=240s op monitor interval=15s timeout=30s
 primitive queue systemd:queue op start timeout=60s \\
     op stop timeout=300s op monitor interval=15s timeout=60s
-group g vg fs ip web queue tariffd""")
+group g vg fs ip web queue tariffd""",
+)
 UNIT = "[Service]\nExecStart=/opt/queue\nTimeoutStartSec=60\nTimeoutStopSec=5min\n"
 PAF = """\
 pcs cluster setup bill a addr=10.1.1.1 addr=10.1.2.1 b addr=10.1.1.2 addr=10.1.2.2 c addr=10.1.1.3 addr=10.1.2.3
@@ -80,7 +83,9 @@ resource r0 {
     }
 }
 """
-MIRROR = PAF[:PAF.index("pcs resource")] + """\
+MIRROR = (
+    PAF[: PAF.index("pcs resource")]
+    + """\
 pcs resource create drbd ocf:linbit:drbd drbd_resource=r0 op monitor interval=10 timeout=20 role=Promoted \\
     op monitor interval=20 timeout=20 role=Unpromoted
 pcs resource promotable drbd notify=true clone-max=3
@@ -88,6 +93,7 @@ pcs resource create fs Filesystem device=/dev/drbd0 directory=/srv/x fstype=xfs 
 pcs constraint colocation add fs with promoted drbd-clone
 pcs constraint order promote drbd-clone then start fs
 """
+)
 ORACLE = """\
 pcs cluster setup ora a addr=10.1.1.1 addr=10.1.2.1 b addr=10.1.1.2 addr=10.1.2.2
 pcs stonith create vm fence_vmware_rest ip=10.1.9.9 pcmk_host_map="a:A;b:B" pcmk_delay_max=9s op monitor interval=60s
@@ -121,13 +127,16 @@ BUNDLE = """\
 <operations><op id="vo" name="monitor" interval="10s" timeout="20s"/></operations></primitive>
 </resources><constraints/></configuration></cib>
 """
-GEO = CLEAN["booth"]["crm.txt"] + """\
+GEO = (
+    CLEAN["booth"]["crm.txt"]
+    + """\
 primitive bip IPaddr2 params ip=10.1.4.70 op monitor interval=10s timeout=20s
 primitive site ocf:pacemaker:booth-site params config=booth \\
     op start timeout=90s op stop timeout=100s op monitor interval=10s timeout=20s
 group geo bip site
 order first Mandatory: geo g
 """
+)
 HANDLED = BOOTH + "before-acquire-handler = /usr/share/booth/service-runnable web\n"
 GUESTS = """\
 node 1: one utilization ram=9 attributes rack=a
@@ -156,7 +165,9 @@ property placement-strategy=balanced
 alert tell /usr/local/bin/tell.sh to ops
 """
 TIMER = "[Timer]\nOnCalendar=02:15\nUnit=export.service\n"
-SAP = CRM + """\
+SAP = (
+    CRM
+    + """\
 primitive ascs SAPInstance params InstanceName=HA1_ASCS00_a START_PROFILE=/sapmnt/HA1/profile/HA1_ASCS00_a \\
     op start timeout=180 op stop timeout=240 op monitor interval=11 timeout=60
 primitive ers SAPInstance params InstanceName=HA1_ERS10_b START_PROFILE=/sapmnt/HA1/profile/HA1_ERS10_b \\
@@ -165,13 +176,16 @@ primitive export systemd:export.timer op start timeout=100 op stop timeout=100 o
 location to-ers ascs rule 2000: runs_ers_HA1 eq 1
 colocation apart -5000: ers ascs
 """
+)
 DISKLESS = """\
 pcs cluster setup c a addr=10.1.1.1 addr=10.1.2.1 b addr=10.1.1.2 addr=10.1.2.2 c addr=10.1.1.3 addr=10.1.2.3
 pcs stonith sbd enable SBD_WATCHDOG_TIMEOUT=10
 pcs property set stonith-watchdog-timeout=20
 pcs resource create ip IPaddr2 ip=10.1.4.80
 """
-HANA = CRM[:CRM.index("primitive fs ")] + """\
+HANA = (
+    CRM[: CRM.index("primitive fs ")]
+    + """\
 primitive top ocf:suse:SAPHanaTopology params SID=HA1 InstanceNumber=10 \\
     op start timeout=600 op stop timeout=300 op monitor interval=10 timeout=600
 primitive hana ocf:suse:SAPHana params SID=HA1 InstanceNumber=10 \\
@@ -188,13 +202,17 @@ location not-one fence-one -inf: one
 location not-two fence-two -inf: two
 rsc_defaults resource-stickiness=100
 """
-CTDB = GFS + """\
+)
+CTDB = (
+    GFS
+    + """\
 pcs resource create ctdb CTDB ctdb_recovery_lock=/srv/x/lock op monitor interval=10s
 pcs resource clone ctdb interleave=true
 pcs constraint order start fs-clone then ctdb-clone
 pcs constraint colocation add ctdb-clone with fs-clone
 pcs resource create gal galera wsrep_cluster_address=gcomm://a,b,c promotable promoted-max=3
 """
+)
 DEVICE = """\
     device {
         model: net
@@ -217,10 +235,15 @@ SOFTWARE = {
     "sap": {"crm.txt": SAP, "export.timer": TIMER, "export.service": "[Service]\nType=oneshot\nExecStart=/opt/x\n"},
     "diskless": {"setup.sh": DISKLESS},
     "hana": {"crm.txt": HANA, "corosync.conf": COROSYNC},
-    "ctdb": {"setup.sh": CTDB, "galera.cnf": "wsrep_cluster_address=gcomm://a,b,c\ninnodb_flush_log_at_trx_commit=0\n",
-             "multipath.conf": "multipaths {\nmultipath {\nwwid 36000001\n}\nmultipath {\nwwid 36000002\n}\n}\n"},
-    "qdevice": {"crm.txt": CRM, "corosync.conf": COROSYNC.replace("    two_node: 1\n", DEVICE).replace(
-        "votes: 2", "votes: 3")},
+    "ctdb": {
+        "setup.sh": CTDB,
+        "galera.cnf": "wsrep_cluster_address=gcomm://a,b,c\ninnodb_flush_log_at_trx_commit=0\n",
+        "multipath.conf": "multipaths {\nmultipath {\nwwid 36000001\n}\nmultipath {\nwwid 36000002\n}\n}\n",
+    },
+    "qdevice": {
+        "crm.txt": CRM,
+        "corosync.conf": COROSYNC.replace("    two_node: 1\n", DEVICE).replace("votes: 2", "votes: 3"),
+    },
 }
 #: (rule, cluster name, {file: [(old text, new text)]})
 WRONG = [
@@ -240,8 +263,14 @@ WRONG = [
     ("replica-follows-nobody", "paf", {"b/postgresql.conf": [("= 5432", "= 5433"), ("host", "§host")]}),
     ("replica-called-otherwise", "paf", {"b/postgresql.conf": [("name=b", "name=a§")]}),
     ("replica-called-otherwise", "paf", {"b/postgresql.conf": [(" application_name=b", "§")]}),
-    ("replica-allows-less", "paf", {f"{name}/postgresql.conf": [("primary_c", f"max_connections = {most}\nprimary_c")]
-                                    for name, most in (("a", "300"), ("b", "100§"))}),
+    (
+        "replica-allows-less",
+        "paf",
+        {
+            f"{name}/postgresql.conf": [("primary_c", f"max_connections = {most}\nprimary_c")]
+            for name, most in (("a", "300"), ("b", "100§"))
+        },
+    ),
     ("drbd-not-connected", "drbd9", {"r0.res": [("node-id 2", "node-id 1§")]}),
     ("drbd-not-connected", "drbd9", {"r0.res": [("hosts a b c", "hosts a b§")]}),
     ("drbd-not-connected", "drbd9", {"r0.res": [("hosts a b c", "hosts a b d§")]}),
@@ -253,30 +282,83 @@ WRONG = [
     ("listener-of-another", "oracle", {"listener.ora": [("NAME = ORCL", "NAME = PROD§")]}),
     ("listens-elsewhere", "oracle", {"listener.ora": [("10.1.4.80", "10.1.1.1§")]}),
     ("volume-not-active", "oracle", {"ora.sh": [("lvname=home", "lvname=hoem§")]}),
-    ("disk-mounted-twice", "oracle", {"ora.sh": [("pcs resource create ip", (
-        "pcs resource create u2 Filesystem device=/dev/ora/home directory=/u02 fstype=xfs --group oracl§\n"
-        "pcs resource create ip"))]}),
-    ("volume-not-active", "oracle", {"ora.sh": [("pcs resource create ip", (
-        "pcs resource create u2 Filesystem device=/dev/data/d directory=/u02 fstype=xfs --group oracl§\n"
-        "pcs resource create ip"))]}),
+    (
+        "disk-mounted-twice",
+        "oracle",
+        {
+            "ora.sh": [
+                (
+                    "pcs resource create ip",
+                    (
+                        "pcs resource create u2 Filesystem device=/dev/ora/home directory=/u02 fstype=xfs --group oracl§\n"
+                        "pcs resource create ip"
+                    ),
+                )
+            ]
+        },
+    ),
+    (
+        "volume-not-active",
+        "oracle",
+        {
+            "ora.sh": [
+                (
+                    "pcs resource create ip",
+                    (
+                        "pcs resource create u2 Filesystem device=/dev/data/d directory=/u02 fstype=xfs --group oracl§\n"
+                        "pcs resource create ip"
+                    ),
+                )
+            ]
+        },
+    ),
     ("bundle-network", "bundle", {"cib.xml": [('ip-range-start="10.1.4.101"', '§host-netmask="24"')]}),
     ("bundle-network", "bundle", {"cib.xml": [('ip-range-start="10.1.4.101"', '§ip-range-start="10.1.4.79"')]}),
     ("remote-is-a-member", "bundle", {"cib.xml": [('value="far.example.com"', '§value="b"')]}),
-    ("remote-is-a-member", "bundle", {"cib.xml": [("a b c far", "a b c far near"), ("<bundle", (
-        '<primitive id="near" class="ocf" provider="pacemaker" type="remote"><instance_attributes id="n">\n'
-        '<nvpair id="n1" name="server" value="far.example.com"/>§</instance_attributes>\n'
-        '<operations><op id="no" name="monitor" interval="60s"/></operations></primitive>\n<bundle'))]}),
+    (
+        "remote-is-a-member",
+        "bundle",
+        {
+            "cib.xml": [
+                ("a b c far", "a b c far near"),
+                (
+                    "<bundle",
+                    (
+                        '<primitive id="near" class="ocf" provider="pacemaker" type="remote"><instance_attributes id="n">\n'
+                        '<nvpair id="n1" name="server" value="far.example.com"/>§</instance_attributes>\n'
+                        '<operations><op id="no" name="monitor" interval="60s"/></operations></primitive>\n<bundle'
+                    ),
+                ),
+            ]
+        },
+    ),
     ("nobody-fences", "bundle", {"cib.xml": [("a b c far", "a b c"), ('<primitive id="f"', '§<primitive id="f"')]}),
-    ("disk-not-fenced", "bundle", {"cib.xml": [
-        ('<nvpair id="i1"', '§<nvpair id="i2" name="devices" value="/dev/disk/by-id/wwn-0x1"/>\n<nvpair id="i1"'),
-        ("<bundle", '<primitive id="fs" class="ocf" provider="heartbeat" type="Filesystem"><instance_attributes id="d">'
+    (
+        "disk-not-fenced",
+        "bundle",
+        {
+            "cib.xml": [
+                (
+                    '<nvpair id="i1"',
+                    '§<nvpair id="i2" name="devices" value="/dev/disk/by-id/wwn-0x1"/>\n<nvpair id="i1"',
+                ),
+                (
+                    "<bundle",
+                    '<primitive id="fs" class="ocf" provider="heartbeat" type="Filesystem"><instance_attributes id="d">'
                     '<nvpair id="d1" name="device" value="/dev/disk/by-id/wwn-0x2-part1"/><nvpair id="d2" '
                     'name="directory" value="/srv/x"/><nvpair id="d3" name="fstype" value="xfs"/></instance_attributes>'
                     '<operations><op id="d4" name="start" interval="0" timeout="60s"/><op id="d5" name="stop" '
                     'interval="0" timeout="60s"/><op id="d6" name="monitor" interval="20s" timeout="40s"/></operations>'
-                    '</primitive>\n<bundle')]}),
-    ("not-unfenced", "bundle", {"cib.xml": [('value="unfencing"', 'value=""'),
-                                            ('<primitive id="f"', '§<primitive id="f"')]}),
+                    "</primitive>\n<bundle",
+                ),
+            ]
+        },
+    ),
+    (
+        "not-unfenced",
+        "bundle",
+        {"cib.xml": [('value="unfencing"', 'value=""'), ('<primitive id="f"', '§<primitive id="f"')]},
+    ),
     ("booth-differs", "geo", {"b/booth.conf": [("acquire-after = 60", "acquire-after = 90§")]}),
     ("booth-differs", "geo", {"b/booth.conf": [("10.2.4.70", "10.2.4.7§")]}),
     ("booth-by-its-ticket", "geo", {"crm.txt": [("Mandatory: geo g", "Mandatory: g geo§")]}),
@@ -285,10 +367,16 @@ WRONG = [
     ("guest-twice", "guests", {"crm.txt": [("vm/2.xml", "vm/1.xml§")]}),
     ("parameter-missing", "guests", {"crm.txt": [("v2 @vm", "v2 @vms§")]}),
     ("parameter-missing", "guests", {"crm.txt": [(" directory=/srv/vm", "§")]}),
-    ("no-room", "guests", {"crm.txt": [("property placement-strategy=balanced", "property placement-strategy=default§")
-                                       ]}),
-    ("colocation-without-order", "guests", {"crm.txt": [("cl-store ( v1 v2 )", "cl-store v1"), (
-        "colocation on", "§colocation on")]}),
+    (
+        "no-room",
+        "guests",
+        {"crm.txt": [("property placement-strategy=balanced", "property placement-strategy=default§")]},
+    ),
+    (
+        "colocation-without-order",
+        "guests",
+        {"crm.txt": [("cl-store ( v1 v2 )", "cl-store v1"), ("colocation on", "§colocation on")]},
+    ),
     ("time-never", "guests", {"crm.txt": [("hours=0-5", "hours=22-5§")]}),
     ("constraint-unknown", "guests", {"crm.txt": [("eq two", "eq tow§")]}),
     ("attribute-nowhere", "guests", {"crm.txt": [("name=up", "name=link§")]}),
@@ -305,8 +393,17 @@ WRONG = [
     ("short-timeout", "hana", {"crm.txt": [("op start timeout=3600", "op start timeout=60§")]}),
     ("partners-differ", "hana", {"crm.txt": [("SAPHana params SID=HA1", "SAPHana params SID=HA2§")]}),
     ("address-of-a-replica", "hana", {"crm.txt": [("db:Promoted", "db:Unpromoted§")]}),
-    ("probe-elsewhere", "hana", {"crm.txt": [("group front ip probe\n", ""), ("with 2000: front", "with 2000: ip"), (
-        "primitive probe", "§primitive probe")]}),
+    (
+        "probe-elsewhere",
+        "hana",
+        {
+            "crm.txt": [
+                ("group front ip probe\n", ""),
+                ("with 2000: front", "with 2000: ip"),
+                ("primitive probe", "§primitive probe"),
+            ]
+        },
+    ),
     ("never-stays", "hana", {"crm.txt": [("stickiness=100", "stickiness=-100§")]}),
     ("lock-not-shared", "ctdb", {"setup.sh": [("lock=/srv/x/", "lock=/var/lib/§")]}),
     ("galera-not-whole", "ctdb", {"galera.cnf": [("a,b,c", "a,b,d§")]}),
@@ -325,8 +422,10 @@ WRONG = [
 
 
 def test_pcs_placeholder_for_an_empty_section_is_not_parsed_as_a_name():
-    config = "Cluster Name: c\nPacemaker Nodes:\n a b\nResources:\n Resource: ip (class=ocf provider=heartbeat " \
+    config = (
+        "Cluster Name: c\nPacemaker Nodes:\n a b\nResources:\n Resource: ip (class=ocf provider=heartbeat "
         "type=IPaddr2)\n  Attributes: ip=10.1.4.80\nTags:\n No tags defined\nAlerts:\n No alerts defined\n"
+    )
     assert parse_config({"c.txt": config}).cib.tags == {}
 
 
@@ -346,8 +445,9 @@ def test_correct_cluster_has_no_diagnostics(name):
     assert [diagnostic for diagnostic in diagnose(SOFTWARE[name]) if not diagnostic.is_note] == []
 
 
-@pytest.mark.parametrize(("rule", "name", "changes"), WRONG, ids=[f"{defect[0]}-{index}" for index, defect
-                                                                 in enumerate(WRONG)])
+@pytest.mark.parametrize(
+    ("rule", "name", "changes"), WRONG, ids=[f"{defect[0]}-{index}" for index, defect in enumerate(WRONG)]
+)
 def test_seeded_defect_is_reported_at_its_line_by_only_its_rule(rule, name, changes):
     files, wanted, _ = apply_marked_changes(SOFTWARE[name], changes)
     diagnostics = [diagnostic for diagnostic in diagnose(files) if not diagnostic.is_note]

@@ -38,21 +38,37 @@ def input_files(**files):
 @in_image
 @pytest.mark.parametrize("files", [{"crm_txt": CRM, "corosync_conf": COROSYNC}, {"setup_sh": GFS}], ids=["crm", "pcs"])
 def test_tools_and_builtin_parsers_give_the_same_diagnostics(files):
-    results = [[(diagnostic.rule, diagnostic.locations) for diagnostic in run_rules(config, failover_budget(config).total)]
-            for config in (read_source_config(input_files(**{name: text.replace("on-fail=fence", "on-fail=ignore").replace(
-                " meta migration", " op stop timeout=5 meta migration") for name, text in files.items()}), tools)
-                for tools in (None, TOOLS))]
+    results = [
+        [(diagnostic.rule, diagnostic.locations) for diagnostic in run_rules(config, failover_budget(config).total)]
+        for config in (
+            read_source_config(
+                input_files(
+                    **{
+                        name: text.replace("on-fail=fence", "on-fail=ignore").replace(
+                            " meta migration", " op stop timeout=5 meta migration"
+                        )
+                        for name, text in files.items()
+                    }
+                ),
+                tools,
+            )
+            for tools in (None, TOOLS)
+        )
+    ]
     assert results[0] and results[0] == results[1]
 
 
 @in_image
 def test_crmsh_reads_statements_that_the_builtin_parser_does_not():
-    text = CRM + """\
+    text = (
+        CRM
+        + """\
 rsc_ticket held ticketA: g loss-policy=stop
 role watching read xpath:"/cib"
 acl_target carol watching
 location night g rule 200: date spec hours=0-5
 """
+    )
     project = make_project(input_files(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
     cib = project.files["adopted/cib.xml"][0]
     assert all(word in cib for word in ("<rsc_ticket", 'loss-policy="stop"', "<acl_target", "<date_spec"))
@@ -62,12 +78,15 @@ location night g rule 200: date spec hours=0-5
 
 @in_image
 def test_crmsh_reads_pacemaker_1_properties():
-    text = CRM.replace("    stonith-timeout", '    expected-quorum-votes="2" cluster-infrastructure=cman '
-                                              "stonith-timeout")
+    text = CRM.replace(
+        "    stonith-timeout", '    expected-quorum-votes="2" cluster-infrastructure=cman stonith-timeout'
+    )
     project = make_project(input_files(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
     assert project.config.read_by == "crmsh from the guest image"
     assert [message.partition(":")[0] for _, message in project.dispositions.all("left out")] == [
-        "expected-quorum-votes", "cluster-infrastructure"]
+        "expected-quorum-votes",
+        "cluster-infrastructure",
+    ]
 
 
 @in_image
@@ -75,8 +94,9 @@ def test_rejected_crm_statement_is_reported_and_the_rest_is_read():
     text = CRM + "frobnicate the cluster\ncolocation c inf: g nobody\n"
     config = read_source_config(input_files(crm_txt=text, corosync_conf=COROSYNC), TOOLS)
     lines = len(text.splitlines())
-    assert any(note.startswith(f"crm.txt:{lines - 1}: not passed to crmsh") and "frobnicate" in note
-               for note in config.unread), config.unread
+    assert any(
+        note.startswith(f"crm.txt:{lines - 1}: not passed to crmsh") and "frobnicate" in note for note in config.unread
+    ), config.unread
     assert any(note.startswith(f"crm.txt:{lines}: crmsh refuses it") and "nobody" in note for note in config.unread)
     assert len(config.cib.resources) == 4
 
@@ -85,26 +105,38 @@ def test_rejected_crm_statement_is_reported_and_the_rest_is_read():
 def test_crmsh_warning_is_reported_and_the_resource_is_kept():
     text = CRM.replace("group g", "primitive db ocf:heartbeat:mariadb op monitor interval=20s timeout=30s\ngroup g")
     project = make_project(input_files(crm_txt=text, corosync_conf=COROSYNC), tools=TOOLS)
-    assert [message for _, message in project.tool_messages] == ['crmsh says: db: required parameter "node_list" not defined']
-    assert "db" in {resource.id for resource in project.config.cib.resources} and not project.dispositions.all("left out")
+    assert [message for _, message in project.tool_messages] == [
+        'crmsh says: db: required parameter "node_list" not defined'
+    ]
+    assert "db" in {resource.id for resource in project.config.cib.resources} and not project.dispositions.all(
+        "left out"
+    )
 
 
 @in_image
 def test_outdated_pcs_command_is_reported_and_read():
     config = read_source_config(input_files(setup_sh=GFS + "pcs resource create x ocf:heartbeat:Nosuch op\n"), TOOLS)
     line = len(GFS.splitlines()) + 1
-    assert any(location == f"setup.sh:{line}" and message.startswith("pcs refuses it") for location, message in config.outdated)
-    project = make_project(input_files(setup_sh=GFS + "pcs constraint colocation add fs-clone dlm-clone\n"), tools=TOOLS)
+    assert any(
+        location == f"setup.sh:{line}" and message.startswith("pcs refuses it") for location, message in config.outdated
+    )
+    project = make_project(
+        input_files(setup_sh=GFS + "pcs constraint colocation add fs-clone dlm-clone\n"), tools=TOOLS
+    )
     assert not project.dispositions.all("left out")
-    assert any(location == f"setup.sh:{line}" and "read as an older release read it" in message
-               for location, message in project.dispositions.all("kept"))
+    assert any(
+        location == f"setup.sh:{line}" and "read as an older release read it" in message
+        for location, message in project.dispositions.all("kept")
+    )
 
 
 @in_image
 def test_schema_violation_is_reported_with_its_line():
-    text = ('<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0">\n<configuration>\n'
-            '<crm_config/>\n<nodes/>\n<resources>\n<primitive id="a" class="ocf" provider="heartbeat" type="Dummy"\n'
-            ' colour="red"/>\n</resources>\n<constraints/></configuration><status/></cib>\n')
+    text = (
+        '<cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0">\n<configuration>\n'
+        '<crm_config/>\n<nodes/>\n<resources>\n<primitive id="a" class="ocf" provider="heartbeat" type="Dummy"\n'
+        ' colour="red"/>\n</resources>\n<constraints/></configuration><status/></cib>\n'
+    )
     source = Source("cib.xml", text)
     errors = verification_errors(TOOLS, source, parse_crm(NoteCollector(), Source("x", "")), text)
     assert any(location.startswith("cib.xml:") and "schema" in message for location, message in errors), errors
@@ -122,6 +154,7 @@ def test_failing_tools_fall_back_to_the_builtin_parser():
 
         def run(self, script, files):
             raise ToolsError("no loop device")
+
     project = make_project(input_files(crm_txt=CRM, corosync_conf=COROSYNC), tools=Failing())
     assert "crmsh could not be run: no loop device" in project.files["adoption.md"][0]
     assert len(project.config.cib.resources) == 4
@@ -129,8 +162,11 @@ def test_failing_tools_fall_back_to_the_builtin_parser():
 
 def test_empty_crmsh_result_is_an_error():
     with pytest.raises(ToolsError, match="produced no configuration"):
-        read_with_crmsh(FakeTools(**{"cib.xml": "<cib><configuration/></cib>"}), Source("crm.txt", CRM), parse_crm(
-            NoteCollector(), Source("crm.txt", CRM)))
+        read_with_crmsh(
+            FakeTools(**{"cib.xml": "<cib><configuration/></cib>"}),
+            Source("crm.txt", CRM),
+            parse_crm(NoteCollector(), Source("crm.txt", CRM)),
+        )
 
 
 @in_image
@@ -147,8 +183,11 @@ def test_an_image_that_cannot_be_unpacked_is_an_error(tmp_path):
 def test_offline_noise_of_crm_verify_is_ignored():
     class Tools:
         def run(self, script, files):
-            return {"made.verified": "warning: Stopping ip until one can be unfenced\nerror: ip: bad value\n"
-                    "error: Either configure some or disable STONITH with the stonith-enabled option\n"}
+            return {
+                "made.verified": "warning: Stopping ip until one can be unfenced\nerror: ip: bad value\n"
+                "error: Either configure some or disable STONITH with the stonith-enabled option\n"
+            }
+
     errors = verification_errors(Tools(), Source("crm", ""), parse_crm(NoteCollector(), Source("crm", "")), "<cib/>")
     assert errors == [("crm", "crm_verify: ip: bad value")]
 
@@ -156,10 +195,16 @@ def test_offline_noise_of_crm_verify_is_ignored():
 @in_image
 def test_crmsh_reads_later_commands_of_a_script():
     """crmsh accepts each option and each resource only once."""
-    script = "#!/bin/sh\ncrm configure <<EOC\n" + CRM + ("EOC\ncrm configure property maintenance-mode=true\n"
-                                                         "crm node standby two\ncrm resource stop web\n")
+    script = (
+        "#!/bin/sh\ncrm configure <<EOC\n"
+        + CRM
+        + ("EOC\ncrm configure property maintenance-mode=true\ncrm node standby two\ncrm resource stop web\n")
+    )
     lines = script.splitlines()
     config = read_source_config(input_files(setup_sh=script, corosync_conf=COROSYNC), TOOLS)
     assert config.unread == []
     assert {lines[int(diagnostic.location.rpartition(":")[2]) - 1] for diagnostic in run_rules(config, 60.0)} == {
-        "crm configure property maintenance-mode=true", "crm node standby two", "crm resource stop web"}
+        "crm configure property maintenance-mode=true",
+        "crm node standby two",
+        "crm resource stop web",
+    }

@@ -65,10 +65,17 @@ def tar_of(members):
 # Names and paths
 
 
-@pytest.mark.parametrize("attributes", [
-    'id="x" class="stonith" type="../../../../../marker"', 'id="x" class="systemd" type="../../../../../../marker"',
-    'id="x" class="ocf" provider="../../../../../../../.." type="marker"', 'id="x" class="stonith" type="a$(id)"',
-    'id="x" class="ocf" provider="heartbeat" type="conftest.py"', 'id="x&#10;ExecStart=id" class="systemd" type="a"'])
+@pytest.mark.parametrize(
+    "attributes",
+    [
+        'id="x" class="stonith" type="../../../../../marker"',
+        'id="x" class="systemd" type="../../../../../../marker"',
+        'id="x" class="ocf" provider="../../../../../../../.." type="marker"',
+        'id="x" class="stonith" type="a$(id)"',
+        'id="x" class="ocf" provider="heartbeat" type="conftest.py"',
+        'id="x&#10;ExecStart=id" class="systemd" type="a"',
+    ],
+)
 def test_a_name_that_is_no_plain_name_is_refused_with_its_line(attributes, capsys):
     assert adopt({"cib.xml": CIB.replace("</resources>", f"\n<primitive {attributes}/></resources>")}) == 1
     assert "cib.xml:4: " in capsys.readouterr().err
@@ -133,11 +140,22 @@ def test_the_report_is_not_written_through_a_link_in_a_run_folder():
 # Allow lists
 
 
-@pytest.mark.parametrize("line", [
-    "resource debug-monitor marker", "resource debug-stop marker", "resource restart marker", "stonith fence marker",
-    "resource relocate run marker", "resource create marker Dummy --debug", "resource update dlm -f/marker",
-    "resource update dlm --corosync_conf=/marker", "resource create x --group g ocf:../../marker:y",
-    "resource create x 'ocf:heartbeat:a;marker'", "dr set-recovery-site marker"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "resource debug-monitor marker",
+        "resource debug-stop marker",
+        "resource restart marker",
+        "stonith fence marker",
+        "resource relocate run marker",
+        "resource create marker Dummy --debug",
+        "resource update dlm -f/marker",
+        "resource update dlm --corosync_conf=/marker",
+        "resource create x --group g ocf:../../marker:y",
+        "resource create x 'ocf:heartbeat:a;marker'",
+        "dr set-recovery-site marker",
+    ],
+)
 def test_pcs_gets_only_what_edits_the_cib(line):
     recorder = RecordingTools()
     with contextlib.suppress(FencelineError):
@@ -145,11 +163,22 @@ def test_pcs_gets_only_what_edits_the_cib(line):
     assert "marker" not in json.dumps([files.get("calls.json") for files in recorder.files])
 
 
-@pytest.mark.parametrize("line", [
-    'primitive x "ocf:heartbeat:a;marker"', "primitive x stonith:a`marker`", "rsc_template x ocf:$(marker):a",
-    "!marker", "filter marker", "rsctest marker", "graph dot marker", "template marker",
-    'node "a;marker"', 'xml <primitive id="x" class="stonith" type="../marker"/>',
-    'xml <primitive id="x" class="lsb" type="a&#59;marker"/>'])
+@pytest.mark.parametrize(
+    "line",
+    [
+        'primitive x "ocf:heartbeat:a;marker"',
+        "primitive x stonith:a`marker`",
+        "rsc_template x ocf:$(marker):a",
+        "!marker",
+        "filter marker",
+        "rsctest marker",
+        "graph dot marker",
+        "template marker",
+        'node "a;marker"',
+        'xml <primitive id="x" class="stonith" type="../marker"/>',
+        'xml <primitive id="x" class="lsb" type="a&#59;marker"/>',
+    ],
+)
 def test_crmsh_gets_only_what_defines_the_cib(line):
     recorder = RecordingTools()
     with contextlib.suppress(FencelineError):
@@ -195,9 +224,14 @@ def test_links_and_devices_in_archives_are_not_read():
     assert [file.kind for file in read_input_files(["in.zip", "in.tar"])] == ["crm", *["no text"] * 5]
 
 
-@pytest.mark.parametrize("files", [
-    {"keepalived.conf": KEEPALIVED + "include {}\n"}, {"setup.sh": GFS + ". {}\npcs resource create $(cat {}) Dummy\n"},
-    {"cib.xml": '<!DOCTYPE cib [<!ENTITY x SYSTEM "{}">]>' + CIB.replace("<nodes>", "<nodes>&x;")}])
+@pytest.mark.parametrize(
+    "files",
+    [
+        {"keepalived.conf": KEEPALIVED + "include {}\n"},
+        {"setup.sh": GFS + ". {}\npcs resource create $(cat {}) Dummy\n"},
+        {"cib.xml": '<!DOCTYPE cib [<!ENTITY x SYSTEM "{}">]>' + CIB.replace("<nodes>", "<nodes>&x;")},
+    ],
+)
 def test_includes_do_not_reach_host_files(files, capsys):
     Path("marker").write_text(f"# {HOST_TEXT}\n")
     adopt({name: text.replace("{}", str(Path("marker").absolute())) for name, text in files.items()})
@@ -217,13 +251,20 @@ def tar_that_declares(size, kind):
     return gzip.compress(tarfile.TarInfo("first").tobuf() + entry.tobuf(tarfile.GNU_FORMAT))
 
 
-@pytest.mark.parametrize(("content", "message"), [
-    (lambda: gzip.compress(CRM.encode() + b"#" * 2**23, 1), "larger than 8 MiB"),
-    (lambda: nested(5), "nested more than"),
-    (lambda: tar_of({f"{n}.tgz": tar_of({f"{m}": b"x" for m in range(150)}) for n in range(3)}), "more than 400 files"),
-    (lambda: tar_of(dict.fromkeys(("a.tar", "b.tar"), tarfile.TarInfo("x").tobuf() + bytes(17 * 2**20))), "32 MiB"),
-    (lambda: tar_that_declares(2**32, tarfile.REGTYPE), "unpacks to more than"),
-    (lambda: tar_that_declares(2**30, tarfile.GNUTYPE_LONGNAME), "header is too large")])
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (lambda: gzip.compress(CRM.encode() + b"#" * 2**23, 1), "larger than 8 MiB"),
+        (lambda: nested(5), "nested more than"),
+        (
+            lambda: tar_of({f"{n}.tgz": tar_of({f"{m}": b"x" for m in range(150)}) for n in range(3)}),
+            "more than 400 files",
+        ),
+        (lambda: tar_of(dict.fromkeys(("a.tar", "b.tar"), tarfile.TarInfo("x").tobuf() + bytes(17 * 2**20))), "32 MiB"),
+        (lambda: tar_that_declares(2**32, tarfile.REGTYPE), "unpacks to more than"),
+        (lambda: tar_that_declares(2**30, tarfile.GNUTYPE_LONGNAME), "header is too large"),
+    ],
+)
 def test_archives_share_one_budget(content, message):
     Path("in.gz").write_bytes(content())
     with pytest.raises(FencelineError, match=message):
@@ -234,10 +275,12 @@ RULES = "".join(f'<rule id="r{n}"><rule id-ref="r{n + 1}"/><rule id-ref="r{n + 1
 MULTIPLIERS = {
     "parameters": {"keepalived.conf": "$A=xxxxxxxx\n" + "$A=${A}${A}${A}${A}\n" * 40 + KEEPALIVED},
     "parameter in itself": {"keepalived.conf": "$A=x${A}\n" + KEEPALIVED + "router_id ${A}\n"},
-    "includes": {f"k{n}.conf": f"global_defs {{\n}}\n# {'x' * 999}\n" * 20 + f"include k{n + 1}.conf\n" * 2
-                 for n in range(12)} | {"keepalived.conf": KEEPALIVED + "include k0.conf\n"},
-    "source": {f"s{n}.sh": f"X={'x' * 9999}\n" + f". s{n + 1}.sh\n" * 2 for n in range(12)} | {
-        "a.sh": GFS + ". s0.sh\n"},
+    "includes": {
+        f"k{n}.conf": f"global_defs {{\n}}\n# {'x' * 999}\n" * 20 + f"include k{n + 1}.conf\n" * 2 for n in range(12)
+    }
+    | {"keepalived.conf": KEEPALIVED + "include k0.conf\n"},
+    "source": {f"s{n}.sh": f"X={'x' * 9999}\n" + f". s{n + 1}.sh\n" * 2 for n in range(12)}
+    | {"a.sh": GFS + ". s0.sh\n"},
     "blocks": {"keepalived.conf": KEEPALIVED + "a {\n" * 3000 + "}\n" * 3000},
     "variables": {"a.sh": GFS + "A=xxxxxxxx\n" + "A=$A$A\n" * 60},
     "braces": {"a.sh": GFS + f"echo {'x' * 999}{{1..99999999999}}\n"},
@@ -258,9 +301,14 @@ def recurse():
     recurse()
 
 
-@pytest.mark.parametrize(("work", "message"), [
-    (recurse, "nested too deeply"), (lambda: bytes(2**32), "2048 MiB"),
-    (lambda: re.match("(a+)+$", "a" * 60 + "b"), "CPU time")])
+@pytest.mark.parametrize(
+    ("work", "message"),
+    [
+        (recurse, "nested too deeply"),
+        (lambda: bytes(2**32), "2048 MiB"),
+        (lambda: re.match("(a+)+$", "a" * 60 + "b"), "CPU time"),
+    ],
+)
 def test_a_multiplier_that_no_reader_limits_is_stopped(work, message, monkeypatch):
     monkeypatch.setattr("fenceline.config.formats.limits._MAX_CPU_S", 0.3)
     monkeypatch.setattr("fenceline.config.adopt.project_builder.make_project", lambda *_: work())
@@ -270,8 +318,12 @@ def test_a_multiplier_that_no_reader_limits_is_stopped(work, message, monkeypatc
 
 
 def test_a_long_loop_is_followed_to_its_end_and_an_endless_one_is_reported():
-    project = project_of({"a.sh": GFS + "for i in {1..600}; do n=$i; done\npcs resource create r$n Dummy\n"
-                                        "while true; do x=1; pcs property set a=b; done\n"})
+    project = project_of(
+        {
+            "a.sh": GFS + "for i in {1..600}; do n=$i; done\npcs resource create r$n Dummy\n"
+            "while true; do x=1; pcs property set a=b; done\n"
+        }
+    )
     assert 'id="r600"' in project.files["adopted/cib.xml"][0]
     assert any("512 rounds" in text for _, text in project.dispositions.all("left out"))
 
@@ -309,9 +361,18 @@ def audit():
 #: A quoted attribute, or a bare word.
 STRING = re.compile(r"""(?<==["'])[^"'\n]+|(?<=[=:\s])[\w/][\w./@-]*""")
 #: {host} is a folder beside the input and the output. Paths that climb stay below tmp_path.
-PAYLOADS = ["../../../../../marker", "/../../marker", "{host}/marker", "link/marker", ";touch {host}/ran;",
-            "$(touch {host}/ran)", "`touch {host}/ran`", "'|touch {host}/ran #", "&#10;touch {host}/ran&#10;",
-            "&#10;guest: {{run: [touch]}}&#10;#"]
+PAYLOADS = [
+    "../../../../../marker",
+    "/../../marker",
+    "{host}/marker",
+    "link/marker",
+    ";touch {host}/ran;",
+    "$(touch {host}/ran)",
+    "`touch {host}/ran`",
+    "'|touch {host}/ran #",
+    "&#10;touch {host}/ran&#10;",
+    "&#10;guest: {{run: [touch]}}&#10;#",
+]
 
 
 def check_confined(files, root, audit):
@@ -331,13 +392,19 @@ def check_confined(files, root, audit):
             errors[command[0]] = error.message
     events, audit.events = audit.events, None
     assert [event for event in events if event[0] == "run" or Path(event[1]).is_relative_to(host)] == []
-    assert [path for kind, path in events if kind == "write" and not Path(path).is_relative_to(output)
-            and "pycache" not in path] == []
+    assert [
+        path
+        for kind, path in events
+        if kind == "write" and not Path(path).is_relative_to(output) and "pycache" not in path
+    ] == []
     assert os.listdir(host) == ["marker"] and (host / "marker").read_text() == HOST_TEXT
     for text in (printed.getvalue(), *(path.read_text() for path in output.glob("topologies/*"))):
         topology = yaml.safe_load(text) or {}
-        pages = [name for lun in topology.get("storage", {}).get("iscsi", {}).get("luns", ())
-                 for name in lun.get("files", ())]
+        pages = [
+            name
+            for lun in topology.get("storage", {}).get("iscsi", {}).get("luns", ())
+            for name in lun.get("files", ())
+        ]
         assert "guest" not in topology and '"command":' not in json.dumps(topology) and ".." not in str(pages)
     for script in output.glob("adopted/setup.sh"):
         assert "touch" not in shlex.shlex(script.read_text(), posix=True, punctuation_chars=True)
@@ -358,18 +425,29 @@ def test_no_string_of_a_case_reaches_the_host(case, seed, tmp_path, audit):
         payload = chance.choice(PAYLOADS).format(host=tmp_path / "host")
         text = chance.choice([payload, match[0] + payload])
         return f'"{text}"' if match.string[match.start() - 1] == "=" else text
-    files = {str(path.relative_to(case)): path.read_text().splitlines(keepends=True)
-             for path in sorted(case.rglob("*")) if path.is_file() and path.name != "expected.yaml"}
+
+    files = {
+        str(path.relative_to(case)): path.read_text().splitlines(keepends=True)
+        for path in sorted(case.rglob("*"))
+        if path.is_file() and path.name != "expected.yaml"
+    }
     spoiled = [(name, number) for name, lines in files.items() for number in range(1, len(lines) + 1)]
     for attempt in itertools.count():
         spoils_words = attempt == 0 or "keepalived" in case.name or "heartbeat" in case.name or seed % 2
-        texts = {name: "".join(STRING.sub(spoil, line) if (name, number) in spoiled else line
-                               for number, line in enumerate(lines, 1)) for name, lines in files.items()}
+        texts = {
+            name: "".join(
+                STRING.sub(spoil, line) if (name, number) in spoiled else line for number, line in enumerate(lines, 1)
+            )
+            for name, lines in files.items()
+        }
         error = check_confined(texts, tmp_path / str(attempt), audit)
         if not spoiled or (error is None and attempt):
             return
-        spoiled = [(name, number) for name, number in spoiled
-                   if attempt == 0 or (f"{name}:{number}:" not in error and chance.random() < 0.5)]
+        spoiled = [
+            (name, number)
+            for name, number in spoiled
+            if attempt == 0 or (f"{name}:{number}:" not in error and chance.random() < 0.5)
+        ]
 
 
 def strings_by_key():
@@ -379,11 +457,14 @@ def strings_by_key():
     """
     strings = {}
     for case in sorted(CASES.iterdir()):
-        files = {str(path.relative_to(case)): path.read_text() for path in sorted(case.rglob("*"))
-                 if path.is_file() and path.name != "expected.yaml"}
+        files = {
+            str(path.relative_to(case)): path.read_text()
+            for path in sorted(case.rglob("*"))
+            if path.is_file() and path.name != "expected.yaml"
+        }
         for name, text in files.items():
             for match in STRING.finditer(text):
-                before = text[:match.start()].rpartition("\n")[2]
+                before = text[: match.start()].rpartition("\n")[2]
                 key = re.search(r"""([\w-]+)(?:=["']?|:)$""", before)
                 is_path = match[0].startswith("/") and before.strip()
                 is_agent = key and re.search(r"""(<primitive .*=["']|(stonith|ocf|heartbeat|systemd|lsb):)$""", before)
@@ -401,7 +482,7 @@ def test_no_single_string_reaches_the_host(key, tmp_path, audit):
     """The rest of the case stays valid. With many payloads at once, adopt refuses the input before it writes."""
     write_input(tmp_path / "host", {"marker": HOST_TEXT})
     files, name, match = STRINGS[key]
-    before, after = files[name][:match.start()], files[name][match.end():]
+    before, after = files[name][: match.start()], files[name][match.end() :]
     quote = '"' * before.endswith("=")
     climb = (f"{match[0]}/" if match[0].startswith("/") else "") + PAYLOADS[0]
     for number, payload in enumerate((climb, f"{match[0]};touch;")):

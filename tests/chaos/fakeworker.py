@@ -41,9 +41,19 @@ def main() -> None:
             fill(folder.parents[2])
         hits = (("steady", "stun", "serves", ""),)
         if behaviour.startswith("fail"):
-            return Outcome(Verdict.FAIL, "single mount: twice", ("single mount",), str(run), 1, hits,
-                           ("steady", "fencing"), state="fencing", faults=("stun", behaviour[5:] or "hang"))
+            return Outcome(
+                Verdict.FAIL,
+                "single mount: twice",
+                ("single mount",),
+                str(run),
+                1,
+                hits,
+                ("steady", "fencing"),
+                state="fencing",
+                faults=("stun", behaviour[5:] or "hang"),
+            )
         return Outcome(Verdict.PASS, "all invariants hold", (), str(run), 1, hits, ("steady",), (3.0,), 8.0, 12.0)
+
     serve(run_episode, sys.stdin, sys.stdout)
 
 

@@ -37,8 +37,9 @@ from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.fakecluster import ROOT
 
-PLAN = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=3600, length=20, seed=4, episodes=6, clusters=2,
-            guided=False)
+PLAN = Plan(
+    topologies=("web-iscsi",), profiles={"power": 1}, time=3600, length=20, seed=4, episodes=6, clusters=2, guided=False
+)
 
 
 @functools.cache
@@ -58,8 +59,9 @@ class ScriptedCampaign:
         self.reaped = 0
         self.store = CampaignStore(folder, plan)
         workers = WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(self.script)), plan.clusters)
-        self.campaign = Campaign(folder, plan, self.store, workers, generator_for, log_progress=self.lines.append,
-                                 reap=self._reap, **options)
+        self.campaign = Campaign(
+            folder, plan, self.store, workers, generator_for, log_progress=self.lines.append, reap=self._reap, **options
+        )
 
     def _reap(self) -> None:
         self.reaped += 1
@@ -104,7 +106,9 @@ def test_a_worker_crash_breaks_only_its_episode(tmp_path):
 
 
 def test_a_hung_worker_is_killed(tmp_path):
-    campaign = ScriptedCampaign(tmp_path / "night", {"1": "hang"}, PLAN.model_copy(update={"length": 1.0, "hang": 19.0}))
+    campaign = ScriptedCampaign(
+        tmp_path / "night", {"1": "hang"}, PLAN.model_copy(update={"length": 1.0, "hang": 19.0})
+    )
     outcomes = campaign.run()
     assert outcomes[1].verdict is Verdict.BROKEN and "it hung" in outcomes[1].reason and campaign.reaped == 1
     assert sum(outcome.verdict is Verdict.PASS for outcome in outcomes) == 5
@@ -115,8 +119,12 @@ def test_waiting_for_a_cpu_does_not_count_as_hanging(monkeypatch, elapsed_s, han
     """Regression: three episodes in a row were killed as hung while a soak test used the CPU."""
     waited = 95 if elapsed_s < 200 else 10**6  # the sum over many tasks can exceed the elapsed time
     monkeypatch.setattr(pool, "waited_ns", lambda tasks: {name: {1: waited * 10**9} for name in tasks})
-    worker = pool._WorkerState(SimpleNamespace(pid=1), SimpleNamespace(timeout_s=20.0), HOST_CLOCK.now() - elapsed_s,
-                      initial_cpu_wait={"": {1: 5 * 10**9}})
+    worker = pool._WorkerState(
+        SimpleNamespace(pid=1),
+        SimpleNamespace(timeout_s=20.0),
+        HOST_CLOCK.now() - elapsed_s,
+        initial_cpu_wait={"": {1: 5 * 10**9}},
+    )
     assert worker.is_overdue() is hangs
 
 
@@ -131,8 +139,10 @@ def test_a_campaign_resumes_after_kill_9(tmp_path):
     folder = tmp_path / "night"
     campaign = ScriptedCampaign(folder, {"takes": 0.3, "3": "hang"})
     campaign.store.close()
-    code = (f"import sys; sys.path.insert(0, {str(ROOT)!r}); from pathlib import Path; "
-            f"from tests.chaos.test_campaign import run_campaign_in; run_campaign_in(Path({str(folder)!r}))")
+    code = (
+        f"import sys; sys.path.insert(0, {str(ROOT)!r}); from pathlib import Path; "
+        f"from tests.chaos.test_campaign import run_campaign_in; run_campaign_in(Path({str(folder)!r}))"
+    )
     process = subprocess.Popen([sys.executable, "-c", code], start_new_session=True, stdout=subprocess.PIPE, text=True)
     for line in process.stdout:  # progress lines
         if line.startswith("episode 4"):
@@ -211,8 +221,9 @@ def test_passed_episodes_keep_only_their_summary_files(tmp_path):
 
 
 def test_the_disk_limit_removes_the_first_episode_of_a_finding_last(tmp_path):
-    campaign = ScriptedCampaign(tmp_path / "night", {str(number): "fail" for number in range(6)},
-                  PLAN.model_copy(update={"disk": 22_000}))
+    campaign = ScriptedCampaign(
+        tmp_path / "night", {str(number): "fail" for number in range(6)}, PLAN.model_copy(update={"disk": 22_000})
+    )
     campaign.run()
     assert size_bytes(campaign.folder / EPISODES) <= 22_000
     kept = {path.parent.parent.name for path in campaign.folder.glob(f"{EPISODES}/*/run/events.jsonl")}
@@ -259,14 +270,20 @@ def run_and_summarize(tmp_path, name: str, script: dict):
 def test_findings_are_new_then_known_then_gone(tmp_path):
     first, page = run_and_summarize(tmp_path, "night-1", {"1": "fail", "2": "fail", "4": "fail power-off"})
     assert [(finding.kind, finding.count, finding.is_new) for finding in first.findings] == [
-        ("single mount | fencing | stun + hang", 2, True), ("single mount | fencing | stun + power-off", 1, True)]
+        ("single mount | fencing | stun + hang", 2, True),
+        ("single mount | fencing | stun + power-off", 1, True),
+    ]
     assert first.status == 1 and page.index("Findings") < page.index("Coverage") < page.index("Episodes")
     second, page = run_and_summarize(tmp_path, "night-2", {"3": "fail"})
-    assert [(finding.is_new, finding.first, finding.campaign_count) for finding in second.findings] == [(False, "night-1", 2)]
+    assert [(finding.is_new, finding.first, finding.campaign_count) for finding in second.findings] == [
+        (False, "night-1", 2)
+    ]
     assert [finding.kind for finding in second.vanished] == ["single mount | fencing | stun + power-off"]
     assert second.status == 0 and ">gone<" in page and ">known<" in page
     third, _ = run_and_summarize(tmp_path, "night-3", {})
-    assert not third.findings and [finding.kind for finding in third.vanished] == ["single mount | fencing | stun + hang"]
+    assert not third.findings and [finding.kind for finding in third.vanished] == [
+        "single mount | fencing | stun + hang"
+    ]
 
 
 def test_a_finding_whose_run_folder_is_gone_has_no_link(tmp_path):
@@ -286,13 +303,17 @@ def test_the_page_is_self_contained(tmp_path):
 
 
 def test_too_few_decided_episodes_are_inconclusive(tmp_path):
-    campaign = ScriptedCampaign(tmp_path / "night", {str(number): "die" for number in (0, 3)}, PLAN.model_copy(
-        update={"episodes": 1, "least": 1}))
+    campaign = ScriptedCampaign(
+        tmp_path / "night",
+        {str(number): "die" for number in (0, 3)},
+        PLAN.model_copy(update={"episodes": 1, "least": 1}),
+    )
     campaign.run()
     with open_chaos_history(tmp_path / "history.sqlite") as history:
         summary = summarize("night", list(campaign.store.episodes()), history)
     assert summary.status == 3 and summary.inconclusive_reason == (
-        "0 of 1 episodes passed or failed; the plan requires at least 1 (1 BROKEN)")
+        "0 of 1 episodes passed or failed; the plan requires at least 1 (1 BROKEN)"
+    )
 
 
 def test_an_unfinished_episode_is_counted_separately(tmp_path):
@@ -324,7 +345,13 @@ def test_allure_shows_each_episode_and_whether_its_finding_is_new(tmp_path):
     results = write_allure(summary, tmp_path / "night-1")
     by_number = allure_results(results)
     assert {number: item["status"] for number, item in by_number.items()} == {
-        0: "passed", 1: "failed", 2: "broken", 3: "passed", 4: "passed", 5: "passed"}
+        0: "passed",
+        1: "failed",
+        2: "broken",
+        3: "passed",
+        4: "passed",
+        5: "passed",
+    }
     failed = by_number[1]
     assert failed["statusDetails"]["message"] == "verdict FAIL: single mount: twice"
     assert {"name": "tag", "value": "new finding"} in failed["labels"] and failed["statusDetails"]["known"] is False
@@ -345,8 +372,20 @@ def test_writing_allure_results_twice_does_not_duplicate_them(tmp_path):
 
 
 def test_an_outcome_survives_a_json_round_trip():
-    outcome = Outcome(Verdict.FAIL, "x", ("single mount",), "f", 2, (("steady", "stun", "serves", "hang+power-off"),),
-                      ("steady",), (1.5,), 2.0, 3.0, "fencing", ("stun",))
+    outcome = Outcome(
+        Verdict.FAIL,
+        "x",
+        ("single mount",),
+        "f",
+        2,
+        (("steady", "stun", "serves", "hang+power-off"),),
+        ("steady",),
+        (1.5,),
+        2.0,
+        3.0,
+        "fencing",
+        ("stun",),
+    )
     assert outcome_from_json(outcome_to_json(outcome)) == outcome
     with pytest.raises(ValueError, match="not an outcome"):
         outcome_from_json("{}")
@@ -359,14 +398,22 @@ def test_a_plan_alternates_topologies_and_is_deterministic():
     plan = Plan(topologies=("a", "b"), profiles={"x": 1, "y": 1}, block=2, seed=1)
     assert [plan.episode_settings(number)[0] for number in range(6)] == ["a", "a", "b", "b", "a", "a"]
     assert {plan.episode_settings(number)[1] for number in range(30)} == {"x", "y"}
-    assert plan.episode_settings(3) == plan.episode_settings(3) and plan.episode_settings(3)[2] != plan.episode_settings(4)[2]
+    assert (
+        plan.episode_settings(3) == plan.episode_settings(3)
+        and plan.episode_settings(3)[2] != plan.episode_settings(4)[2]
+    )
 
 
-@pytest.mark.parametrize(("text", "location"), [
-    ("topologies: []\n", "topologies:"), ("topologies: [a]\ntime: never\n", "time: 'never' is not a duration"),
-    ("topologies: [a]\nclusters: 0\n", "clusters:"), ("topologies: [a]\nnights: 3\n", "nights:"),
-    ("topologies: [a]\ndisk: much\n", "disk: 'much' is not a size"),
-])
+@pytest.mark.parametrize(
+    ("text", "location"),
+    [
+        ("topologies: []\n", "topologies:"),
+        ("topologies: [a]\ntime: never\n", "time: 'never' is not a duration"),
+        ("topologies: [a]\nclusters: 0\n", "clusters:"),
+        ("topologies: [a]\nnights: 3\n", "nights:"),
+        ("topologies: [a]\ndisk: much\n", "disk: 'much' is not a size"),
+    ],
+)
 def test_a_plan_error_names_its_location(tmp_path, text, location):
     (tmp_path / "plan.yaml").write_text(text)
     with pytest.raises(PlanError) as error:

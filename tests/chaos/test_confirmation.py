@@ -35,8 +35,15 @@ def confirm_on(campaign: ScriptedCampaign, driver: str, script: dict, times: int
     path = campaign.folder / f"{driver}.json"
     path.write_text(json.dumps(script))
     confirmations: dict = {}
-    confirm(campaign.folder, PLAN, campaign.store, WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(path)), 2),
-            driver, times, confirmations)
+    confirm(
+        campaign.folder,
+        PLAN,
+        campaign.store,
+        WorkerPool((sys.executable, "-m", "tests.chaos.fakeworker", str(path)), 2),
+        driver,
+        times,
+        confirmations,
+    )
     return confirmations
 
 

@@ -59,6 +59,7 @@ def tickle():
 
         def confirm_healed(self, cluster: Any) -> dict[str, Any]:
             return {}
+
     yield unaffected
     FAULTS._items.pop("tickle")
     FAULTS._sources.pop("tickle")
@@ -73,19 +74,32 @@ def event_data(stage, kind: str) -> list[dict]:
 
 
 def record_reply(stage, node: str) -> None:
-    stage.run.log.record("client", node, "reply", {
-        "service": "web", "ok": True, "sent_ns": stage.clock.now_ns(), "from": node, "status": 200, "error": None})
+    stage.run.log.record(
+        "client",
+        node,
+        "reply",
+        {"service": "web", "ok": True, "sent_ns": stage.clock.now_ns(), "from": node, "status": 200, "error": None},
+    )
 
 
 def test_actions_are_injected_and_healed_on_time(stage, tickle):
-    executor = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.3, "for": 0.2},
-                                    {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1}))
+    executor = ScheduleExecutor(
+        stage,
+        schedule(
+            {"fault": "tickle", "with": {"node": A}, "at": 0.3, "for": 0.2},
+            {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1},
+        ),
+    )
     executor.run()
     start = next(event.t_ns for event in stage.run.log.events() if event.kind == "chaos")
-    nodes = {event.data["id"]: event.data["targets"][0] for event in stage.run.log.events()
-             if event.kind == "fault.begin"}
-    at = {(event.kind, nodes[event.data["id"]]): (event.t_ns - start) / 1e9 for event in stage.run.log.events()
-          if event.kind in ("fault.begin", "fault.confirmed", "fault.healed")}
+    nodes = {
+        event.data["id"]: event.data["targets"][0] for event in stage.run.log.events() if event.kind == "fault.begin"
+    }
+    at = {
+        (event.kind, nodes[event.data["id"]]): (event.t_ns - start) / 1e9
+        for event in stage.run.log.events()
+        if event.kind in ("fault.begin", "fault.confirmed", "fault.healed")
+    }
     # These are lower bounds. Any further delay depends on the host.
     assert at["fault.begin", B] >= 0.1 and at["fault.healed", B] >= at["fault.confirmed", B] + 0.1
     assert at["fault.begin", A] >= 0.3 and at["fault.healed", A] >= at["fault.confirmed", A] + 0.2
@@ -94,9 +108,15 @@ def test_actions_are_injected_and_healed_on_time(stage, tickle):
 
 @pytest.mark.parametrize(("heals_all", "left"), [(False, [A]), (True, [])])
 def test_an_action_without_a_duration_stays_active_unless_all_are_healed(stage, tickle, heals_all, left):
-    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1},
-                           {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1}, length=0.5),
-           heals_all=heals_all).run()
+    ScheduleExecutor(
+        stage,
+        schedule(
+            {"fault": "tickle", "with": {"node": A}, "at": 0.1},
+            {"fault": "tickle", "with": {"node": B}, "at": 0.1, "for": 0.1},
+            length=0.5,
+        ),
+        heals_all=heals_all,
+    ).run()
     assert [active.fault.node for active in stage.cluster.faults.active] == left
 
 
@@ -112,50 +132,79 @@ def test_a_slow_healing_is_awaited_if_the_fault_declares_a_timeout(stage, tickle
 
 def test_an_anchored_action_waits_for_its_moment(stage, tickle):
     stage.run.log.listeners.append(
-        lambda event: event.kind == "fault.confirmed" and event.data["id"] == 1 and stage.run.log.record(
-            "bmc", A, "bmc.request", {"action": "off"}))
-    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
-                           {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "delay": 0.1,
-                            "for": 0.1})).run()
+        lambda event: (
+            event.kind == "fault.confirmed"
+            and event.data["id"] == 1
+            and stage.run.log.record("bmc", A, "bmc.request", {"action": "off"})
+        )
+    )
+    ScheduleExecutor(
+        stage,
+        schedule(
+            {"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
+            {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "delay": 0.1, "for": 0.1},
+        ),
+    ).run()
     assert [data["targets"] for data in event_data(stage, "fault.begin")] == [[A], [B]]
     assert event_data(stage, "anchor")[0]["wanted_s"] == 0.1
 
 
 def test_a_moment_that_never_comes_is_harmless(stage, tickle):
-    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
-                           {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "for": 0.1},
-                           length=2.0)).run()
+    ScheduleExecutor(
+        stage,
+        schedule(
+            {"fault": "tickle", "with": {"node": A}, "at": 0.1, "for": 0.1},
+            {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "for": 0.1},
+            length=2.0,
+        ),
+    ).run()
     assert len(event_data(stage, "fault.begin")) == 1 and not event_data(stage, "fault.unconfirmed")
 
 
 def test_the_active_node_is_resolved_at_injection(stage, tickle):
     record_reply(stage, B)
-    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0.1,
-                            "for": 0.1})).run()
+    ScheduleExecutor(
+        stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0.1, "for": 0.1})
+    ).run()
     assert event_data(stage, "fault.begin")[0]["targets"] == [B]
     assert event_data(stage, "chaos.hit")[0]["roles"] == {B: "serves"}
 
 
 def test_impossible_actions_are_skipped_with_a_reason(stage, tickle):
     stage.cluster.machines[A].power_off()
-    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0, "for": 0.1},
-                           {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
-                           {"fault": "hang", "with": {"node": B}, "at": 0, "for": 0.1}),
-           lambda name: "this host has no pause" if name == "hang" else None).run()
+    ScheduleExecutor(
+        stage,
+        schedule(
+            {"fault": "tickle", "with": {"node": "the node that serves now"}, "at": 0, "for": 0.1},
+            {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
+            {"fault": "hang", "with": {"node": B}, "at": 0, "for": 0.1},
+        ),
+        lambda name: "this host has no pause" if name == "hang" else None,
+    ).run()
     assert {(data["number"], data["reason"]) for data in event_data(stage, "chaos.skipped")} == {
-        (0, "no node is running web now"), (1, "rs-01 is not running"), (2, "this host has no pause")}
+        (0, "no node is running web now"),
+        (1, "rs-01 is not running"),
+        (2, "this host has no pause"),
+    }
     assert not event_data(stage, "fault.begin")
 
 
 def test_a_move_to_the_active_node_is_skipped(stage):
     record_reply(stage, B)
-    ScheduleExecutor(stage, schedule({"fault": "move", "with": {"service": "web", "node": B}, "at": 0.1, "for": 0.1})).run()
+    ScheduleExecutor(
+        stage, schedule({"fault": "move", "with": {"service": "web", "node": B}, "at": 0.1, "for": 0.1})
+    ).run()
     assert [data["reason"] for data in event_data(stage, "chaos.skipped")] == ["rs-02 is already the active node"]
 
 
 def test_the_second_of_two_conflicting_actions_is_skipped(stage, tickle):
-    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.5},
-                           {"fault": "tickle", "with": {"node": A}, "at": 0.2, "for": 0.1})).run()
+    ScheduleExecutor(
+        stage,
+        schedule(
+            {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.5},
+            {"fault": "tickle", "with": {"node": A}, "at": 0.2, "for": 0.1},
+        ),
+    ).run()
     assert "already holds tickle" in event_data(stage, "chaos.skipped")[0]["reason"]
 
 
@@ -173,11 +222,14 @@ def test_a_bug_in_a_fault_breaks_the_run(stage, tickle, monkeypatch):
 
 
 def test_an_interrupt_does_not_wait_for_healing(stage, tickle, monkeypatch):
-    executor = ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 60}, length=60))
+    executor = ScheduleExecutor(
+        stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 60}, length=60)
+    )
 
     def interrupted(*_: Any) -> None:
         stage.run.log.wait_for(lambda event: event.kind == "fault.confirmed", WAIT_TIMEOUT_S, "a fault")
         raise KeyboardInterrupt
+
     monkeypatch.setattr(executor, "_wait", interrupted)
     start = stage.clock.now()
     with pytest.raises(KeyboardInterrupt):
@@ -188,8 +240,13 @@ def test_an_interrupt_does_not_wait_for_healing(stage, tickle, monkeypatch):
 @pytest.mark.parametrize(("silent", "invalid"), [((), False), ((A,), False), ((A, B), True)])
 def test_an_episode_is_invalid_if_no_action_took_effect(stage, tickle, silent, invalid):
     tickle.update(silent)
-    ScheduleExecutor(stage, schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
-                           {"fault": "tickle", "with": {"node": B}, "at": 0, "for": 0.1})).run()
+    ScheduleExecutor(
+        stage,
+        schedule(
+            {"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1},
+            {"fault": "tickle", "with": {"node": B}, "at": 0, "for": 0.1},
+        ),
+    ).run()
     tally = Tally("evidence")
     history = build_history(stage.run.log.events(), stage.cluster.topology)
     _judge_faults(history, tally)
@@ -230,8 +287,11 @@ def test_an_episode_is_a_judged_run(tickle, tmp_path, monkeypatch):
     """Use the real pool, context and judge with fake machines, which no client probes."""
     monkeypatch.setattr("fenceline.scenario.pool.Cluster", FakeCluster)
     lines: list[str] = []
-    runner = EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(lines.append)), tmp_path / "runs",
-                  history=tmp_path / "history.sqlite")
+    runner = EpisodeRunner(
+        ClusterPool(ClusterOptions("uml"), Progress(lines.append)),
+        tmp_path / "runs",
+        history=tmp_path / "history.sqlite",
+    )
     outcome = runner.run(schedule({"fault": "tickle", "with": {"node": A}, "at": 0, "for": 0.1}), "a test")
     assert outcome.verdict is Verdict.INVALID and "no client probed" in outcome.reason
     assert outcome.confirmed == 1 and [hit[1] for hit in outcome.hits] == ["tickle"]
@@ -245,7 +305,8 @@ def test_an_invalid_schedule_builds_no_cluster(tmp_path, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.pool.Cluster", None)
     with pytest.raises(ScheduleError, match="no node 'rs-09'"):
         EpisodeRunner(ClusterPool(ClusterOptions("uml"), Progress(print)), tmp_path / "runs").run(
-            schedule({"fault": "stun", "with": {"node": "rs-09"}, "at": 0}), "a test")
+            schedule({"fault": "stun", "with": {"node": "rs-09"}, "at": 0}), "a test"
+        )
     assert not (tmp_path / "runs").exists()
 
 
@@ -260,14 +321,27 @@ def run_in_simulation(web, folder) -> tuple[list[tuple], float]:
         with make_cluster(web, folder, EventLog(clock=clock)) as cluster:
             context = make_context(cluster, folder, "web")
             context.run.log.listeners.append(
-                lambda event: event.kind == "fault.confirmed" and event.node is None and event.data["id"] == 1
-                and context.run.log.record("bmc", A, "bmc.request", {"action": "off"}))
-            ScheduleExecutor(context, schedule({"fault": "tickle", "with": {"node": A}, "at": 600, "for": 1200.5},
-                                   {"fault": "tickle", "with": {"node": B}, "at": 601, "for": 10},
-                                   {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "delay": 0.2,
-                                    "for": 0.3}, length=3600.0)).run()
-            return [(event.t_ns, event.kind, event.node, event.data) for event in context.run.log.events()
-                    if event.source in ("fault", "scenario", "bmc")], time.monotonic() - start
+                lambda event: (
+                    event.kind == "fault.confirmed"
+                    and event.node is None
+                    and event.data["id"] == 1
+                    and context.run.log.record("bmc", A, "bmc.request", {"action": "off"})
+                )
+            )
+            ScheduleExecutor(
+                context,
+                schedule(
+                    {"fault": "tickle", "with": {"node": A}, "at": 600, "for": 1200.5},
+                    {"fault": "tickle", "with": {"node": B}, "at": 601, "for": 10},
+                    {"fault": "tickle", "with": {"node": B}, "after": "fencing starts", "delay": 0.2, "for": 0.3},
+                    length=3600.0,
+                ),
+            ).run()
+            return [
+                (event.t_ns, event.kind, event.node, event.data)
+                for event in context.run.log.events()
+                if event.source in ("fault", "scenario", "bmc")
+            ], time.monotonic() - start
     finally:
         clock.end()
 
@@ -291,9 +365,12 @@ def test_a_schedule_with_stays_runs_for_its_full_length(web, tmp_path, tickle):
         clock, folder = VirtualClock(7), tmp_path / str(stays)
         folder.mkdir()
         with make_cluster(web, folder, EventLog(clock=clock)) as cluster:
-            ScheduleExecutor(make_context(cluster, folder, "web"), schedule(
-                {"fault": "tickle", "with": {"node": A}, "at": 1, "for": 2}, length=60.0).model_copy(
-                    update={"stays": stays})).run()
+            ScheduleExecutor(
+                make_context(cluster, folder, "web"),
+                schedule({"fault": "tickle", "with": {"node": A}, "at": 1, "for": 2}, length=60.0).model_copy(
+                    update={"stays": stays}
+                ),
+            ).run()
             elapsed_s.append(clock.now())
         clock.end()
     assert elapsed_s[0] < 10 and elapsed_s[1] == 60

@@ -18,8 +18,16 @@ from fenceline.scenario.roles import assign_roles
 from fenceline.reference.steps import load_steps
 from fenceline.steps.scheduling import step_for
 
-TOPOLOGIES = ("web-iscsi", "web-iscsi-3", "ledger-drbd", "lvs-keepalived", "web-nfs-heartbeat", "gfs2-iscsi",
-              "services-3", "ha-nfs")
+TOPOLOGIES = (
+    "web-iscsi",
+    "web-iscsi-3",
+    "ledger-drbd",
+    "lvs-keepalived",
+    "web-nfs-heartbeat",
+    "gfs2-iscsi",
+    "services-3",
+    "ha-nfs",
+)
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -31,8 +39,7 @@ class RecordingContext:
     """A scenario context that records the faults that steps inject while ``serving`` is the active node."""
 
     def __init__(self, topology, service: str, serving: str) -> None:
-        self.cluster = SimpleNamespace(
-            topology=topology, services=SimpleNamespace(serving=lambda name: serving))
+        self.cluster = SimpleNamespace(topology=topology, services=SimpleNamespace(serving=lambda name: serving))
         self._known = assign_roles(topology, service, topology.preferred_nodes(service)[0]) | {ACTIVE_NODE_NOW: serving}
         self.faults = self
         self.injected: list = []
@@ -66,14 +73,30 @@ def test_a_written_step_injects_the_generated_fault(topology):
 
 
 def test_a_feature_contains_the_whole_schedule(web):
-    schedule = parse_schedule({"topology": "web-iscsi", "service": "web", "length": 60,
-                               "changes": {"services": {"web": {"failover_budget": "20s"}}}, "actions": [
-        {"fault": "network-cut", "with": {"node": "rs-01", "networks": "heartbeat"}, "at": 2, "for": 10},
-        {"fault": "stun", "with": {"node": "rs-02", "seconds": 5}, "at": 4.5},
-        {"fault": "power-off", "with": {"node": ACTIVE_NODE_NOW}, "after": "node rs-02 starts to mount", "delay": 0.2,
-         "for": 5},
-        {"fault": "reset", "with": {"node": "rs-01"}, "at": 20, "for": 3}]}, "x")
-    assert feature_text(FailingSchedule(schedule, "single mount", "3 of 5 (23 to 88 %)"), web, ["night of 1 May"]) == f'''\
+    schedule = parse_schedule(
+        {
+            "topology": "web-iscsi",
+            "service": "web",
+            "length": 60,
+            "changes": {"services": {"web": {"failover_budget": "20s"}}},
+            "actions": [
+                {"fault": "network-cut", "with": {"node": "rs-01", "networks": "heartbeat"}, "at": 2, "for": 10},
+                {"fault": "stun", "with": {"node": "rs-02", "seconds": 5}, "at": 4.5},
+                {
+                    "fault": "power-off",
+                    "with": {"node": ACTIVE_NODE_NOW},
+                    "after": "node rs-02 starts to mount",
+                    "delay": 0.2,
+                    "for": 5,
+                },
+                {"fault": "reset", "with": {"node": "rs-01"}, "at": 20, "for": 3},
+            ],
+        },
+        "x",
+    )
+    assert (
+        feature_text(FailingSchedule(schedule, "single mount", "3 of 5 (23 to 88 %)"), web, ["night of 1 May"])
+        == f'''\
 # night of 1 May
 # fails in 3 of 5 (23 to 88 %) runs; schedule {schedule.key}
 Feature: Found by chaos on web-iscsi
@@ -100,6 +123,7 @@ Feature: Found by chaos on web-iscsi
     And all scheduled steps have run within 60 seconds
     Then the file system was never mounted on two nodes
 '''
+    )
 
 
 def test_every_line_of_a_feature_is_a_step(web):
@@ -117,7 +141,10 @@ def test_every_line_of_a_feature_is_a_step(web):
 def test_nodes_are_named_if_the_service_has_no_preferred_node():
     loaded = load_topology("web-iscsi")
     web = loaded.services["web"]
-    unordered = loaded.model_copy(update={"services": {"web": web.model_copy(update={
-        "domain": web.domain.model_copy(update={"ordered": False})})}})
+    unordered = loaded.model_copy(
+        update={
+            "services": {"web": web.model_copy(update={"domain": web.domain.model_copy(update={"ordered": False})})}
+        }
+    )
     assert StepWriter(loaded, "web").node("rs-01") == "the active node"
     assert StepWriter(unordered, "web").node("rs-01") == "node rs-01"

@@ -59,11 +59,19 @@ def scheduler(monkeypatch, tmp_path):
     """Start a scheduler that drops a worker after 10 s of silence."""
     import dask
     import distributed
+
     monkeypatch.chdir(ROOT)
     monkeypatch.setattr(fleet_module, "_SCHEDULER_TIMEOUT_S", WAIT_TIMEOUT_S)
-    with dask.config.set({"distributed.scheduler.worker-ttl": "10s", "distributed.admin.log-length": 0,
-                          "temporary-directory": str(tmp_path)}), \
-            distributed.LocalCluster(n_workers=0, dashboard_address=None) as cluster:
+    with (
+        dask.config.set(
+            {
+                "distributed.scheduler.worker-ttl": "10s",
+                "distributed.admin.log-length": 0,
+                "temporary-directory": str(tmp_path),
+            }
+        ),
+        distributed.LocalCluster(n_workers=0, dashboard_address=None) as cluster,
+    ):
         yield cluster.scheduler_address
 
 
@@ -74,9 +82,13 @@ def workers(scheduler, tmp_path, monkeypatch):
     started: list[subprocess.Popen] = []
 
     def start(name: str, script: Path, code: str = "abc") -> subprocess.Popen:
-        started.append(subprocess.Popen([sys.executable, "-c", _WORKER, scheduler, str(script), code, name],
-                                        cwd=ROOT, start_new_session=True))
+        started.append(
+            subprocess.Popen(
+                [sys.executable, "-c", _WORKER, scheduler, str(script), code, name], cwd=ROOT, start_new_session=True
+            )
+        )
         return started[-1]
+
     yield start
     for process in started:
         try:
@@ -92,8 +104,9 @@ def test_no_episode_is_lost_or_counted_twice_when_workers_die(scheduler, workers
     script = tmp_path / "script.json"
     script.write_text(json.dumps({"takes": 0.5}))
     first, second, _ = (workers(name, script) for name in ("one", "two", "three"))
-    plan = Plan(topologies=("web-iscsi",), profiles={"power": 1}, time=600, length=20, seed=4, episodes=24,
-                guided=False)
+    plan = Plan(
+        topologies=("web-iscsi",), profiles={"power": 1}, time=600, length=20, seed=4, episodes=24, guided=False
+    )
     store = CampaignStore(tmp_path / "night", plan)
     lines: list[str] = []
 
@@ -104,7 +117,15 @@ def test_no_episode_is_lost_or_counted_twice_when_workers_die(scheduler, workers
             os.killpg(first.pid, signal.SIGKILL)
         if done == 8:
             os.killpg(second.pid, signal.SIGSTOP)
-    outcomes = Campaign(tmp_path / "night", plan, store, Fleet(scheduler, IDENTITY, log_progress), generator_for, log_progress=log_progress).run()
+
+    outcomes = Campaign(
+        tmp_path / "night",
+        plan,
+        store,
+        Fleet(scheduler, IDENTITY, log_progress),
+        generator_for,
+        log_progress=log_progress,
+    ).run()
     assert [outcome.verdict for outcome in outcomes] == [Verdict.PASS] * 24
     assert sum(line.startswith("episode") for line in lines) == 24
     assert len(list((tmp_path / "night" / "episodes").glob("*/run/schedule.yaml"))) == 24
@@ -121,6 +142,7 @@ def test_the_folder_of_a_running_episode_is_in_the_journal(tmp_path, monkeypatch
         seen.extend(entry.undo["path"] for path in (tmp_path / "journal").iterdir() for entry in open_entries(path))
         assert [str(job.folder.parent)] == seen and job.folder.parent.is_dir()
         return "{}"
+
     monkeypatch.setattr(fleet_module, "_run_in_pool", run_in_pool)
     fleet_module.run_episode_job({"number": 1, "topology": "t", "schedule": "", "origin": "", "within": 1.0})
     assert not Path(seen[0]).exists() and not list((tmp_path / "journal").iterdir())
@@ -162,7 +184,7 @@ def test_a_worker_with_different_code_is_refused(scheduler, workers, tmp_path):
     fleet = Fleet(scheduler, IDENTITY, lines.append)
     fleet._client.wait_for_workers(2, timeout=WAIT_TIMEOUT_S)
     Campaign(tmp_path / "night", plan, CampaignStore(tmp_path / "night", plan), fleet, generator_for).run()
-    refused, = (line for line in lines if "refused" in line)
+    (refused,) = (line for line in lines if "refused" in line)
     assert "the worker other" in refused and "its code is xyz, here it is abc" in refused
     assert {line.split()[2] for line in script.with_suffix(".played").read_text().splitlines()}.__len__() == 1
 
@@ -180,10 +202,15 @@ def test_a_packed_folder_is_restored(tmp_path):
     assert (tmp_path / "back" / "logs" / "a").read_text() == "x"
 
 
-@pytest.mark.parametrize(("identity", "reason"), [
-    (IDENTITY, None), (None, "not started by `fenceline worker`"),
-    ({"code": "abc"}, "its guest image is not known, here it is def"),
-    ({"code": "x", "guest image": "def"}, "its code is x, here it is abc")])
+@pytest.mark.parametrize(
+    ("identity", "reason"),
+    [
+        (IDENTITY, None),
+        (None, "not started by `fenceline worker`"),
+        ({"code": "abc"}, "its guest image is not known, here it is def"),
+        ({"code": "x", "guest image": "def"}, "its code is x, here it is abc"),
+    ],
+)
 def test_worker_identities_are_compared(identity, reason):
     mismatch = identity_mismatch(IDENTITY, identity)
     assert (mismatch is None) if reason is None else reason in mismatch

@@ -32,8 +32,14 @@ def disk(tmp_path):
 
 def python_on(disk: SmallDisk, *arguments: object) -> tuple[int, str]:
     environment = {**os.environ, "PYTHONPATH": str(ROOT), "FENCELINE_STATE": str(disk.path.parent / "state")}
-    done = subprocess.run([*disk.enter, sys.executable, *map(str, arguments)], env=environment, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=WAIT_TIMEOUT_S)
+    done = subprocess.run(
+        [*disk.enter, sys.executable, *map(str, arguments)],
+        env=environment,
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        timeout=WAIT_TIMEOUT_S,
+    )
     assert not any(word in done.stdout for word in ("Traceback", "INTERNALERROR", "internal error")), done.stdout
     return done.returncode, done.stdout
 
@@ -42,8 +48,17 @@ def nightly(disk: SmallDisk, script: dict[str, str]) -> tuple[int, str]:
     outside = disk.path.parent
     (outside / "script.json").write_text(json.dumps(script))
     (outside / "plan.yaml").write_text(PLAN)
-    return python_on(disk, "-c", FAKE_FENCELINE, outside / "script.json", "chaos", "nightly", outside / "plan.yaml",
-                     "-o", disk.path / "night")
+    return python_on(
+        disk,
+        "-c",
+        FAKE_FENCELINE,
+        outside / "script.json",
+        "chaos",
+        "nightly",
+        outside / "plan.yaml",
+        "-o",
+        disk.path / "night",
+    )
 
 
 @pytest.mark.parametrize("episode", [1, 3], ids=["in the middle", "before the report"])
@@ -105,21 +120,35 @@ def pytest_on(disk: SmallDisk, step: str, *options: str) -> tuple[int, str]:
     project = disk.path.parent
     (project / "conftest.py").write_text(CONFTEST + FILLING)
     (project / "f.feature").write_text(FEATURE.format(step=step))
-    return python_on(disk, "-m", "pytest", f"--rootdir={project}", f"--runs-dir={disk.path / 'runs'}", "--driver=uml",
-                     *options, project / "f.feature")
+    return python_on(
+        disk,
+        "-m",
+        "pytest",
+        f"--rootdir={project}",
+        f"--runs-dir={disk.path / 'runs'}",
+        "--driver=uml",
+        *options,
+        project / "f.feature",
+    )
 
 
 def passed_runs(disk: SmallDisk) -> list[str]:
-    return [path.parent.name.rpartition("-")[2] for path in sorted(disk.view.glob("runs/*/verdict.json"))
-            if json.loads(path.read_text())["verdict"] == "PASS"]
+    return [
+        path.parent.name.rpartition("-")[2]
+        for path in sorted(disk.view.glob("runs/*/verdict.json"))
+        if json.loads(path.read_text())["verdict"] == "PASS"
+    ]
 
 
-@pytest.mark.parametrize(("step", "passed"), [
-    ("the disk fills", ["first"]),
-    ("the disk is full for a moment", ["first"]),
-    ("the disk fills before fenceline.scenario.run.judgement_to_json", ["first"]),
-    ("the disk fills before fenceline.report.history.record_run", ["first", "second"]),
-])
+@pytest.mark.parametrize(
+    ("step", "passed"),
+    [
+        ("the disk fills", ["first"]),
+        ("the disk is full for a moment", ["first"]),
+        ("the disk fills before fenceline.scenario.run.judgement_to_json", ["first"]),
+        ("the disk fills before fenceline.report.history.record_run", ["first", "second"]),
+    ],
+)
 def test_a_session_stops_and_only_runs_with_evidence_pass(disk, tmp_path, step, passed):
     status, output = pytest_on(disk, step)
     assert status == 1 and MESSAGE in output and f"{len(passed)} passed" in output, output
@@ -128,9 +157,13 @@ def test_a_session_stops_and_only_runs_with_evidence_pass(disk, tmp_path, step, 
 
 
 def test_the_files_of_other_plugins_may_be_on_the_full_disk(disk):
-    status, output = pytest_on(disk, "the disk fills before fenceline.report.history.record_run",
-                               f"--alluredir={disk.path / 'allure'}",
-                               f"--junitxml={disk.path / 'junit.xml'}", f"-ocache_dir={disk.path / 'cache'}")
+    status, output = pytest_on(
+        disk,
+        "the disk fills before fenceline.report.history.record_run",
+        f"--alluredir={disk.path / 'allure'}",
+        f"--junitxml={disk.path / 'junit.xml'}",
+        f"-ocache_dir={disk.path / 'cache'}",
+    )
     assert status == 1 and MESSAGE in output and "2 passed" in output, output
 
 

@@ -41,8 +41,15 @@ print(digest.hexdigest())
 
 
 def test_ten_thousand_seeds_give_the_same_bytes_under_different_hash_seeds():
-    processes = [subprocess.Popen([sys.executable, "-c", _DIGEST], stdout=subprocess.PIPE, text=True,
-                                env=os.environ | {"PYTHONHASHSEED": seed}) for seed in ("1", "2")]
+    processes = [
+        subprocess.Popen(
+            [sys.executable, "-c", _DIGEST],
+            stdout=subprocess.PIPE,
+            text=True,
+            env=os.environ | {"PYTHONHASHSEED": seed},
+        )
+        for seed in ("1", "2")
+    ]
     digests = [process.communicate(timeout=3000)[0] for process in processes]
     assert digests[0] and digests[0] == digests[1]
 
@@ -51,6 +58,7 @@ def test_faults_stay_active_if_the_profile_asks_unless_they_end_by_themselves(we
     def generate(staying):
         profile = Profile(ground="any", faults={"power-off": 1, "service-kill": 1}, staying=staying)
         return [action for seed in range(30) for action in ScheduleGenerator(web, profile).generate(seed, 60).actions]
+
     assert {action.fault for action in generate(0.5) if action.lasts is None} == {"power-off"}
     assert all(action.lasts for action in generate(0))
 
@@ -67,7 +75,9 @@ def test_the_footprint_of_an_unhealed_fault_lasts_until_the_end(web):
 
 def test_an_application_is_killed_on_the_active_node(web):
     generator = ScheduleGenerator(web, Profile(ground="any", faults={"service-kill": 1}, moving=0))
-    assert {action.parameters["node"] for seed in range(20) for action in generator.generate(seed, 60).actions} == {ACTIVE_NODE_NOW}
+    assert {action.parameters["node"] for seed in range(20) for action in generator.generate(seed, 60).actions} == {
+        ACTIVE_NODE_NOW
+    }
 
 
 def test_the_random_stream_is_stable():
@@ -90,10 +100,15 @@ def test_the_random_stream_weights_and_shuffles():
 
 def test_another_seed_topology_or_profile_gives_another_schedule(web):
     network = load_profile("network")
-    texts = {dump_schedule(ScheduleGenerator(topology, profile, title="x").generate(seed, 60).model_copy(update={"seed": 0}))
-             for topology, profile, seed in (
-                 (web, network, 1), (web, network, 2), (load_topology("web-iscsi-3"), network, 1),
-                 (web, network.model_copy(update={"at_once": 3}), 1))}
+    texts = {
+        dump_schedule(ScheduleGenerator(topology, profile, title="x").generate(seed, 60).model_copy(update={"seed": 0}))
+        for topology, profile, seed in (
+            (web, network, 1),
+            (web, network, 2),
+            (load_topology("web-iscsi-3"), network, 1),
+            (web, network.model_copy(update={"at_once": 3}), 1),
+        )
+    }
     assert len(texts) == 4
 
 
@@ -111,7 +126,10 @@ def test_generated_schedules_are_valid_and_survive_a_round_trip(topology):
 def overlapping_footprints(generator, schedule):
     """Return, for the start of each action, the footprints that are in effect then."""
     footprints = [generator.footprint(action, schedule.length) for action in schedule.actions]
-    return [[other for other in footprints if other.begin_s <= footprint.begin_s < other.recovered_s] for footprint in footprints]
+    return [
+        [other for other in footprints if other.begin_s <= footprint.begin_s < other.recovered_s]
+        for footprint in footprints
+    ]
 
 
 @pytest.mark.parametrize("topology", TOPOLOGIES)
@@ -125,7 +143,10 @@ def test_a_survivable_schedule_never_exempts_a_service(topology):
         schedule = generator.generate(seed, 120)
         action_count += len(schedule.actions)
         for overlapping in overlapping_footprints(generator, schedule):
-            alternatives = [[outcome for impact in footprint.impacts for outcome in survivability.outcomes(impact)] for footprint in overlapping]
+            alternatives = [
+                [outcome for impact in footprint.impacts for outcome in survivability.outcomes(impact)]
+                for footprint in overlapping
+            ]
             for impacts in itertools.islice(itertools.product(*alternatives), 200):
                 joint = Impact()
                 for impact in impacts:
@@ -145,11 +166,15 @@ def _clashes(topology, profile) -> int:
     """Count how often a node goes down within 20 s of the other node's return."""
     count = 0
     for seed in range(6):
-        downtimes = sorted((action.at, action.lasts + action.at, action.parameters["node"])
-                     for action in ScheduleGenerator(topology, profile).generate(seed, 150).actions
-                     if action.fault in ("power-off", "hang", "panic"))
-        count += sum(later[0] < earlier[1] + 20 and earlier[2] != later[2]
-                     for earlier, later in itertools.combinations(downtimes, 2))
+        downtimes = sorted(
+            (action.at, action.lasts + action.at, action.parameters["node"])
+            for action in ScheduleGenerator(topology, profile).generate(seed, 150).actions
+            if action.fault in ("power-off", "hang", "panic")
+        )
+        count += sum(
+            later[0] < earlier[1] + 20 and earlier[2] != later[2]
+            for earlier, later in itertools.combinations(downtimes, 2)
+        )
     return count
 
 
@@ -164,9 +189,14 @@ def test_the_profile_limits_the_number_of_active_faults(web):
 def test_faults_with_the_same_claim_do_not_overlap(web):
     profile = Profile(ground="any", faults={"standby": 1}, rest=(1, 2), lasts=(20, 30), at_once=8, anchored=0)
     for seed in range(10):
-        standbys = sorted((action.parameters["node"], action.at, action.lasts)
-                       for action in ScheduleGenerator(web, profile.model_copy(update={"moving": 0})).generate(seed, 90).actions)
-        assert all(earlier[0] != later[0] or later[1] >= earlier[1] + earlier[2] for earlier, later in itertools.pairwise(standbys))
+        standbys = sorted(
+            (action.parameters["node"], action.at, action.lasts)
+            for action in ScheduleGenerator(web, profile.model_copy(update={"moving": 0})).generate(seed, 90).actions
+        )
+        assert all(
+            earlier[0] != later[0] or later[1] >= earlier[1] + earlier[2]
+            for earlier, later in itertools.pairwise(standbys)
+        )
 
 
 def test_maintenance_mode_allows_one_other_fault_at_a_time(web):
@@ -189,8 +219,11 @@ def test_a_fault_on_the_active_node_has_an_impact_for_each_candidate(web):
 def test_a_service_is_never_moved_to_the_active_node(web):
     """Regression: three of the nine hours of a soak test were inconclusive."""
     generator = ScheduleGenerator(web, Profile(ground="any", faults={"move": 1, "ban": 1}, moving=1))
-    generated = {(action.fault, action.parameters["node"]) for seed in range(20)
-             for action in generator.generate(seed, 60).actions}
+    generated = {
+        (action.fault, action.parameters["node"])
+        for seed in range(20)
+        for action in generator.generate(seed, 60).actions
+    }
     assert generated == {("move", "rs-01"), ("move", "rs-02"), ("ban", ACTIVE_NODE_NOW)}
 
 
@@ -202,8 +235,9 @@ def test_the_first_action_does_not_move_a_service_to_its_initial_node(web):
 
 
 def test_an_anchored_action_counts_as_active_throughout(web):
-    action = Action.model_validate({"fault": "power-off", "with": {"node": "rs-01"}, "after": "fencing starts",
-                                    "for": 5})
+    action = Action.model_validate(
+        {"fault": "power-off", "with": {"node": "rs-01"}, "after": "fencing starts", "for": 5}
+    )
     footprint = ScheduleGenerator(web, load_profile("power")).footprint(action, 60)
     assert footprint.begin_s == 0 and footprint.overlaps(Footprint(500, 501, 502, ()))
 
@@ -225,8 +259,15 @@ def test_preferred_hits_are_generated_more_often(web):
 
     def prefer(hit: Hit) -> float:
         return 100.0 if hit.fault == "reset" else 1.0
-    plain, guided = (sum(action.fault == "reset" for seed in range(30) for action in generator.generate(
-        seed, 90, prefer=chosen).actions) for chosen in (None, prefer))
+
+    plain, guided = (
+        sum(
+            action.fault == "reset"
+            for seed in range(30)
+            for action in generator.generate(seed, 90, prefer=chosen).actions
+        )
+        for chosen in (None, prefer)
+    )
     assert guided > 2 * max(plain, 1)
 
 
@@ -250,8 +291,9 @@ def test_every_failover_moment_is_a_valid_anchor(topology):
 
 
 def test_the_shipped_profiles_generate_actions_on_different_topologies():
-    for topology, profile in itertools.product(("web-iscsi", "ledger-drbd", "lvs-keepalived", "web-nfs-heartbeat"),
-                                               sorted(known_profiles())):
+    for topology, profile in itertools.product(
+        ("web-iscsi", "ledger-drbd", "lvs-keepalived", "web-nfs-heartbeat"), sorted(known_profiles())
+    ):
         generator = ScheduleGenerator(load_topology(topology), load_profile(profile), title=profile)
         assert generator.generate(1, 120).actions or generator.generate(2, 120).actions, (topology, profile)
 
@@ -263,6 +305,10 @@ def test_a_kernel_service_is_never_stopped_by_a_signal():
 
 
 def test_a_fault_that_is_never_generated_has_a_comment_with_the_reason():
-    unexplained = [name for name in FAULTS if getattr(FAULTS.get(name), "chaos_samples", None) == ()
-              and "# Excluded from chaos: " not in inspect.getsource(FAULTS.get(name))]
+    unexplained = [
+        name
+        for name in FAULTS
+        if getattr(FAULTS.get(name), "chaos_samples", None) == ()
+        and "# Excluded from chaos: " not in inspect.getsource(FAULTS.get(name))
+    ]
     assert unexplained == []

@@ -39,8 +39,12 @@ def test_a_new_pair_of_faults_has_more_weight_than_a_known_one():
 def test_guided_schedules_hit_more_transient_states(generator):
     def rare(schedules) -> float:
         """Count the hits in a model of the failover, where an action whose moment never comes hits nothing."""
-        return sum(hit.state not in ("steady", "degraded") for schedule in schedules
-                   for hit in Model(generator).play(schedule)[0])
+        return sum(
+            hit.state not in ("steady", "degraded")
+            for schedule in schedules
+            for hit in Model(generator).play(schedule)[0]
+        )
+
     guide = Guide(Counter({STEADY: 50}))
     seeds = range(200)  # fewer seeds would make the result too noisy
     guided = [guide.schedule(generator, seed, 60) for seed in seeds]
@@ -62,8 +66,11 @@ def test_only_a_schedule_with_a_new_state_sequence_is_mutated(generator):
     guide, base = Guide(), generator.generate(1, 60)
     assert guide.learn(base, [("steady", "stun", "serves", "")], ["steady", "fencing"])
     assert not guide.learn(generator.generate(2, 60), [], ["steady", "fencing"])
-    mutated = [schedule for seed in range(12) if (schedule := guide.schedule(generator, seed, 60)).actions[:1]
-             == base.actions[:1]]
+    mutated = [
+        schedule
+        for seed in range(12)
+        if (schedule := guide.schedule(generator, seed, 60)).actions[:1] == base.actions[:1]
+    ]
     assert 2 <= len(mutated) <= 10  # half of them
 
 
@@ -71,8 +78,9 @@ def test_nothing_is_mutated_while_every_state_sequence_is_new(generator):
     guide, bases = Guide(), [generator.generate(seed, 60) for seed in (101, 102)]
     for base, state in zip(bases, ("fencing", "degraded"), strict=True):
         assert guide.learn(base, [], ["steady", state])
-    assert not any(guide.schedule(generator, seed, 60).actions[0] == base.actions[0]
-                   for seed in range(12) for base in bases)
+    assert not any(
+        guide.schedule(generator, seed, 60).actions[0] == base.actions[0] for seed in range(12) for base in bases
+    )
 
 
 def test_a_mutation_differs_from_its_base(generator):
@@ -88,8 +96,13 @@ def test_an_attempted_hit_has_less_weight_even_if_it_missed(generator):
 
 def test_the_history_keeps_hits_and_the_corpus(tmp_path, generator):
     path, base = tmp_path / "history.sqlite", generator.generate(1, 60)
-    outcome = Outcome(Verdict.PASS, "kept", folder="/a", hits=(("fencing", "stun", "serves", "disk-full+hang"),),
-                      course=("steady", "fencing"))
+    outcome = Outcome(
+        Verdict.PASS,
+        "kept",
+        folder="/a",
+        hits=(("fencing", "stun", "serves", "disk-full+hang"),),
+        course=("steady", "fencing"),
+    )
     with open_chaos_history(path) as history:
         assert history.learn(base, outcome, "2026-01-01")
         assert not history.learn(base, outcome, "2026-01-01"), "one episode counts once"
@@ -101,8 +114,9 @@ def test_the_history_keeps_hits_and_the_corpus(tmp_path, generator):
 
 # --- coverage ---------------------------------------------------------------------------------------------------------
 
-COUNTS = Counter({("steady", "stun", "serves"): 7, ("fencing", "stun", "stands by"): 1,
-                  ("steady", "hang", "serves"): 2})
+COUNTS = Counter(
+    {("steady", "stun", "serves"): 7, ("fencing", "stun", "stands by"): 1, ("steady", "hang", "serves"): 2}
+)
 
 
 def test_coverage_lists_hit_and_missed_faults():
@@ -120,19 +134,38 @@ def test_coverage_is_drawn_as_svg():
 
 def test_guided_actions_during_a_takeover_target_the_surviving_node(web):
     generator = ScheduleGenerator(web, Profile(ground="any", faults={"power-off": 1, "dns-gone": 1}, anchored=1))
-    aimed = [schedule.actions[1] for seed in range(60) if len((schedule := Guide().schedule(generator, seed, 20)).actions) > 1
-             and schedule.actions[0].fault == "power-off" and "rs-02" in (schedule.actions[1].after or "")
-             and schedule.actions[0].parameters["node"] != "rs-02" and sum(a.fault == "power-off" for a in schedule.actions) == 1]
+    aimed = [
+        schedule.actions[1]
+        for seed in range(60)
+        if len((schedule := Guide().schedule(generator, seed, 20)).actions) > 1
+        and schedule.actions[0].fault == "power-off"
+        and "rs-02" in (schedule.actions[1].after or "")
+        and schedule.actions[0].parameters["node"] != "rs-02"
+        and sum(a.fault == "power-off" for a in schedule.actions) == 1
+    ]
     assert aimed and {action.parameters["node"] for action in aimed} == {"rs-02"}
 
 
 def test_guided_schedules_cover_more_ordered_pairs_of_faults(web):
-    generator = ScheduleGenerator(web, Profile(ground="any", faults=dict.fromkeys(("reset", "standby", "dns-gone", "clock-step",
-                                                                      "service-kill", "stun"), 1)))
+    generator = ScheduleGenerator(
+        web,
+        Profile(
+            ground="any",
+            faults=dict.fromkeys(("reset", "standby", "dns-gone", "clock-step", "service-kill", "stun"), 1),
+        ),
+    )
 
     def orders(schedules) -> int:
-        return len({(before, hit.fault, hit.role) for schedule in schedules for hit in generator.predicted_hits(schedule)
-                    for before in hit.earlier_faults})
+        return len(
+            {
+                (before, hit.fault, hit.role)
+                for schedule in schedules
+                for hit in generator.predicted_hits(schedule)
+                for before in hit.earlier_faults
+            }
+        )
+
     guide = Guide()
     assert orders([guide.schedule(generator, seed, 40) for seed in range(15)]) > orders(
-        [generator.generate(seed, 40) for seed in range(15)])
+        [generator.generate(seed, 40) for seed in range(15)]
+    )

@@ -28,10 +28,15 @@ from tests.scenario.test_plugin import CONFTEST, started
 @contextlib.contextmanager
 def python_in(folder: Path, *arguments: object, **environment: str) -> Iterator[subprocess.Popen]:
     """Run Python as a terminal would: in a process group of its own, and with Ctrl-C enabled."""
-    with subprocess.Popen(["env", "--default-signal=INT", sys.executable, *map(str, arguments)], cwd=folder, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True,
-                          env={**os.environ, "PYTHONPATH": str(ROOT), "FENCELINE_STATE": str(folder / "state"),
-                               **environment}) as process:
+    with subprocess.Popen(
+        ["env", "--default-signal=INT", sys.executable, *map(str, arguments)],
+        cwd=folder,
+        text=True,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        start_new_session=True,
+        env={**os.environ, "PYTHONPATH": str(ROOT), "FENCELINE_STATE": str(folder / "state"), **environment},
+    ) as process:
         try:
             yield process
         finally:
@@ -64,8 +69,9 @@ def test_a_campaign_keeps_its_results_and_says_that_it_was_interrupted(tmp_path)
     (tmp_path / "script.json").write_text(json.dumps({"2": "hang"}))
     (tmp_path / "plan.yaml").write_text(PLAN)
     played = tmp_path / "script.played"
-    with python_in(tmp_path, "-c", FAKE_FENCELINE, tmp_path / "script.json", "chaos", "nightly", "plan.yaml",
-                   "-o", "night") as process:
+    with python_in(
+        tmp_path, "-c", FAKE_FENCELINE, tmp_path / "script.json", "chaos", "nightly", "plan.yaml", "-o", "night"
+    ) as process:
         eventually(lambda: (played.exists() and played.read_text().count("\n") == 3) or process.poll() is not None)
         os.killpg(process.pid, signal.SIGTERM)
         output = process.communicate(timeout=WAIT_TIMEOUT_S)[0]
@@ -75,7 +81,9 @@ def test_a_campaign_keeps_its_results_and_says_that_it_was_interrupted(tmp_path)
 
 
 #: `fenceline` with fake clusters. SIGTERM comes while the cluster of a judged episode is taken down.
-_INTERRUPTED_IN_TEARDOWN = CONFTEST.replace("pathlib.Path(__file__).parent", "pathlib.Path.cwd()") + """
+_INTERRUPTED_IN_TEARDOWN = (
+    CONFTEST.replace("pathlib.Path(__file__).parent", "pathlib.Path.cwd()")
+    + """
 import signal, sys, fenceline.chaos.episode, fenceline.cli
 fenceline.chaos.episode.ScheduleExecutor.run = lambda self: None
 def down(self):
@@ -84,11 +92,21 @@ def down(self):
 FakeCluster.down = down
 sys.exit(fenceline.cli.main(sys.argv[1:]))
 """
+)
 
 
 def test_an_episode_that_has_its_verdict_is_kept_and_its_teardown_is_finished(tmp_path):
-    with python_in(tmp_path, "-c", _INTERRUPTED_IN_TEARDOWN, "chaos", "run", "web-iscsi", "--profile=power", "--seed=1",
-                   "--driver=uml") as process:
+    with python_in(
+        tmp_path,
+        "-c",
+        _INTERRUPTED_IN_TEARDOWN,
+        "chaos",
+        "run",
+        "web-iscsi",
+        "--profile=power",
+        "--seed=1",
+        "--driver=uml",
+    ) as process:
         output = process.communicate(timeout=WAIT_TIMEOUT_S)[0]
     assert process.returncode == 130 and "1 episodes: 1 PASS" in output, output
     assert (tmp_path / "down").exists()
@@ -96,19 +114,25 @@ def test_an_episode_that_has_its_verdict_is_kept_and_its_teardown_is_finished(tm
 
 def _write_long_project(folder: Path) -> None:
     (folder / "conftest.py").write_text(CONFTEST + PATIENT + f"HERE = pathlib.Path({str(folder)!r})\n")
-    (folder / "f.feature").write_text(PASSES + """
+    (folder / "f.feature").write_text(
+        PASSES
+        + """
       Scenario: Long
         Given the topology "web-iscsi" is up and "web" is answering
         When it takes long
-""")
+"""
+    )
 
 
 @pytest.mark.parametrize("route", ["dask", "ssh"])
 def test_remote_scenarios_are_stopped_and_finished_ones_are_reported(tmp_path, uri, route):  # noqa: F811
     _write_long_project(tmp_path)
     with contextlib.ExitStack() as stack:
-        option = (f"--fenceline-libvirt-uri={uri()}" if route == "ssh" else
-                  f"--fenceline-scheduler={stack.enter_context(running_fleet(tmp_path, 'tcp'))[0]}")
+        option = (
+            f"--fenceline-libvirt-uri={uri()}"
+            if route == "ssh"
+            else f"--fenceline-scheduler={stack.enter_context(running_fleet(tmp_path, 'tcp'))[0]}"
+        )
         process = stack.enter_context(started(tmp_path, (option,)))
         stack.callback(process.kill)
         eventually(lambda: (tmp_path / "waiting").exists() or process.poll() is not None, "it to take long")
@@ -135,9 +159,14 @@ def test_ctrl_c_twice_removes_real_machines(tmp_path):
     (tmp_path / "plan.yaml").write_text("{topologies: [web-iscsi], profiles: {power: 1}, driver: uml}")
     with python_in(tmp_path, "-m", "fenceline.cli", "chaos", "nightly", "plan.yaml", "-o", "night") as process:
         read_until(process, "machines on uml")
-        eventually(lambda: sum(path.stat().st_size > 0 for path in tmp_path.rglob("consoles/*.log")) == 3
-                   or process.poll() is not None, "three kernels to run")
-        journal, = (tmp_path / "state" / "journal").iterdir()
+        eventually(
+            lambda: (
+                sum(path.stat().st_size > 0 for path in tmp_path.rglob("consoles/*.log")) == 3
+                or process.poll() is not None
+            ),
+            "three kernels to run",
+        )
+        (journal,) = (tmp_path / "state" / "journal").iterdir()
         entries = [json.loads(line) for line in journal.read_text().splitlines()]
         os.killpg(process.pid, signal.SIGINT)
         read_until(process, "stopping")

@@ -19,7 +19,8 @@ def test_every_shipped_profile_selects_faults():
 
 def test_everything_selects_all_faults_except_seeded_defects():
     assert set(load_profile("everything").weights()) == {
-        name for name, cls in FAULTS.items() if chaos_samples(cls) and cls.__module__.startswith("fenceline.faults.")}
+        name for name, cls in FAULTS.items() if chaos_samples(cls) and cls.__module__.startswith("fenceline.faults.")
+    }
 
 
 def test_no_shipped_profile_selects_a_seeded_defect():
@@ -36,16 +37,19 @@ def test_a_family_weight_is_divided_and_a_fault_weight_overrides_it(tmp_path):
     assert load_profile("mine", [tmp_path]).rest == (1.0, 2.0)
 
 
-@pytest.mark.parametrize(("text", "location"), [
-    ("families: {tyme: 1}\n", "families: no family 'tyme'; the nearest: time"),
-    ("faults: {stum: 1}\n", "faults: no fault 'stum'; the nearest: stun"),
-    ("families: {time: -1}\n", "families: time: a weight is 0 or more"),
-    ("families: {time: 0}\n", "the profile selects no fault"),
-    ("families: {time: 1}\nlasts: [5s, 2s]\n", "lasts: give a minimum and a maximum"),
-    ("families: {time: 1}\nground: soft\n", "ground:"),
-    ("families: {time: 1}\nat_once: 0\n", "at_once:"),
-    ("families: [time]\n", "families:"),
-])
+@pytest.mark.parametrize(
+    ("text", "location"),
+    [
+        ("families: {tyme: 1}\n", "families: no family 'tyme'; the nearest: time"),
+        ("faults: {stum: 1}\n", "faults: no fault 'stum'; the nearest: stun"),
+        ("families: {time: -1}\n", "families: time: a weight is 0 or more"),
+        ("families: {time: 0}\n", "the profile selects no fault"),
+        ("families: {time: 1}\nlasts: [5s, 2s]\n", "lasts: give a minimum and a maximum"),
+        ("families: {time: 1}\nground: soft\n", "ground:"),
+        ("families: {time: 1}\nat_once: 0\n", "at_once:"),
+        ("families: [time]\n", "families:"),
+    ],
+)
 def test_an_error_names_its_location(tmp_path, text, location):
     path = tmp_path / "bad.yaml"
     path.write_text(text)

@@ -62,6 +62,7 @@ fenceline.chaos.workers.fleet._SCHEDULER_TIMEOUT_S = 0.5
 @pytest.fixture
 def scheduler():
     import distributed
+
     with distributed.LocalCluster(n_workers=0, dashboard_address=None) as cluster:
         yield cluster.scheduler_address
 
@@ -69,8 +70,15 @@ def scheduler():
 @pytest.fixture
 def workers(scheduler):
     """Start two worker processes."""
-    started = [subprocess.Popen([sys.executable, "-c", _WORKER, scheduler], cwd="/",
-                                env={**os.environ, "PYTHONPATH": str(ROOT)}, start_new_session=True) for _ in range(2)]
+    started = [
+        subprocess.Popen(
+            [sys.executable, "-c", _WORKER, scheduler],
+            cwd="/",
+            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            start_new_session=True,
+        )
+        for _ in range(2)
+    ]
     yield started
     for process in started:
         os.killpg(process.pid, signal.SIGKILL)
@@ -79,9 +87,13 @@ def workers(scheduler):
 
 def test_scenarios_run_on_workers_and_are_reported_locally(tmp_path, scheduler, workers):
     (tmp_path / "test_own.py").write_text("def test_own(): pass\n")
-    done = session(tmp_path, FEATURE, FAILS, options=(
-        "--fenceline-scheduler", scheduler, "--fenceline-seed=7", f"--alluredir={tmp_path / 'allure'}"),
-                   conftest=CONFTEST + PATIENT)
+    done = session(
+        tmp_path,
+        FEATURE,
+        FAILS,
+        options=("--fenceline-scheduler", scheduler, "--fenceline-seed=7", f"--alluredir={tmp_path / 'allure'}"),
+        conftest=CONFTEST + PATIENT,
+    )
     assert done.code == 1 and f"1 failed, {BATCH_SIZE + 1} passed, 1 skipped" in done.output, done.output
     assert "single mount: as the tag says" in done.output, done.output
     runs = list((tmp_path / "runs").iterdir())
@@ -89,20 +101,36 @@ def test_scenarios_run_on_workers_and_are_reported_locally(tmp_path, scheduler, 
     assert (tmp_path / "history.sqlite").is_file() and list((tmp_path / "allure").glob("*-result.json"))
 
 
-@pytest.mark.parametrize(("options", "message"), [
-    (("--fenceline-scheduler=tcp://127.0.0.1:9",), "the scheduler tcp://127.0.0.1:9 can't be reached"),
-    (("--fenceline-scheduler=tcp://127.0.0.1:9", "-n2"), "support neither -n"),
-])
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        (("--fenceline-scheduler=tcp://127.0.0.1:9",), "the scheduler tcp://127.0.0.1:9 can't be reached"),
+        (("--fenceline-scheduler=tcp://127.0.0.1:9", "-n2"), "support neither -n"),
+    ],
+)
 def test_a_usage_error_is_one_message(tmp_path, monkeypatch, options, message):
     done = session(tmp_path, FAILS, options=options, conftest=CONFTEST + IMPATIENT)
     assert done.code == pytest.ExitCode.USAGE_ERROR and message in done.output and "Traceback" not in done.output
 
 
 def test_a_worker_gets_only_the_text_files_of_the_project(tmp_path):
-    for name in ("features/a.feature", "topologies/b.yaml", "conftest.py", ".git/config.py", "reports/runs/x/run.yaml",
-                 ".venv/x.py", "env/pyvenv.cfg", "env/lib/y.py", "disk.img"):
+    for name in (
+        "features/a.feature",
+        "topologies/b.yaml",
+        "conftest.py",
+        ".git/config.py",
+        "reports/runs/x/run.yaml",
+        ".venv/x.py",
+        "env/pyvenv.cfg",
+        "env/lib/y.py",
+        "disk.img",
+    ):
         path = tmp_path / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text("")
     (tmp_path / "large.xml").write_bytes(bytes(2**20 + 1))
-    assert sorted(files_to_send(tmp_path)) == [Path("conftest.py"), Path("features/a.feature"), Path("topologies/b.yaml")]
+    assert sorted(files_to_send(tmp_path)) == [
+        Path("conftest.py"),
+        Path("features/a.feature"),
+        Path("topologies/b.yaml"),
+    ]

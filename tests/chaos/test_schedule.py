@@ -50,16 +50,22 @@ def test_the_key_depends_on_the_actions_but_not_on_the_seed(handwritten):
     assert handwritten.model_copy(update={"seed": 9}).key == handwritten.key
 
 
-@pytest.mark.parametrize(("text", "location"), [
-    ("topology: web-iscsi\nactions:\n- {fault: stun}\n", "actions.0: give exactly one of `at` and `after`"),
-    ("topology: web-iscsi\nactions:\n- {fault: stun, at: 1s, after: fencing starts}\n", "actions.0: give exactly one of `at` and `after`"),
-    ("topology: web-iscsi\nactions:\n- {fault: stun, at: 1s, delay: 1s}\n", "actions.0: `delay` needs `after`"),
-    ("topology: web-iscsi\nactions:\n- {fault: stun, at: soon}\n", "actions.0.at: 'soon' is not a duration"),
-    ("actions: []\n", "topology: Field required"),
-    ("topology: web-iscsi\nactors: []\n", "actors: Extra inputs"),
-    ("topology: [\n", ":2:1: not YAML"),
-    ("- stun\n", "expected a mapping"),
-])
+@pytest.mark.parametrize(
+    ("text", "location"),
+    [
+        ("topology: web-iscsi\nactions:\n- {fault: stun}\n", "actions.0: give exactly one of `at` and `after`"),
+        (
+            "topology: web-iscsi\nactions:\n- {fault: stun, at: 1s, after: fencing starts}\n",
+            "actions.0: give exactly one of `at` and `after`",
+        ),
+        ("topology: web-iscsi\nactions:\n- {fault: stun, at: 1s, delay: 1s}\n", "actions.0: `delay` needs `after`"),
+        ("topology: web-iscsi\nactions:\n- {fault: stun, at: soon}\n", "actions.0.at: 'soon' is not a duration"),
+        ("actions: []\n", "topology: Field required"),
+        ("topology: web-iscsi\nactors: []\n", "actors: Extra inputs"),
+        ("topology: [\n", ":2:1: not YAML"),
+        ("- stun\n", "expected a mapping"),
+    ],
+)
 def test_an_error_names_its_location(tmp_path, text, location):
     path = tmp_path / "bad.yaml"
     path.write_text(text)
@@ -69,18 +75,30 @@ def test_an_error_names_its_location(tmp_path, text, location):
 
 
 def test_all_mismatches_with_the_topology_are_reported_together(web):
-    schedule = parse_schedule({"topology": "web-iscsi", "actions": [
-        {"fault": "stunn", "with": {"node": "rs-01"}, "at": 1},
-        {"fault": "stun", "with": {"node": "rs-09"}, "at": 1},
-        {"fault": "stun", "with": {"node": "the quorum device"}, "at": 1},
-        {"fault": "stun", "with": {"node": "rs-01", "seconds": 5000}, "at": 1},
-        {"fault": "stun", "with": {"node": "rs-01"}, "after": "the moon rises"},
-        {"fault": "nfs-hang", "at": 1}]}, "x")
+    schedule = parse_schedule(
+        {
+            "topology": "web-iscsi",
+            "actions": [
+                {"fault": "stunn", "with": {"node": "rs-01"}, "at": 1},
+                {"fault": "stun", "with": {"node": "rs-09"}, "at": 1},
+                {"fault": "stun", "with": {"node": "the quorum device"}, "at": 1},
+                {"fault": "stun", "with": {"node": "rs-01", "seconds": 5000}, "at": 1},
+                {"fault": "stun", "with": {"node": "rs-01"}, "after": "the moon rises"},
+                {"fault": "nfs-hang", "at": 1},
+            ],
+        },
+        "x",
+    )
     with pytest.raises(ScheduleError) as error:
         check_schedule(schedule, web, "x.yaml")
-    for location in ("actions.0: no fault 'stunn'; the nearest: stun", "actions.1: no node 'rs-09'",
-                  "actions.2: 'the quorum device' is not a node of this topology", "actions.3: fault stun: seconds",
-                  "actions.4: 'the moon rises' is not an event that a step can wait for", "actions.5: the fault nfs-hang can't be injected"):
+    for location in (
+        "actions.0: no fault 'stunn'; the nearest: stun",
+        "actions.1: no node 'rs-09'",
+        "actions.2: 'the quorum device' is not a node of this topology",
+        "actions.3: fault stun: seconds",
+        "actions.4: 'the moon rises' is not an event that a step can wait for",
+        "actions.5: the fault nfs-hang can't be injected",
+    ):
         assert location in error.value.message
     assert error.value.status == 2
 
@@ -97,7 +115,9 @@ def test_a_changed_topology_is_refused(handwritten, web):
 def test_only_node_parameters_are_resolved_as_roles(handwritten):
     given = handwritten.actions[1].parameters
     assert resolve_roles("network-cut", given, {ACTIVE_NODE_NOW: "rs-02"}.__getitem__) == {
-        "node": "rs-02", "networks": "heartbeat"}
+        "node": "rs-02",
+        "networks": "heartbeat",
+    }
 
 
 def test_a_new_field_with_its_default_does_not_change_the_topology_key(web):

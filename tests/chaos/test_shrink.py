@@ -20,8 +20,9 @@ INVARIANT = "single mount"
 class FakeRunner:
     """Fail a share ``rate`` of the schedules that match ``rule``. A share ``undecided`` of all runs is INVALID."""
 
-    def __init__(self, rule: Callable[[Schedule], bool], rate: float = 1.0, undecided: float = 0.0,
-                 invariant: str = INVARIANT) -> None:
+    def __init__(
+        self, rule: Callable[[Schedule], bool], rate: float = 1.0, undecided: float = 0.0, invariant: str = INVARIANT
+    ) -> None:
         self.rule, self.rate, self.undecided, self.invariant = rule, rate, undecided, invariant
         self.schedules: list[Schedule] = []
         self.rng = random.Random(7)
@@ -72,8 +73,12 @@ def test_two_actions_that_fail_only_together_are_found(web):
 def test_order_and_time_are_kept_where_they_matter(web):
     def rule(schedule: Schedule) -> bool:
         at = {action.fault: action for action in schedule.actions}
-        return {"power-off", "clock-step"} <= set(at) and at["clock-step"].at - at["power-off"].at >= 10 and (
-            at["power-off"].lasts or 0) > 5
+        return (
+            {"power-off", "clock-step"} <= set(at)
+            and at["clock-step"].at - at["power-off"].at >= 10
+            and (at["power-off"].lasts or 0) > 5
+        )
+
     result = Shrinker(FakeRunner(rule)).shrink(long_schedule(web, POWER, STEP))
     power, step = result.schedule.actions
     assert 10 <= step.at - power.at < 21 and 5 < power.lasts <= 18
@@ -94,6 +99,7 @@ def test_a_change_that_makes_the_failure_rarer_is_undone(web):
 
     def rule(schedule: Schedule) -> bool:
         return "power-off" in faults(schedule) and ("clock-step" in faults(schedule) or rng.random() < 0.1)
+
     result = Shrinker(FakeRunner(rule), times=8).shrink(long_schedule(web, POWER, STEP))
     assert faults(result.schedule) == ["power-off", "clock-step"]
 
@@ -103,6 +109,7 @@ def test_a_violation_of_another_invariant_does_not_count(web):
         if "power-off" in faults(schedule):
             return Outcome(Verdict.FAIL, "x", (INVARIANT,))
         return Outcome(Verdict.FAIL, "x", ("liveness at the end",))
+
     result = Shrinker(run_schedule).shrink(long_schedule(web, POWER), INVARIANT)
     assert faults(result.schedule) == ["power-off"]
 
@@ -115,7 +122,9 @@ def test_undecided_runs_do_not_count(web):
 
 
 def test_a_failure_that_does_not_recur_is_reported(web):
-    with pytest.raises(NotReproducedError, match=r"an invariant was violated in none of 5 runs \(the rate is below 43 %\)") as error:
+    with pytest.raises(
+        NotReproducedError, match=r"an invariant was violated in none of 5 runs \(the rate is below 43 %\)"
+    ) as error:
         Shrinker(FakeRunner(lambda schedule: False)).shrink(long_schedule(web, POWER))
     assert error.value.status == 3
 
@@ -128,6 +137,7 @@ def test_the_time_limit_keeps_the_best_schedule_so_far(web):
     def remaining_s() -> float:
         runs[0] += 1
         return 9 - runs[0]
+
     result = Shrinker(fake, remaining_s).shrink(original)
     assert result.timed_out and len(fake.schedules) <= 9
     assert "power-off" in faults(result.schedule) and len(result.schedule.actions) < len(original.actions)
@@ -136,11 +146,13 @@ def test_the_time_limit_keeps_the_best_schedule_so_far(web):
 def test_a_time_is_replaced_by_a_preceding_moment(web):
     def rule(schedule: Schedule) -> bool:
         return {"power-off", "clock-step"} <= set(faults(schedule))
+
     asked = []
 
     def moments(outcome: Outcome, number: int):
         asked.append(number)
         return [("fencing starts", 0.234)]
+
     result = Shrinker(FakeRunner(rule), moments=moments).shrink(long_schedule(web, POWER, STEP))
     assert result.schedule.actions[0].at == 2 and asked == [1]
     assert result.schedule.actions[1].when == "230 ms after fencing starts"
@@ -149,7 +161,8 @@ def test_a_time_is_replaced_by_a_preceding_moment(web):
 def test_the_attempts_are_logged(web):
     lines = []
     result = Shrinker(FakeRunner(lambda schedule: "power-off" in faults(schedule)), log_progress=lines.append).shrink(
-        long_schedule(web, POWER))
+        long_schedule(web, POWER)
+    )
     assert lines[0] == "single mount is violated in 5 of 5 (57 to 100 %) runs"
     assert any(attempt.kept for attempt in result.attempts) and any(not attempt.kept for attempt in result.attempts)
     assert sum("kept" in line for line in lines) == sum(attempt.kept for attempt in result.attempts)

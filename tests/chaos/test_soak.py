@@ -62,14 +62,15 @@ def test_unreadable_output_is_reported_and_other_nodes_are_still_sampled(rig, tm
     with pytest.raises(UnreadableOutput, match="rs-01: unexpected output when sampling"):
         sample_node(rig.cluster, "rs-01")
     soak = Soak(tmp_path / "soak.csv")
-    problem, = soak.sample(rig.cluster, 0.0, [])
+    (problem,) = soak.sample(rig.cluster, 0.0, [])
     assert problem.startswith("rs-01: ") and f"rs-02: {MEMORY}" in soak.series
 
 
 def test_the_sample_script_runs_in_a_shell_and_finds_processes():
     name = Path("/proc/self/comm").read_text().strip()
-    out = subprocess.run(["sh", "-c", f"daemons='{name}'\n{soak_module._SAMPLE_SCRIPT}"], capture_output=True, text=True,
-                         check=True).stdout.split()
+    out = subprocess.run(
+        ["sh", "-c", f"daemons='{name}'\n{soak_module._SAMPLE_SCRIPT}"], capture_output=True, text=True, check=True
+    ).stdout.split()
     assert len(out) == 4 and int(out[1]) > 1000 and int(out[2]) >= len(os.listdir("/proc/self/fd")) - 1
 
 

@@ -39,14 +39,17 @@ PASSES = """
 @pytest.fixture
 def uri(tmp_path):
     """Return a function that makes the URI of a host whose identity equals ours, except for ``changes``."""
+
     def make(**changes: str) -> str:
         remote_script, ssh = tmp_path / "there", tmp_path / "ssh"
         remote_script.write_text(_REMOTE_WORKER.replace("CHANGES", repr(changes)))
-        ssh.write_text(f"#!/bin/sh\necho \"$@\" >{shlex.quote(str(tmp_path / 'asked'))}\n"
-                       "for last; do :; done\nexec sh -c \"$last\"\n")
+        ssh.write_text(
+            f'#!/bin/sh\necho "$@" >{shlex.quote(str(tmp_path / "asked"))}\nfor last; do :; done\nexec sh -c "$last"\n'
+        )
         remote_script.chmod(0o755)
         ssh.chmod(0o755)
         return f"qemu+ssh://root@node7:222/system?command={ssh}&fenceline={remote_script}"
+
     return make
 
 
@@ -65,9 +68,13 @@ def test_the_remote_driver_defaults_to_libvirt(tmp_path, uri, named, used):
     assert f"node7: fenceline: driver {used}," in done.output, done.output
 
 
-@pytest.mark.parametrize(("changes", "message"), [
-    ({"code": "0815"}, "node7 is refused: its code is 0815, here it is"),
-    ({"guest image": "other"}, "its guest image is other")])
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"code": "0815"}, "node7 is refused: its code is 0815, here it is"),
+        ({"guest image": "other"}, "its guest image is other"),
+    ],
+)
 def test_a_different_fenceline_is_refused(tmp_path, uri, changes, message):
     done = session(tmp_path, PASSES, options=("--fenceline-libvirt-uri", uri(**changes)))
     assert done.code == pytest.ExitCode.USAGE_ERROR and message in done.output and "Traceback" not in done.output
@@ -96,12 +103,18 @@ def test_a_result_that_cannot_be_saved_is_reported_and_the_next_job_runs(tmp_pat
             messages.append(host.next_message(WAIT_TIMEOUT_S))
     finally:
         host.close()
-    assert messages[0].has_exited and messages[0].text.startswith("the worker's files cannot be saved: ") and "no-folder" in messages[0].text
+    assert (
+        messages[0].has_exited
+        and messages[0].text.startswith("the worker's files cannot be saved: ")
+        and "no-folder" in messages[0].text
+    )
     assert messages[1].outcome == "played" and host.free == [0]
 
 
 def test_ctrl_c_takes_down_the_remote_cluster(tmp_path, uri):
-    (tmp_path / "conftest.py").write_text(CONFTEST + f"""
+    (tmp_path / "conftest.py").write_text(
+        CONFTEST
+        + f"""
 import time
 @given("it takes long")
 def long():
@@ -110,7 +123,8 @@ def long():
         time.sleep(1000)
     finally:
         open({str(tmp_path / "taken-down")!r}, "w").close()
-""")
+"""
+    )
     (tmp_path / "f.feature").write_text("Feature: Long\n  Scenario: Long\n    Given it takes long\n")
     process = started(tmp_path, ("--fenceline-libvirt-uri", uri()))
     try:

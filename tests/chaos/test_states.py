@@ -33,9 +33,11 @@ class Log:
         return self
 
     def holds(self, node: str, *, mount=True, address=True, port=True) -> Log:
-        return (self.at(0, node, "mount", mountpoint="/srv/www", mounted=mount)
-                .at(0, node, "address", ip="192.168.98.244/24", present=address)
-                .at(0, node, "listen", port=80, present=port))
+        return (
+            self.at(0, node, "mount", mountpoint="/srv/www", mounted=mount)
+            .at(0, node, "address", ip="192.168.98.244/24", present=address)
+            .at(0, node, "listen", port=80, present=port)
+        )
 
     def serves(self, node: str | None) -> Log:
         return self.at(0.2, node, "reply", service="web", ok=node is not None, **{"from": node})
@@ -152,7 +154,8 @@ def test_live_and_saved_events_give_the_same_states(log):
 
 def test_the_sequence_key_ignores_membership_changes():
     assert sequence_key(["steady", "detecting", "forming", "fencing", "degraded"]) == sequence_key(
-        ["steady", "detecting", "fencing", "forming", "degraded"])
+        ["steady", "detecting", "fencing", "forming", "degraded"]
+    )
     assert sequence_key(["steady", "fencing"]) != sequence_key(["steady", "taking over: vip", "fencing"])
 
 

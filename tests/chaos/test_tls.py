@@ -37,10 +37,19 @@ sys.exit(fenceline.cli.main(sys.argv[1:]))
 @contextlib.contextmanager
 def running(folder, greeting: str, *arguments: object) -> Iterator[tuple[subprocess.Popen, str]]:
     """Run a fleet command, and yield the process and its line with ``greeting``. It must exit cleanly on SIGTERM."""
-    environment = {**os.environ, "PYTHONPATH": str(ROOT), "FENCELINE_STATE": str(folder / "state"),
-                   "FENCELINE_CACHE": str(folder / "cache")}
-    with subprocess.Popen([sys.executable, "-c", _FENCELINE, *map(str, arguments)], stderr=subprocess.PIPE, text=True,
-                          env=environment, cwd=folder) as process:
+    environment = {
+        **os.environ,
+        "PYTHONPATH": str(ROOT),
+        "FENCELINE_STATE": str(folder / "state"),
+        "FENCELINE_CACHE": str(folder / "cache"),
+    }
+    with subprocess.Popen(
+        [sys.executable, "-c", _FENCELINE, *map(str, arguments)],
+        stderr=subprocess.PIPE,
+        text=True,
+        env=environment,
+        cwd=folder,
+    ) as process:
         try:
             yield process, next(line.strip() for line in process.stderr if greeting in line)
             process.send_signal(signal.SIGTERM)
@@ -56,9 +65,15 @@ def running_fleet(folder, protocol: str, *options: object) -> Iterator[tuple[str
     with running(folder, "scheduler at ", "scheduler", f"{protocol}://127.0.0.1:0", *options) as (scheduler, line):
         address = line.split()[-1]
         with running(folder, "clusters at a time", "worker", address, *options) as (worker, _):
-            yield address, [tuple(connection.laddr) for process in (scheduler, worker)
-                            for connection in psutil.Process(process.pid).net_connections()
-                            if connection.status == psutil.CONN_LISTEN]
+            yield (
+                address,
+                [
+                    tuple(connection.laddr)
+                    for process in (scheduler, worker)
+                    for connection in psutil.Process(process.pid).net_connections()
+                    if connection.status == psutil.CONN_LISTEN
+                ],
+            )
 
 
 @pytest.fixture(scope="module")
@@ -75,15 +90,30 @@ def tls_fleet(certificates):
 
 
 def test_keys_are_private_and_never_overwritten(certificates, capsys):
-    keys = {path.name: stat.S_IMODE(path.stat().st_mode) for path in certificates.iterdir()
-            if b"PRIVATE" in path.read_bytes()}
+    keys = {
+        path.name: stat.S_IMODE(path.stat().st_mode)
+        for path in certificates.iterdir()
+        if b"PRIVATE" in path.read_bytes()
+    }
     assert keys == dict.fromkeys(("client.key", "scheduler.key", "worker.key"), 0o600)
     assert main(["certificates", str(certificates)]) == 2 and "never overwritten" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("address", [
-    "tcp://192.0.2.1:8786", "192.0.2.1:8786", "tcp://0.0.0.0:8786", "tcp://:8786", "tcp://[::]:8786", "ws://192.0.2.1:1",
-    "tcp://127.0.0.1.example.invalid:1", "tcp://localhost@192.0.2.1:1", "tls://192.0.2.1:8786", "tcp://127.0.0.1:x"])
+@pytest.mark.parametrize(
+    "address",
+    [
+        "tcp://192.0.2.1:8786",
+        "192.0.2.1:8786",
+        "tcp://0.0.0.0:8786",
+        "tcp://:8786",
+        "tcp://[::]:8786",
+        "ws://192.0.2.1:1",
+        "tcp://127.0.0.1.example.invalid:1",
+        "tcp://localhost@192.0.2.1:1",
+        "tls://192.0.2.1:8786",
+        "tcp://127.0.0.1:x",
+    ],
+)
 def test_an_unprotected_address_is_refused_before_any_connection(address, capsys, monkeypatch):
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: pytest.fail("it tried to connect"))
     for command in ("scheduler", "worker"):
@@ -116,8 +146,11 @@ def test_every_port_of_a_fleet_rejects_unknown_peers(tls_fleet, tmp_path):
             if has_certificate:
                 context.load_cert_chain(tmp_path / "client.pem", tmp_path / "client.key")
             greeting = b""  # dask greets every peer that it accepts
-            with socket.create_connection(("127.0.0.1", port), WAIT_TIMEOUT_S) as plain, \
-                    contextlib.suppress(ssl.SSLError, ConnectionError), context.wrap_socket(plain) as secured:
+            with (
+                socket.create_connection(("127.0.0.1", port), WAIT_TIMEOUT_S) as plain,
+                contextlib.suppress(ssl.SSLError, ConnectionError),
+                context.wrap_socket(plain) as secured,
+            ):
                 greeting = secured.recv(1)
             assert not greeting
 
@@ -130,8 +163,12 @@ def test_a_client_refuses_the_scheduler_of_another_fleet(tls_fleet, tmp_path, mo
 
 
 def test_scenarios_run_over_tls(tls_fleet, certificates, tmp_path):
-    done = session(tmp_path, FAILS, conftest=CONFTEST + PATIENT,
-                   options=(f"--fenceline-scheduler={tls_fleet[0]}", f"--fenceline-certificates={certificates}"))
+    done = session(
+        tmp_path,
+        FAILS,
+        conftest=CONFTEST + PATIENT,
+        options=(f"--fenceline-scheduler={tls_fleet[0]}", f"--fenceline-certificates={certificates}"),
+    )
     assert "1 failed, 1 skipped" in done.output and "single mount: as the tag says" in done.output, done.output
 
 

@@ -33,9 +33,11 @@ from tests.chaos.test_ssh_worker import PASSES, uri  # noqa: F401
 from tests.scenario.test_plugin import CONFTEST, session
 
 SCRIPT = "alert(1)"
-HOSTILE_SVG = (f'<svg xmlns="http://www.w3.org/2000/svg" onload="{SCRIPT}"><script>{SCRIPT}</script>'
-               f'<a href="javascript:{SCRIPT}"/><foreignObject><img onerror="{SCRIPT}"/></foreignObject>'
-               f'<rect fill="url(//example.invalid/{SCRIPT})"/><text>harmless</text></svg>')
+HOSTILE_SVG = (
+    f'<svg xmlns="http://www.w3.org/2000/svg" onload="{SCRIPT}"><script>{SCRIPT}</script>'
+    f'<a href="javascript:{SCRIPT}"/><foreignObject><img onerror="{SCRIPT}"/></foreignObject>'
+    f'<rect fill="url(//example.invalid/{SCRIPT})"/><text>harmless</text></svg>'
+)
 
 
 def archive_of(*members: tuple[str, bytes, str]) -> str:
@@ -96,7 +98,8 @@ def test_links_are_packed_as_copies_and_only_from_inside(tmp_path):
     os.link(tmp_path / "run" / "console", tmp_path / "run" / "hard")
     unpack(packed(tmp_path / "run"), tmp_path / "back")
     assert {path.name: path.read_text() for path in (tmp_path / "back").iterdir()} == dict.fromkeys(
-        ("console", "inside", "hard"), "console")
+        ("console", "inside", "hard"), "console"
+    )
 
 
 def test_only_data_comes_back(tmp_path):
@@ -109,10 +112,24 @@ def test_only_data_comes_back(tmp_path):
     assert {path.stat().st_mode & 0o7777 for path in kept} == {0o644}
 
 
-@pytest.mark.parametrize("text", [
-    "no JSON", "[]", "[" * 5000, outcome(verdict="GREAT"), outcome(reason=["x"]), outcome(hits=[["a"]]),
-    outcome(seconds=float("nan")), outcome(seconds=1e308), outcome(failovers_s=["x"]), outcome(verdict="FAIL"),
-    outcome(course=["\x1b[2J"]), outcome(reason="\ud800")], ids=range(12))
+@pytest.mark.parametrize(
+    "text",
+    [
+        "no JSON",
+        "[]",
+        "[" * 5000,
+        outcome(verdict="GREAT"),
+        outcome(reason=["x"]),
+        outcome(hits=[["a"]]),
+        outcome(seconds=float("nan")),
+        outcome(seconds=1e308),
+        outcome(failovers_s=["x"]),
+        outcome(verdict="FAIL"),
+        outcome(course=["\x1b[2J"]),
+        outcome(reason="\ud800"),
+    ],
+    ids=range(12),
+)
 def test_a_malformed_outcome_is_broken(text, tmp_path):
     assert checked_outcome(text, tmp_path).verdict is Verdict.BROKEN
 
@@ -125,15 +142,26 @@ def test_a_worker_cannot_name_a_folder_outside_of_its_episode(folder, tmp_path):
 def test_bad_answers_break_only_their_episodes_and_no_script_reaches_the_reports(tmp_path, monkeypatch):
     distributed = pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not installed")
     good = archive_of(file("run/timeline.svg", HOSTILE_SVG))
-    answers = [{"outcome": outcome(), "folder": archive_of(file("../marker"))}, {"outcome": outcome(), "folder": "?"},
-               {"outcome": "[", "folder": good}, None, {"outcome": 1, "folder": good},
-               {"outcome": outcome(reason="<b>\x1b[2J"), "folder": good}]
+    answers = [
+        {"outcome": outcome(), "folder": archive_of(file("../marker"))},
+        {"outcome": outcome(), "folder": "?"},
+        {"outcome": "[", "folder": good},
+        None,
+        {"outcome": 1, "folder": good},
+        {"outcome": outcome(reason="<b>\x1b[2J"), "folder": good},
+    ]
     monkeypatch.setattr("fenceline.chaos.workers.fleet._WORKER", {"identity": {}})
     campaign_folder, lines = tmp_path / "night", []
     store = CampaignStore(campaign_folder, PLAN)
-    with distributed.LocalCluster(n_workers=1, processes=False, protocol="tcp", host="127.0.0.1",
-                                  resources={CLUSTER: 1}, dashboard_address="127.0.0.1:0",
-                                  local_directory=tmp_path / "dask") as cluster:
+    with distributed.LocalCluster(
+        n_workers=1,
+        processes=False,
+        protocol="tcp",
+        host="127.0.0.1",
+        resources={CLUSTER: 1},
+        dashboard_address="127.0.0.1:0",
+        local_directory=tmp_path / "dask",
+    ) as cluster:
         fleet = Fleet(cluster.scheduler_address, {}, run_job=lambda order: answers[order["number"]])
         outcomes = Campaign(campaign_folder, PLAN, store, fleet, generator_for, log_progress=lines.append).run()
     assert [result.verdict for result in outcomes] == [Verdict.BROKEN] * 5 + [Verdict.PASS]
@@ -157,11 +185,23 @@ def test_allure_results_arrive_without_active_content(tmp_path):
     (source / "a-attachment.svg").write_text(HOSTILE_SVG)
     (source / "b-attachment.html").write_text(f"<script>{SCRIPT}</script><tr><td>single mount</td></tr>")
     (source / "other.html").write_text(SCRIPT)
-    (source / "c-result.json").write_text(json.dumps({
-        "descriptionHtml": SCRIPT, "links": [{"url": f"javascript:{SCRIPT}"}, {"url": "file:///there/run/report.html"}],
-        "steps": [{"attachments": [{"source": "a-attachment.svg", "type": "image/svg+xml"},
-                                   {"source": "b-attachment.html", "type": "text/html"},
-                                   {"source": "../secret", "type": "text/plain"}]}]}))
+    (source / "c-result.json").write_text(
+        json.dumps(
+            {
+                "descriptionHtml": SCRIPT,
+                "links": [{"url": f"javascript:{SCRIPT}"}, {"url": "file:///there/run/report.html"}],
+                "steps": [
+                    {
+                        "attachments": [
+                            {"source": "a-attachment.svg", "type": "image/svg+xml"},
+                            {"source": "b-attachment.html", "type": "text/html"},
+                            {"source": "../secret", "type": "text/plain"},
+                        ]
+                    }
+                ],
+            }
+        )
+    )
     import_allure_results(source, target, {"run": tmp_path / "run"})
     files = {path.name: path.read_text() for path in target.iterdir()}
     assert sorted(files) == ["a-attachment.svg", "b-attachment.txt", "c-result.json"]
@@ -174,15 +214,21 @@ def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):  
     (tmp_path / "runs" / "old").mkdir(parents=True)
     (tmp_path / "runs" / "old" / "run.json").write_text("mine")
     folder = archive_of(file("runs/old/run.json", "[]"))
-    reports = [{"nodeid": "f3.feature::test_passes", "when": when, "outcome": "passed"}
-               for when in ("call", "teardown")]
-    answers = ["no JSON", json.dumps({"outcome": '{"reports": [1], "said": ""}', "folder": folder}),
-               json.dumps({"outcome": "{}", "folder": archive_of(file("../marker"))}),
-               json.dumps({"outcome": json.dumps({"reports": reports, "said": ""}), "folder": folder})]
+    reports = [
+        {"nodeid": "f3.feature::test_passes", "when": when, "outcome": "passed"} for when in ("call", "teardown")
+    ]
+    answers = [
+        "no JSON",
+        json.dumps({"outcome": '{"reports": [1], "said": ""}', "folder": folder}),
+        json.dumps({"outcome": "{}", "folder": archive_of(file("../marker"))}),
+        json.dumps({"outcome": json.dumps({"reports": reports, "said": ""}), "folder": folder}),
+    ]
     script = "".join(f"read order; printf '%s\\n' {shlex.quote(answer)}\n" for answer in answers)
     (tmp_path / "there").write_text(f"#!/bin/sh\necho '{{}}'\n{script}")
     no_identity_check = "import fenceline.chaos.workers.identity\nfenceline.chaos.workers.identity.identity = dict\n"
-    done = session(tmp_path, *[PASSES] * 4, options=("--fenceline-libvirt-uri", address), conftest=CONFTEST + no_identity_check)
+    done = session(
+        tmp_path, *[PASSES] * 4, options=("--fenceline-libvirt-uri", address), conftest=CONFTEST + no_identity_check
+    )
     assert "1 passed" in done.output and "3 errors" in done.output and "Traceback" not in done.output, done.output
     assert (tmp_path / "runs" / "old" / "run.json").read_text() == "mine"
 
@@ -190,15 +236,29 @@ def test_malformed_answers_over_ssh_break_only_their_scenarios(tmp_path, uri):  
 def test_a_worker_gets_no_secrets(tmp_path):
     project = tmp_path / "project"
     sent = ["features/a.feature", "adopted/cib.xml", "topologies/config/corosync.conf"]
-    withheld = ["config/cib.xml", "customer/config/drbd.conf", "customer/adoption.json", ".env", ".secrets.yaml",
-                 "client.key", "out/run/run.json", "out/run/topology.yaml", "../outside.yaml"]
+    withheld = [
+        "config/cib.xml",
+        "customer/config/drbd.conf",
+        "customer/adoption.json",
+        ".env",
+        ".secrets.yaml",
+        "client.key",
+        "out/run/run.json",
+        "out/run/topology.yaml",
+        "../outside.yaml",
+    ]
     for name in sent + withheld:
         (project / name).parent.mkdir(parents=True, exist_ok=True)
         (project / name).write_text(name)
     (project / "key.txt").write_text("-----BEGIN PRIVATE KEY-----")
     os.mkfifo(project / "fifo.yaml")
-    for name, target in {"a.yaml": "../outside.yaml", "b.xml": "config/cib.xml", "c": "config", "d.yaml": "nowhere",
-                         "copy.xml": "adopted/cib.xml"}.items():
+    for name, target in {
+        "a.yaml": "../outside.yaml",
+        "b.xml": "config/cib.xml",
+        "c": "config",
+        "d.yaml": "nowhere",
+        "copy.xml": "adopted/cib.xml",
+    }.items():
         (project / name).symlink_to(target)
     unpack(pack_project(project), tmp_path / "there")
     arrived = {path.relative_to(tmp_path / "there") for path in (tmp_path / "there").rglob("*") if path.is_file()}
@@ -213,6 +273,15 @@ from fenceline.core import trust
 def nothing_is_trusted():
     assert not (trust.NO_SANDBOX.is_given or trust.ALLOW_EXECUTABLE.is_given or trust.ALLOW_PATH.paths)
 """
-    done = session(tmp_path, PASSES + "        And nothing is trusted\n", conftest=CONFTEST + check, options=(
-        "--fenceline-libvirt-uri", uri(), "--fenceline-allow-executable", f"--fenceline-allow-path={tmp_path}"))
+    done = session(
+        tmp_path,
+        PASSES + "        And nothing is trusted\n",
+        conftest=CONFTEST + check,
+        options=(
+            "--fenceline-libvirt-uri",
+            uri(),
+            "--fenceline-allow-executable",
+            f"--fenceline-allow-path={tmp_path}",
+        ),
+    )
     assert done.code == 0, done.output

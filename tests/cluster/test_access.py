@@ -18,8 +18,9 @@ def folder(tmp_path):
 
 
 def test_openssh_reads_the_machines_names(folder):
-    asked = subprocess.run(["ssh", "-G", "-F", folder / "ssh_config", "san-01"], capture_output=True, text=True,
-                           check=True)
+    asked = subprocess.run(
+        ["ssh", "-G", "-F", folder / "ssh_config", "san-01"], capture_output=True, text=True, check=True
+    )
     told = dict(line.split(" ", 1) for line in asked.stdout.splitlines() if " " in line)
     assert (told["hostname"], told["user"], told["hostkeyalias"]) == ("10.71.4.41", "root", "san-01")
     assert told["stricthostkeychecking"] in ("true", "yes") and told["batchmode"] == "yes"
@@ -29,8 +30,9 @@ def test_openssh_reads_the_machines_names(folder):
 
 
 def test_the_options_do_not_apply_to_other_hosts(folder):
-    asked = subprocess.run(["ssh", "-G", "-F", folder / "ssh_config", "example"], capture_output=True, text=True,
-                           check=True)
+    asked = subprocess.run(
+        ["ssh", "-G", "-F", folder / "ssh_config", "example"], capture_output=True, text=True, check=True
+    )
     assert "proxycommand" not in asked.stdout and "id_ed25519" not in asked.stdout.split("identityfile")[0]
 
 

@@ -16,10 +16,15 @@ from fenceline.model.load import load_topology
 @pytest.fixture
 def plan(tmp_path):
     seeded = []
-    stack = SimpleNamespace(seed_member=lambda node, seed: seeded.append(("member", node)),
-                            seed_helper=lambda node, seed: seeded.append(("helper", node)))
-    fabric = SimpleNamespace(mac=lambda node, network: f"mac-{node}-{network}", bridge=lambda network: f"br-{network}",
-                             tap=lambda node, network: f"tap-{node}-{network}")
+    stack = SimpleNamespace(
+        seed_member=lambda node, seed: seeded.append(("member", node)),
+        seed_helper=lambda node, seed: seeded.append(("helper", node)),
+    )
+    fabric = SimpleNamespace(
+        mac=lambda node, network: f"mac-{node}-{network}",
+        bridge=lambda network: f"br-{network}",
+        tap=lambda node, network: f"tap-{node}-{network}",
+    )
     driver = SimpleNamespace(boot_time=4.0, seed=lambda seed: seed.setup.append("the driver's own"))
     topology = load_topology("web-iscsi")
     images = {node: SimpleNamespace(rootfs=tmp_path / node, boots_itself=False) for node in topology.nodes}
@@ -31,7 +36,8 @@ def test_all_secrets_derive_from_one():
     assert Secrets(b"one") == Secrets(b"one")
     one, other = Secrets(b"one"), Secrets(b"other")
     assert {one.key, one.host_key, one.bmc_password, one.storage}.isdisjoint(
-        {other.key, other.host_key, other.bmc_password, other.storage})
+        {other.key, other.host_key, other.bmc_password, other.storage}
+    )
     assert one.key != one.host_key
 
 
@@ -46,8 +52,10 @@ def test_every_machine_has_its_interfaces_seed_and_disks(plan):
 
 def test_every_plug_in_contributes_to_the_seed(plan):
     spec = next(plan.plan.specs())
-    with tarfile.open(spec.seed) as archive, \
-            tarfile.open(fileobj=archive.extractfile("etc/fenceline/first.tar")) as first:
+    with (
+        tarfile.open(spec.seed) as archive,
+        tarfile.open(fileobj=archive.extractfile("etc/fenceline/first.tar")) as first,
+    ):
         names = {*archive.getnames(), *first.getnames()}
     assert {"usr/sbin/fence_fenceline", "etc/fenceline/bmcs.json"} <= names
     assert {"etc/hostname", "etc/fenceline/agent.json", "etc/iscsi/initiatorname.iscsi"} <= names

@@ -13,11 +13,13 @@ from tests.fakes import fake_image
 
 def guests(tmp_path, release=None):
     """Return the guests of web-iscsi, with an upgrade to ``release``."""
+
     def ensure(progress, guest) -> GuestImage:
         image = fake_image(tmp_path / guest.release, guest.release)
         image.folder.mkdir(exist_ok=True)
         image.packages.write_text(f"corosync=3\npacemaker={guest.release}\n")
         return image
+
     newer = {"upgrade": Guest(release=release)} if release else {}
     return Guests(load_topology("web-iscsi").model_copy(update=newer), (), Progress(lambda line: None), ensure)
 
@@ -29,12 +31,18 @@ def test_versions_of_two_releases_are_both_listed(tmp_path):
     made.images["rs-02"] = made.upgrade_image("rs-02")
     assert not made.are_as_built
     assert made.versions("uml") | {"user-mode-linux": ""} == {
-        "image": "bookworm and trixie", "kernel": "7.2.7", "user-mode-linux": "", "pacemaker": "bookworm and trixie",
-        "corosync": "3"}
+        "image": "bookworm and trixie",
+        "kernel": "7.2.7",
+        "user-mode-linux": "",
+        "pacemaker": "bookworm and trixie",
+        "corosync": "3",
+    }
 
 
-@pytest.mark.parametrize(("release", "said"), [(None, "does not say what its nodes are upgraded to"),
-                                               ("bookworm", "rs-01 has been upgraded already")])
+@pytest.mark.parametrize(
+    ("release", "said"),
+    [(None, "does not say what its nodes are upgraded to"), ("bookworm", "rs-01 has been upgraded already")],
+)
 def test_there_must_be_something_to_upgrade_to(tmp_path, release, said):
     made = guests(tmp_path, release)
     with pytest.raises(ClusterError, match=said):
@@ -43,7 +51,10 @@ def test_there_must_be_something_to_upgrade_to(tmp_path, release, said):
 
 def test_an_upgrade_reports_the_changed_versions(tmp_path):
     made = guests(tmp_path, "trixie")
-    assert changed_versions(made.images["rs-01"], made.upgrade_image("rs-01"), "uml") == {"image": "trixie", "pacemaker": "trixie"}
+    assert changed_versions(made.images["rs-01"], made.upgrade_image("rs-01"), "uml") == {
+        "image": "trixie",
+        "pacemaker": "trixie",
+    }
 
 
 def test_a_custom_disk_image_needs_libvirt(tmp_path):

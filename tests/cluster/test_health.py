@@ -42,8 +42,10 @@ def test_an_active_fault(cluster):
     assert health_problems(cluster) == ["the fault standby is still active"]
 
 
-@pytest.mark.parametrize(("name", "parameters"), [
-    ("move", {"service": "web", "node": "rs-02"}), ("config-change", {"key": "batch-limit", "value": "9"})])
+@pytest.mark.parametrize(
+    ("name", "parameters"),
+    [("move", {"service": "web", "node": "rs-02"}), ("config-change", {"key": "batch-limit", "value": "9"})],
+)
 def test_an_active_fault_without_impact(cluster, name, parameters):
     cluster.faults.inject(make_fault(name, **parameters))
     assert health_problems(cluster) == []
@@ -56,9 +58,16 @@ def test_a_machine_that_its_fencing_has_switched_on_again(cluster):
     assert health_problems(cluster) == []
 
 
-@pytest.mark.parametrize("quorum", [
-    None, {"quorate": False, "members": ["rs-01", "rs-02"]}, {"quorate": True, "members": ["rs-02"]},
-    {"quorate": True, "members": []}, {"quorate": True, "members": ["rs-01", "rs-02", "rs-03"]}])
+@pytest.mark.parametrize(
+    "quorum",
+    [
+        None,
+        {"quorate": False, "members": ["rs-01", "rs-02"]},
+        {"quorate": True, "members": ["rs-02"]},
+        {"quorate": True, "members": []},
+        {"quorate": True, "members": ["rs-01", "rs-02", "rs-03"]},
+    ],
+)
 def test_a_node_that_has_not_joined(cluster, quorum):
     cluster.quorum["rs-02"] = quorum
     assert health_problems(cluster) == ["rs-02 has not joined: its agent reports no quorum"]
@@ -83,23 +92,28 @@ def test_a_service_that_does_not_answer(cluster):
     assert health_problems(cluster) == ["web does not answer on its VIP"]
 
 
-@pytest.mark.parametrize(("changes", "wanted"), [
-    ({"quorate": False}, ["the partition of the DC has no quorum"]),
-    ({"coordinator": None}, ["no DC has been elected"]),
-    ({"members": (member(),)}, ["rs-02 is not online"]),
-    ({"members": (member(), member(name="rs-02", online=False))}, ["rs-02 is not online"]),
-    *(({"members": (member(), member(name="rs-02", **{word: True}))}, [f"rs-02 is {word}"])
-      for word in ("standby", "pending", "unclean", "maintenance")),
-    ({"resources": (resource(active=False, role="Stopped", nodes=()),)}, ["web-vip is Stopped"]),
-    ({"resources": (resource(failed=True),)}, ["web-vip is Started (failed)"]),
-    ({"resources": (resource(failed=True, active=False, role="Stopped"),)}, ["web-vip is Stopped (failed)"]),
-    ({"resources": (resource(nodes=("rs-01", "rs-02")),)}, ["web-vip is active on 2 nodes"]),
-    ({"resources": (resource(managed=False),)}, ["web-vip is not managed"]),
-    ({"maintenance": True, "resources": (resource(managed=False),)}, ["the cluster is in maintenance mode"]),
-    ({"failures": ("web-vip_start_0 on rs-02: error",)}, ["failed action: web-vip_start_0 on rs-02: error"]),
-    ({"fencing": ({"target": "rs-01", "status": "pending"},)}, ["the fencing of rs-01 is pending"]),
-    ({"fencing": ({"target": "rs-01", "status": "success"}, {"target": "rs-01", "status": "failed"})}, []),
-])
+@pytest.mark.parametrize(
+    ("changes", "wanted"),
+    [
+        ({"quorate": False}, ["the partition of the DC has no quorum"]),
+        ({"coordinator": None}, ["no DC has been elected"]),
+        ({"members": (member(),)}, ["rs-02 is not online"]),
+        ({"members": (member(), member(name="rs-02", online=False))}, ["rs-02 is not online"]),
+        *(
+            ({"members": (member(), member(name="rs-02", **{word: True}))}, [f"rs-02 is {word}"])
+            for word in ("standby", "pending", "unclean", "maintenance")
+        ),
+        ({"resources": (resource(active=False, role="Stopped", nodes=()),)}, ["web-vip is Stopped"]),
+        ({"resources": (resource(failed=True),)}, ["web-vip is Started (failed)"]),
+        ({"resources": (resource(failed=True, active=False, role="Stopped"),)}, ["web-vip is Stopped (failed)"]),
+        ({"resources": (resource(nodes=("rs-01", "rs-02")),)}, ["web-vip is active on 2 nodes"]),
+        ({"resources": (resource(managed=False),)}, ["web-vip is not managed"]),
+        ({"maintenance": True, "resources": (resource(managed=False),)}, ["the cluster is in maintenance mode"]),
+        ({"failures": ("web-vip_start_0 on rs-02: error",)}, ["failed action: web-vip_start_0 on rs-02: error"]),
+        ({"fencing": ({"target": "rs-01", "status": "pending"},)}, ["the fencing of rs-01 is pending"]),
+        ({"fencing": ({"target": "rs-01", "status": "success"}, {"target": "rs-01", "status": "failed"})}, []),
+    ],
+)
 def test_problems_in_the_reported_state(cluster, changes, wanted):
     cluster.stack.changes = changes
     assert health_problems(cluster) == wanted
@@ -131,8 +145,12 @@ def test_a_service_outside_of_its_domain(cluster):
 def test_all_problems_are_reported(cluster):
     cluster.stack.changes = {"quorate": False, "failures": ("x",), "resources": (resource(failed=True),)}
     cluster.answering["web"] = False
-    assert health_problems(cluster) == ["the partition of the DC has no quorum", "web-vip is Started (failed)",
-                                    "failed action: x", "web does not answer on its VIP"]
+    assert health_problems(cluster) == [
+        "the partition of the DC has no quorum",
+        "web-vip is Started (failed)",
+        "failed action: x",
+        "web does not answer on its VIP",
+    ]
 
 
 FAILED = ("web-filesystem_monitor_30000 on rs-01: error: Resource agent did not complete within 20s",)
@@ -171,9 +189,11 @@ def test_no_cleanup_while_other_problems_remain(cluster, monkeypatch):
 @pytest.mark.parametrize(("waited", "told"), [(0.2, True), (0.02, False)])
 def test_an_overloaded_host_is_reported(cluster, monkeypatch, waited, told):
     """On an overloaded host every agent times out, and the error must say why."""
+
     def problems():
         cluster.log.record("host", None, "host.waited", {"over": 0.2, "seconds": {"rs-01": waited}})
         return ["web-vip is Started (failed)"]
+
     monkeypatch.setattr(cluster, "problems", problems, raising=False)
     with pytest.raises(ClusterError, match="web-vip is Started") as caught:
         Waits(cluster).healthy(0.5)

@@ -4,6 +4,7 @@ import pytest
 
 from fenceline.core.errors import ClusterError
 from fenceline.model.load import load_topology
+
 # noqa: F401 - registers the steps used here
 from fenceline.steps import faults  # noqa: F401
 from fenceline.steps.scheduling import step_for
@@ -24,10 +25,22 @@ def nowhere(cluster):
 
 def answers(cluster, node, service="web", ok=True):
     """Record repeated replies from ``node``."""
+
     def answer():
-        cluster.log.record("client", node, "reply", {
-            "service": service, "ok": ok, "sent_ns": cluster.clock.now_ns(), "from": node, "status": 200,
-            "error": None})
+        cluster.log.record(
+            "client",
+            node,
+            "reply",
+            {
+                "service": service,
+                "ok": ok,
+                "sent_ns": cluster.clock.now_ns(),
+                "from": node,
+                "status": 200,
+                "error": None,
+            },
+        )
+
     return cluster.clock.every(0.01, answer)
 
 
@@ -39,8 +52,12 @@ def test_the_answering_node_serves_before_the_cluster_records_it(cluster):
 
 
 def test_an_earlier_reply_is_ignored(cluster):
-    cluster.log.record("client", "rs-01", "reply", {
-        "service": "web", "ok": True, "sent_ns": cluster.clock.ago(1), "from": "rs-01", "status": 200, "error": None})
+    cluster.log.record(
+        "client",
+        "rs-01",
+        "reply",
+        {"service": "web", "ok": True, "sent_ns": cluster.clock.ago(1), "from": "rs-01", "status": 200, "error": None},
+    )
     with answers(cluster, "rs-02"):
         assert cluster.services.serving("web") == "rs-02"
 

@@ -103,8 +103,11 @@ def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch)
     assert environment["FENCELINE_MACHINES"] == "rs-01 rs-02 san-01" and environment["FENCELINE_CLUSTER"] == "web-iscsi"
     main(["cp", "rs-01:/var/log/x", "y", "z"])
     assert ran[2][0][0] == "scp" and ran[2][0][-3:] == ["rs-01:/var/log/x", "y", "z"]
-    for arguments, expected in ((["cp", "a", "b"], "NODE:PATH"), (["cp", "rs-09:/x", "b"], "no node 'rs-09'"),
-                        (["ssh", "rs-09"], "there are rs-01, rs-02, san-01")):
+    for arguments, expected in (
+        (["cp", "a", "b"], "NODE:PATH"),
+        (["cp", "rs-09:/x", "b"], "no node 'rs-09'"),
+        (["ssh", "rs-09"], "there are rs-01, rs-02, san-01"),
+    ):
         assert main(arguments) == 1 and expected in capsys.readouterr().err
     assert len(ran) == 3
     assert main(["inventory"]) == 0
@@ -115,7 +118,12 @@ def test_a_cluster_from_up_to_down(fake_clusters, tmp_path, capsys, monkeypatch)
 
     assert main(["status", "--json"]) == 0
     status = json.loads(capsys.readouterr().out)
-    assert status["nodes"][0]["bmc"] == {"address": "10.71.4.111", "port": 623, "user": "fenceline", "password": "secret"}
+    assert status["nodes"][0]["bmc"] == {
+        "address": "10.71.4.111",
+        "port": 623,
+        "user": "fenceline",
+        "password": "secret",
+    }
     assert status["nodes"][2]["bmc"] is None
     assert status["free_addresses"]["service"] == {"first": "192.168.98.128", "last": "192.168.98.239"}
 

@@ -1,5 +1,4 @@
-"""The project that ``fenceline init`` creates works unchanged: its feature runs, and its CI files call valid commands.
-"""
+"""The project that ``fenceline init`` creates works unchanged: its feature runs, and its CI files call valid commands."""
 
 from __future__ import annotations
 
@@ -38,10 +37,12 @@ ALWAYS = {"features/first.feature", "topologies/my-web.yaml", "pytest.ini", ".gi
 @pytest.fixture
 def new_project(tmp_path, capsys):
     """Return a function that creates a project and returns its folder."""
+
     def make(*arguments: str) -> Path:
         assert main(["init", str(tmp_path / "new"), *arguments]) == 0
         capsys.readouterr()
         return tmp_path / "new"
+
     return make
 
 
@@ -56,9 +57,20 @@ def run_pytest(folder: Path, command: list[str], **environment: str) -> subproce
     (outside / "fakes_for_init.py").write_text(CONFTEST + NO_CABLES)
     inherited = {key: value for key, value in os.environ.items() if key != "PYTEST_ADDOPTS"}
     return subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "fakes_for_init", *command], cwd=folder, text=True, timeout=600,
-        env={**inherited, "PYTHONPATH": f"{outside}:{CHECKOUT}", "FENCELINE_STATE": str(folder.parent / "state"),
-             **environment}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        [sys.executable, "-m", "pytest", "-p", "fakes_for_init", *command],
+        cwd=folder,
+        text=True,
+        timeout=600,
+        env={
+            **inherited,
+            "PYTHONPATH": f"{outside}:{CHECKOUT}",
+            "FENCELINE_STATE": str(folder.parent / "state"),
+            **environment,
+        },
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        check=False,
+    )
 
 
 def commands(text: str) -> list[list[str]]:
@@ -154,15 +166,21 @@ def test_the_commands_of_a_ci_file_are_valid(new_project, service):
         assert callable(make_parser().parse_args([re.sub(r"\$\w+", "77", word) for word in arguments]).run)
     assert [arguments[:3] for arguments in ours if arguments[0] == "chaos"] == [["chaos", "nightly", "nightly.yaml"]]
     runs = [arguments[1:] for arguments in calls if arguments[0] == "pytest"]
-    assert len(runs) == 2 and all({"--junitxml=junit.xml", "--alluredir=allure-results"} <= {*arguments} for arguments in runs)
-    nightly, = (arguments for arguments in runs if any(word.startswith("--fenceline-repeat=") for word in arguments))
+    assert len(runs) == 2 and all(
+        {"--junitxml=junit.xml", "--alluredir=allure-results"} <= {*arguments} for arguments in runs
+    )
+    (nightly,) = (arguments for arguments in runs if any(word.startswith("--fenceline-repeat=") for word in arguments))
     assert any(word.startswith("--fenceline-seed=$") for word in nightly)
 
 
 @pytest.mark.parametrize("service", CI)
 def test_the_nightly_pytest_command_runs_as_written(new_project, service):
     folder = new_project("--ci", service)
-    *_, nightly = (arguments for arguments in commands((folder / CI[service][0]).read_text()) if "--fenceline-repeat=5" in arguments)
+    *_, nightly = (
+        arguments
+        for arguments in commands((folder / CI[service][0]).read_text())
+        if "--fenceline-repeat=5" in arguments
+    )
     arguments = [re.sub(r"\$\w+", "77", word) for word in nightly[1:]]
     done = run_pytest(folder, [*arguments, "--fenceline-driver=uml", "-q"])
     assert "5 failed" in done.stdout, done.stdout  # fake clusters have no cables
@@ -176,7 +194,9 @@ def test_the_nightly_plan_generates_a_schedule(new_project):
     folder = new_project("--ci", "github")
     plan = load_plan(folder / "nightly.yaml")
     topology, profile, seed = plan.model_copy(update={"seed": 77}).episode_settings(0)
-    schedule = ScheduleGenerator(load_topology(topology, [folder / "topologies"]), load_profile(profile)).generate(seed, plan.length)
+    schedule = ScheduleGenerator(load_topology(topology, [folder / "topologies"]), load_profile(profile)).generate(
+        seed, plan.length
+    )
     assert topology == "my-web" and schedule.actions
     assert seed != plan.episode_settings(0)[2]
 
@@ -192,9 +212,17 @@ def test_github(new_project):
     # In a container, github.workspace is the host's path. actions/cache saves nothing if the job fails.
     assert 'echo "FENCELINE_CACHE=$PWD/.fenceline" >> "$GITHUB_ENV"' in steps[1]["run"]
     step_names = [step.get("uses") or step["run"] for step in steps]
-    restored, built, saved = step_names.index("actions/cache/restore@v4"), step_names.index("fenceline image build"), step_names.index(
-        "actions/cache/save@v4")
-    assert restored < built < saved < next(number for number, arguments in enumerate(step_names) if arguments.startswith("pytest"))
+    restored, built, saved = (
+        step_names.index("actions/cache/restore@v4"),
+        step_names.index("fenceline image build"),
+        step_names.index("actions/cache/save@v4"),
+    )
+    assert (
+        restored
+        < built
+        < saved
+        < next(number for number, arguments in enumerate(step_names) if arguments.startswith("pytest"))
+    )
     cache = steps[restored]["with"]
     assert cache == steps[saved]["with"]
     assert cache["path"] == ".fenceline/images" and "steps.image.outputs.key" in cache["key"]
@@ -209,11 +237,16 @@ def test_gitlab(new_project):
     assert common["artifacts"]["reports"] == {"junit": "junit.xml"} and common["artifacts"]["when"] == "always"
     assert common["cache"]["paths"] == [".fenceline/images"] and common["cache"]["when"] == "always"
     # Otherwise a push to a branch with a merge request starts two pipelines.
-    assert jobs["workflow"]["rules"] == [{"if": '$CI_PIPELINE_SOURCE == "merge_request_event"', "when": "never"},
-                                         {"when": "always"}]
+    assert jobs["workflow"]["rules"] == [
+        {"if": '$CI_PIPELINE_SOURCE == "merge_request_event"', "when": "never"},
+        {"when": "always"},
+    ]
     rules = {name: jobs[name]["rules"][0]["if"] for name in ("features", "nightly", "chaos")}
-    assert rules == {"features": '$CI_PIPELINE_SOURCE != "schedule"', "nightly": '$CI_PIPELINE_SOURCE == "schedule"',
-                     "chaos": '$CI_PIPELINE_SOURCE == "schedule"'}
+    assert rules == {
+        "features": '$CI_PIPELINE_SOURCE != "schedule"',
+        "nightly": '$CI_PIPELINE_SOURCE == "schedule"',
+        "chaos": '$CI_PIPELINE_SOURCE == "schedule"',
+    }
     assert all(jobs[name]["extends"] == ".fenceline" for name in rules)
 
 

@@ -25,9 +25,7 @@ def failing() -> Log:
 
 def silent() -> Log:
     log = green()
-    log.events = [
-        event for event in log.events if (event.source, event.node) != ("guest", B) or event.t_ns < ns(12)
-    ]
+    log.events = [event for event in log.events if (event.source, event.node) != ("guest", B) or event.t_ns < ns(12)]
     return log
 
 

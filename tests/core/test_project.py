@@ -30,14 +30,17 @@ def test_the_search_starts_in_the_working_directory(root, monkeypatch):
     assert current_project().root == root
 
 
-@pytest.mark.parametrize(("name", "text", "wanted"), [
-    ("pytest.ini", "[pytest]\nfenceline_topologies = a 'b c'\n", ("a", "b c")),
-    ("pytest.ini", "[pytest]\naddopts = -q %s\n", ("topologies",)),
-    ("pyproject.toml", "[tool.pytest.ini_options]\nfenceline_topologies = ['a', 'b']\n", ("a", "b")),
-    ("pyproject.toml", "[tool.pytest.ini_options]\nfenceline_topologies = 'a b'\n", ("a", "b")),
-    ("pyproject.toml", "[tool.pytest]\nfenceline_topologies = ['a']\n", ("a",)),
-    ("pyproject.toml", "[project]\nname = 'x'\n", ("topologies",)),
-])
+@pytest.mark.parametrize(
+    ("name", "text", "wanted"),
+    [
+        ("pytest.ini", "[pytest]\nfenceline_topologies = a 'b c'\n", ("a", "b c")),
+        ("pytest.ini", "[pytest]\naddopts = -q %s\n", ("topologies",)),
+        ("pyproject.toml", "[tool.pytest.ini_options]\nfenceline_topologies = ['a', 'b']\n", ("a", "b")),
+        ("pyproject.toml", "[tool.pytest.ini_options]\nfenceline_topologies = 'a b'\n", ("a", "b")),
+        ("pyproject.toml", "[tool.pytest]\nfenceline_topologies = ['a']\n", ("a",)),
+        ("pyproject.toml", "[project]\nname = 'x'\n", ("topologies",)),
+    ],
+)
 def test_folders_are_named_as_in_pytest(root, name, text, wanted):
     (root / name).write_text(text)
     assert current_project(root / "features").topologies == tuple(root / one for one in wanted)

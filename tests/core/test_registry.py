@@ -31,6 +31,7 @@ def plug_in(tmp_path, monkeypatch):
         module.FOUND = found
         monkeypatch.setitem(sys.modules, "coffee_registry", module)
         return found
+
     yield make
     registry.modules.cache_clear()
     for name in [name for name in sys.modules if name.split(".")[0] == "coffee"]:
@@ -38,8 +39,10 @@ def plug_in(tmp_path, monkeypatch):
 
 
 def test_registered_items_are_found_by_name(plug_in):
-    found = plug_in(one="from coffee_registry import FOUND\nFOUND.register('spilled', 1)",
-                    two="from coffee_registry import FOUND\nFOUND.register('cold', 2)")
+    found = plug_in(
+        one="from coffee_registry import FOUND\nFOUND.register('spilled', 1)",
+        two="from coffee_registry import FOUND\nFOUND.register('cold', 2)",
+    )
     assert list(found) == ["cold", "spilled"]
     assert found["spilled"] == found.find("spilled") == 1
 
@@ -97,8 +100,9 @@ def test_a_stale_checkout_is_named_in_every_error(plug_in):
     stale = rf"the entry points of {root} are not installed .+ \(missing: .*iscsi.*\): pip install -e {root}$"
     with pytest.raises(KeyError, match=rf"no fault 'zzz'; there are cold; {stale[:-1]}"):
         found.find("zzz")
-    assert re.fullmatch(rf"no installed plug-in provides the fault 'zzz'; there are cold; {stale}",
-                        found.not_installed_message("zzz"))
+    assert re.fullmatch(
+        rf"no installed plug-in provides the fault 'zzz'; there are cold; {stale}", found.not_installed_message("zzz")
+    )
     with pytest.raises(HostError, match=f"there is no fault: {stale}"):
         len(plug_in(points=()))
 

@@ -40,8 +40,11 @@ def check(_: argparse.Namespace) -> int:
     for name in different:
         before, after = (results.get(name, "").splitlines() for results in (saved, current))
         print(*difflib.unified_diff(before, after, f"saved {name}", f"current {name}", n=0, lineterm=""), sep="\n")
-    print(f"{len(different)} results differ. If you intended this: script/corpus update" if different
-          else "all results are identical")
+    print(
+        f"{len(different)} results differ. If you intended this: script/corpus update"
+        if different
+        else "all results are identical"
+    )
     return int(bool(different))
 
 
@@ -78,8 +81,10 @@ def traces(_: argparse.Namespace) -> int:
     saved = {runs.trace_hash(runs.unpack(path)["events.jsonl"]) for path in (runs.RUNS / "tour").iterdir()}
     with tempfile.TemporaryDirectory() as scratch:
         recording.run_scenarios("tour", Path(scratch, "runs"))
-        current = {runs.trace_hash(path.read_text()): path.parent.name
-                   for path in sorted(Path(scratch).glob("runs/*/events.jsonl"))}
+        current = {
+            runs.trace_hash(path.read_text()): path.parent.name
+            for path in sorted(Path(scratch).glob("runs/*/events.jsonl"))
+        }
     for trace, name in current.items():
         print(f"{'identical' if trace in saved else 'DIFFERENT'} {trace[:12]} {name}")
     return int(set(current) != saved)

@@ -22,8 +22,11 @@ _FIXTURE_FOLDERS = ("accept/cases", "accept/field", "importers/cases", "importer
 
 def fixtures() -> dict[str, Path]:
     """Return each fixture, a file or a folder of files, by name."""
-    return {f"{folder}/{path.name}": path for folder in _FIXTURE_FOLDERS
-            for path in sorted((ROOT / "tests" / folder).iterdir())}
+    return {
+        f"{folder}/{path.name}": path
+        for folder in _FIXTURE_FOLDERS
+        for path in sorted((ROOT / "tests" / folder).iterdir())
+    }
 
 
 def converted(fixture: Path) -> tuple[list[str], dict[str, str]]:
@@ -41,8 +44,11 @@ def converted(fixture: Path) -> tuple[list[str], dict[str, str]]:
                 (shutil.copytree if path.is_dir() else shutil.copy)(path, path.name)
         names = sorted(os.listdir())
         outputs = {"import": _output("import", *names), "adopt": _output("adopt", *names, "--into", "project")}
-        outputs |= {str(path): path.read_text(errors="replace") for path in sorted(Path("project").rglob("*"))
-                    if path.is_file() and not path.is_relative_to("project/config")}
+        outputs |= {
+            str(path): path.read_text(errors="replace")
+            for path in sorted(Path("project").rglob("*"))
+            if path.is_file() and not path.is_relative_to("project/config")
+        }
         return _diagnostics(names), outputs
 
 

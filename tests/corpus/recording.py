@@ -24,9 +24,22 @@ _EPISODE_LENGTH_S = 20
 
 def run_scenarios(group: str, folder: Path) -> None:
     """Run the scenarios of ``group``, and leave their run folders in ``folder``."""
-    subprocess.run([sys.executable, "-m", "pytest", "-q", *SCENARIOS[group], "--fenceline-driver=virtual",
-                    "--fenceline-seed=1", f"--fenceline-runs-dir={folder}", f"--fenceline-history={folder}.sqlite"],
-                   cwd=ROOT, stdin=subprocess.DEVNULL, check=False)
+    subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "pytest",
+            "-q",
+            *SCENARIOS[group],
+            "--fenceline-driver=virtual",
+            "--fenceline-seed=1",
+            f"--fenceline-runs-dir={folder}",
+            f"--fenceline-history={folder}.sqlite",
+        ],
+        cwd=ROOT,
+        stdin=subprocess.DEVNULL,
+        check=False,
+    )
 
 
 def run_episodes(name: str, folder: Path) -> None:
@@ -36,8 +49,10 @@ def run_episodes(name: str, folder: Path) -> None:
     """
     repertoire = ScheduleGenerator(load_topology(name), load_profile("everything"), None, "everything")
     first_seed = 1000 * (TOPOLOGIES.index(name) + 1)
-    schedules = (repertoire.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100))
-    wanted = [schedule for schedule in schedules if schedule.actions][:_FEWER_EPISODES.get(name, _EPISODES)]
+    schedules = (
+        repertoire.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100)
+    )
+    wanted = [schedule for schedule in schedules if schedule.actions][: _FEWER_EPISODES.get(name, _EPISODES)]
     folder.mkdir(parents=True, exist_ok=True)
     with episode_runner(folder, current_project(), "virtual", None, None, lambda _: None, reuse_worlds=True) as stage:
         for schedule in wanted:

@@ -21,8 +21,9 @@ _FACTS = ("scenario", "topology", "seed", "driver", "traffic", "bursts", "versio
 
 def archives() -> dict[str, Path]:
     """Return the corpus's runs by name, such as ``tour/web-iscsi-heartbeat-cut``."""
-    return {f"{path.parent.name}/{path.name.removesuffix('.json.xz')}": path
-            for path in sorted(RUNS.glob("*/*.json.xz"))}
+    return {
+        f"{path.parent.name}/{path.name.removesuffix('.json.xz')}": path for path in sorted(RUNS.glob("*/*.json.xz"))
+    }
 
 
 def pack(run_folder: Path, group: str) -> Path:
@@ -61,7 +62,10 @@ def judged(archive: Path) -> str:
             Path(folder, name).write_text(text)
         judgement = judge_folder(folder)
     # An expected violation is a PASS that has a time.
-    notable = sorted(f"{result.check}: {result.verdict}" + (f" at {result.at_ns} ns" if result.at_ns else "")
-                     for result in judgement.results if result.verdict is not Verdict.PASS or result.at_ns)
+    notable = sorted(
+        f"{result.check}: {result.verdict}" + (f" at {result.at_ns} ns" if result.at_ns else "")
+        for result in judgement.results
+        if result.verdict is not Verdict.PASS or result.at_ns
+    )
     outages = [f"{outage.service} down {outage.seconds:.3f} s" for outage in judgement.outages]
     return "; ".join([str(judgement.verdict), f"{len(judgement.results)} checks", *notable, *outages])

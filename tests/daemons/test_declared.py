@@ -23,13 +23,18 @@ def test_postgresql_in_the_cib():
     root = cib(load_topology("pgsql-iscsi"))
     group = root.find(".//group[@id='pgsql']")
     assert [element.get("id") for element in group.findall("primitive")] == [
-        "pgsql-filesystem", "pgsql-vip", "pgsql-resource-prepare", "pgsql-resource"]
+        "pgsql-filesystem",
+        "pgsql-vip",
+        "pgsql-resource-prepare",
+        "pgsql-resource",
+    ]
     database = primitive(root, "pgsql-resource")
     assert (database.get("class"), database.get("provider"), database.get("type")) == ("ocf", "heartbeat", "pgsql")
     assert pairs(database)["pgdata"] == "/srv/pgsql/pgsql" and pairs(database)["pgport"] == "5432"
     assert pairs(primitive(root, "pgsql-resource-prepare"))["creates"] == "/srv/pgsql/pgsql/PG_VERSION"
-    assert {element.get("name"): element.get("timeout") for element in primitive(root, "pgsql-resource-prepare").iter("op")} == {
-        "monitor": "20s", "start": "120s", "stop": "40s"}
+    assert {
+        element.get("name"): element.get("timeout") for element in primitive(root, "pgsql-resource-prepare").iter("op")
+    } == {"monitor": "20s", "start": "120s", "stop": "40s"}
 
 
 @pytest.mark.parametrize(("name", "service"), [("pgsql-iscsi", "pgsql"), ("apache-iscsi", "web")])
@@ -42,23 +47,36 @@ def test_all_placeholders_are_filled(name, service):
 
 
 def test_a_unit_has_no_parameters_and_several_of_a_kind_are_numbered():
-    root = changed(services__web__group__3={"kind": "resource", "agent": "systemd:a", "port": 81},
-                   services__web__group__4={"kind": "resource", "agent": "lsb:b", "port": 82},
-                   services__web__group__5={"kind": "vip", "address": "192.168.98.245"})
+    root = changed(
+        services__web__group__3={"kind": "resource", "agent": "systemd:a", "port": 81},
+        services__web__group__4={"kind": "resource", "agent": "lsb:b", "port": 82},
+        services__web__group__5={"kind": "vip", "address": "192.168.98.245"},
+    )
     assert [element.get("id") for element in root.find(".//group[@id='web']").findall("primitive")] == [
-        "web-filesystem", "web-vip", "web-daemon", "web-resource", "web-resource-2", "web-vip-2"]
+        "web-filesystem",
+        "web-vip",
+        "web-daemon",
+        "web-resource",
+        "web-resource-2",
+        "web-vip-2",
+    ]
     assert primitive(root, "web-resource").get("class") == "systemd" and not pairs(primitive(root, "web-resource"))
     assert pairs(primitive(root, "web-vip-2"))["ip"] == "192.168.98.245"
 
 
 def test_extra_settings_reach_the_cib():
     root = changed(
-        stack__properties={"placement-strategy": "utilization"}, fencing__priority_delay="9s",
-        stack__resource_defaults={"failure-timeout": "10min"}, stack__operation_defaults={"timeout": "30s"},
+        stack__properties={"placement-strategy": "utilization"},
+        fencing__priority_delay="9s",
+        stack__resource_defaults={"failure-timeout": "10min"},
+        stack__operation_defaults={"timeout": "30s"},
         services__web__meta={"priority": 10, "migration-threshold": 3},
-        services__web__group__1__extra={"parameters": {"arp_count": 9}, "meta": {"is-managed": True},
-                                        "operations": {"monitor": {"timeout": "7s", "on-fail": "standby"},
-                                                       "reload": {"timeout": "3s"}}})
+        services__web__group__1__extra={
+            "parameters": {"arp_count": 9},
+            "meta": {"is-managed": True},
+            "operations": {"monitor": {"timeout": "7s", "on-fail": "standby"}, "reload": {"timeout": "3s"}},
+        },
+    )
     properties = pairs(root.find(".//crm_config"))
     assert properties["priority-fencing-delay"] == "9s" and properties["placement-strategy"] == "utilization"
     assert pairs(root.find(".//rsc_defaults"))["failure-timeout"] == "10min"
@@ -68,12 +86,18 @@ def test_extra_settings_reach_the_cib():
     vip = primitive(root, "web-vip")
     assert pairs(vip)["arp_count"] == "9" and pairs(vip.find("meta_attributes")) == {"is-managed": "true"}
     assert {element.get("name"): (element.get("timeout"), element.get("on-fail")) for element in vip.iter("op")} == {
-        "monitor": ("7s", "standby"), "start": ("40s", None), "stop": ("40s", None), "reload": ("3s", None)}
+        "monitor": ("7s", "standby"),
+        "start": ("40s", None),
+        "stop": ("40s", None),
+        "reload": ("3s", None),
+    }
 
 
 def test_a_second_disk_is_mounted_too():
-    document = raw(storage__iscsi__luns__1={"name": "more", "size": "64M", "filesystem": "ext4"},
-               services__web__group__3={"kind": "filesystem", "lun": "more", "mountpoint": "/srv/more"})
+    document = raw(
+        storage__iscsi__luns__1={"name": "more", "size": "64M", "filesystem": "ext4"},
+        services__web__group__3={"kind": "filesystem", "lun": "more", "mountpoint": "/srv/more"},
+    )
     root = cib(parse_topology(document, "x"))
     assert pairs(primitive(root, "web-filesystem-2"))["directory"] == "/srv/more"
 
@@ -83,9 +107,17 @@ def test_a_disk_is_prepared_once(tmp_path):
     agent.write_text(prepare_agent().replace("/var/log", str(tmp_path)))
 
     def call(action, run):
-        return subprocess.run(["sh", agent, action], check=False, env={
-            "PATH": "/usr/bin:/bin", "OCF_RESKEY_creates": str(marker), "OCF_RESKEY_run": run,
-            "OCF_RESKEY_state": str(tmp_path / "state")}).returncode
+        return subprocess.run(
+            ["sh", agent, action],
+            check=False,
+            env={
+                "PATH": "/usr/bin:/bin",
+                "OCF_RESKEY_creates": str(marker),
+                "OCF_RESKEY_run": run,
+                "OCF_RESKEY_state": str(tmp_path / "state"),
+            },
+        ).returncode
+
     run = f"echo x >>{count}; touch {marker}"
     assert call("monitor", run) == 7
     assert call("start", "false") == 1 and call("monitor", run) == 7
@@ -96,9 +128,11 @@ def test_a_disk_is_prepared_once(tmp_path):
 
 
 def test_every_disk_and_every_address_is_watched():
-    document = raw(storage__iscsi__luns__1={"name": "more", "size": "64M", "filesystem": "ext4"},
-               services__web__group__3={"kind": "filesystem", "lun": "more", "mountpoint": "/srv/more"},
-               services__web__group__4={"kind": "vip", "address": "192.168.98.245"})
+    document = raw(
+        storage__iscsi__luns__1={"name": "more", "size": "64M", "filesystem": "ext4"},
+        services__web__group__3={"kind": "filesystem", "lun": "more", "mountpoint": "/srv/more"},
+        services__web__group__4={"kind": "vip", "address": "192.168.98.245"},
+    )
     topology = parse_topology(document, "x")
     seed = base_seed(topology, "rs-01", make_key(b"a" * 32), make_key(b"b" * 32))
     agent_settings = json.loads(seed.files["/etc/fenceline/agent.json"][0])

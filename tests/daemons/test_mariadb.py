@@ -29,8 +29,12 @@ def test_seeded_files(web):
     seed = Seed()
     seed_daemon(seed, "mysql", topology().services["mysql"])
     conf = seed.files["/etc/mysql/my.cnf"][0].splitlines()
-    assert {"datadir=/data/mysql", "port=3306", "innodb_flush_log_at_trx_commit=1",
-            "init-file=/etc/mysql/fenceline.sql"} <= set(conf)
+    assert {
+        "datadir=/data/mysql",
+        "port=3306",
+        "innodb_flush_log_at_trx_commit=1",
+        "init-file=/etc/mysql/fenceline.sql",
+    } <= set(conf)
     assert all(line.endswith(";") for line in seed.files["/etc/mysql/fenceline.sql"][0].splitlines())
     assert "/etc/nginx/fenceline-mysql.conf" not in seed.files
     other = Seed()
@@ -47,6 +51,7 @@ def test_sync_off_delays_the_log_flush():
 def test_ocf_agent_runs_mariadbd_directly():
     def primitive(**daemon):
         return ET.fromstring(cib_xml(topology(**daemon), "pw")).find(".//primitive[@id='mysql-daemon']")
+
     resource = primitive()
     assert (resource.get("class"), resource.get("provider"), resource.get("type")) == ("ocf", "heartbeat", "mysql")
     parameters = {pair.get("name"): pair.get("value") for pair in resource.findall("instance_attributes/nvpair")}

@@ -26,15 +26,22 @@ def changed(**changes):
 def primitives(topology):
     """Return {id: (agent, parameters)} for the resources of the group, in order."""
     root = ET.fromstring(cib_xml(topology, "secret"))
-    return {primitive.get("id"): (primitive.get("type"), {pair.get("name"): pair.get("value") for pair in
-                                                         primitive.findall("instance_attributes/nvpair")})
-            for primitive in root.findall("configuration/resources/group/primitive")}
+    return {
+        primitive.get("id"): (
+            primitive.get("type"),
+            {pair.get("name"): pair.get("value") for pair in primitive.findall("instance_attributes/nvpair")},
+        )
+        for primitive in root.findall("configuration/resources/group/primitive")
+    }
 
 
 def test_vip_starts_last():
     assert [(name, agent) for name, (agent, _) in primitives(TOPOLOGY).items()] == [
-        ("nfs-filesystem", "Filesystem"), ("nfs-daemon", "nfsserver"), ("nfs-export", "exportfs"),
-        ("nfs-vip", "IPaddr2")]
+        ("nfs-filesystem", "Filesystem"),
+        ("nfs-daemon", "nfsserver"),
+        ("nfs-export", "exportfs"),
+        ("nfs-vip", "IPaddr2"),
+    ]
 
 
 def test_server_state_is_on_the_shared_disk():
@@ -85,5 +92,6 @@ def test_service_is_exempt_while_its_client_is_lost():
 def test_service_stop_fault_rejects_kernel_threads():
     class Cluster:
         topology = TOPOLOGY
+
     with pytest.raises(FaultError, match="kernel threads"):
         make_fault("service-stop", node="nfs-01", service="nfs").inject(Cluster)

@@ -51,8 +51,9 @@ def test_tables_keep_their_owner(mysql, rootfs, tmp_path):
     assert log.stat().st_size == 8 << 20 and log.stat().st_blocks < 1000
     os.chown(tables.data_path(folder) / "ibdata1", 100, 101)
     disk = iscsi.make_disks(mysql, folder)[0]
-    shown = subprocess.run(["debugfs", "-R", "stat /mysql/ibdata1", str(disk)], capture_output=True, text=True,
-                           check=True).stdout
+    shown = subprocess.run(
+        ["debugfs", "-R", "stat /mysql/ibdata1", str(disk)], capture_output=True, text=True, check=True
+    ).stdout
     assert "User:   100   Group:   101" in shown
     assert disk.stat().st_blocks * 512 < 32 << 20  # the empty log stays sparse
 

@@ -35,11 +35,33 @@ def http_request(port: int, request: str, within: float = WAIT_TIMEOUT_S) -> str
 @contextlib.contextmanager
 def running(folder, port, *qemu_options):
     """Run a machine from the disks in ``folder``, with its port 80 forwarded to ``port``."""
-    disks = [f"file={folder / name},format=raw,if=virtio,readonly={readonly}" for name, readonly in (
-        ("image", "off"), ("host", "on"))]
-    qemu = subprocess.Popen(["qemu-system-x86_64", "-accel", "tcg", "-M", "pc", "-m", "32", "-nodefaults", "-display",
-                             "none", "-netdev", f"user,id=n,hostfwd=tcp:127.0.0.1:{port}-:80", "-device",
-                             "virtio-net-pci,netdev=n,romfile=", "-drive", disks[0], "-drive", disks[1], *qemu_options])
+    disks = [
+        f"file={folder / name},format=raw,if=virtio,readonly={readonly}"
+        for name, readonly in (("image", "off"), ("host", "on"))
+    ]
+    qemu = subprocess.Popen(
+        [
+            "qemu-system-x86_64",
+            "-accel",
+            "tcg",
+            "-M",
+            "pc",
+            "-m",
+            "32",
+            "-nodefaults",
+            "-display",
+            "none",
+            "-netdev",
+            f"user,id=n,hostfwd=tcp:127.0.0.1:{port}-:80",
+            "-device",
+            "virtio-net-pci,netdev=n,romfile=",
+            "-drive",
+            disks[0],
+            "-drive",
+            disks[1],
+            *qemu_options,
+        ]
+    )
     try:
         yield
     finally:
@@ -49,9 +71,11 @@ def running(folder, port, *qemu_options):
 
 def wait_until(condition) -> None:
     """Wait until ``condition`` holds, ignoring errors while QEMU does not listen yet."""
+
     def holds():
         with contextlib.suppress(OSError):
             return condition()
+
     eventually(holds)
 
 
@@ -61,7 +85,7 @@ def disks(tmp_path):
         pytest.skip("there is no QEMU")
     image = bytearray(program().ljust(4 << 20, b"\0"))
     settings = b"10.0.2.15 80 1\n"
-    image[100 * 512:100 * 512 + len(settings)] = settings
+    image[100 * 512 : 100 * 512 + len(settings)] = settings
     (tmp_path / "image").write_bytes(image)
     (tmp_path / "host").write_bytes(bytes(512))
     return tmp_path
@@ -76,7 +100,8 @@ def test_machine_keeps_acknowledged_writes_and_names_its_host(disks):
             for _ in range(100):
                 number = len(records) + 1
                 assert http_request(port, f"POST /append HTTP/1.0\r\nContent-Length: 3\r\n\r\n{number}").startswith(
-                    "HTTP/1.0 200 ")
+                    "HTTP/1.0 200 "
+                )
                 records.append(f"{number} {host} {(number - 1) % 100 + 1}")
             # more than one packet
             assert http_request(port, "GET /ledger HTTP/1.0\r\n\r\n").partition("\r\n\r\n")[2].splitlines() == records
@@ -87,8 +112,10 @@ def qmp_command(monitor, name: str, arguments=None):
     with socket.socket(socket.AF_UNIX) as sock, sock.makefile() as lines:
         sock.settimeout(WAIT_TIMEOUT_S)
         sock.connect(str(monitor))
-        sock.sendall(json.dumps({"execute": "qmp_capabilities"}).encode()
-                     + json.dumps({"execute": name, "arguments": arguments or {}}).encode())
+        sock.sendall(
+            json.dumps({"execute": "qmp_capabilities"}).encode()
+            + json.dumps({"execute": name, "arguments": arguments or {}}).encode()
+        )
         answers = (message for message in map(json.loads, lines) if message.keys() & {"return", "error"})
         return [next(answers), next(answers)][1]["return"]
 
@@ -96,8 +123,10 @@ def qmp_command(monitor, name: str, arguments=None):
 def test_memory_written_during_a_migration_arrives(disks):
     """Regression: without ``empty_tlb``, eight pages were stale after each migration, and QEMU exited."""
     port, old, new = free_port(), disks / "old", disks / "new"
-    with (running(disks, port, "-qmp", f"unix:{old},server=on,wait=off"),
-          running(disks, free_port(), "-qmp", f"unix:{new},server=on,wait=off", "-S", "-incoming", "defer")):
+    with (
+        running(disks, port, "-qmp", f"unix:{old},server=on,wait=off"),
+        running(disks, free_port(), "-qmp", f"unix:{new},server=on,wait=off", "-S", "-incoming", "defer"),
+    ):
         wait_until(lambda: http_request(port, "GET / HTTP/1.0\r\n\r\n") and qmp_command(new, "query-status"))
         qmp_command(new, "migrate-incoming", {"uri": f"unix:{disks}/way"})
         # in several rounds
@@ -108,11 +137,16 @@ def test_memory_written_during_a_migration_arrives(disks):
             with contextlib.suppress(TimeoutError):
                 http_request(port, "POST /append HTTP/1.0\r\nContent-Length: 1\r\n\r\n1", 0.2)
             return qmp_command(new, "query-status")["status"] == "paused"
+
         wait_until(has_arrived)
         for monitor in old, new:
             qmp_command(monitor, "pmemsave", {"val": 0, "size": 2 << 20, "filename": f"{monitor}.memory"})
     source_memory, target_memory = (disks / "old.memory").read_bytes(), (disks / "new.memory").read_bytes()
-    assert [hex(at) for at in range(0, len(source_memory), 4096) if source_memory[at:at + 4096] != target_memory[at:at + 4096]] == []
+    assert [
+        hex(at)
+        for at in range(0, len(source_memory), 4096)
+        if source_memory[at : at + 4096] != target_memory[at : at + 4096]
+    ] == []
 
 
 def test_only_machine_services_get_the_libvirt_files():
@@ -135,11 +169,22 @@ def test_each_machine_has_its_own_identity():
     assert first.find("devices/disk/source").get("file") == "/srv/images/guest-1.img"
 
 
-@pytest.mark.parametrize(("service", "change", "words"), [
-    ("guest-1", {"group": GUEST.model_dump(mode="json", exclude_unset=True)["group"][1:]}, "needs exactly one vip"),
-    ("guest-1", {"group": [{"kind": "vip", "address": "192.168.87.201"},
-                           {"kind": "daemon", "name": "ledger", "agent": "ocf:heartbeat:VirtualDomain"}]},
-     "set document_root to the folder of its disk image")])
+@pytest.mark.parametrize(
+    ("service", "change", "words"),
+    [
+        ("guest-1", {"group": GUEST.model_dump(mode="json", exclude_unset=True)["group"][1:]}, "needs exactly one vip"),
+        (
+            "guest-1",
+            {
+                "group": [
+                    {"kind": "vip", "address": "192.168.87.201"},
+                    {"kind": "daemon", "name": "ledger", "agent": "ocf:heartbeat:VirtualDomain"},
+                ]
+            },
+            "set document_root to the folder of its disk image",
+        ),
+    ],
+)
 def test_invalid_machine_service_is_rejected(service, change, words):
     raw = TOPOLOGY.model_dump(mode="json", exclude_unset=True)
     raw["services"][service] |= change
@@ -147,10 +192,18 @@ def test_invalid_machine_service_is_rejected(service, change, words):
         parse_topology(raw, "x")
 
 
-@pytest.mark.parametrize(("line", "runs"), [
-    ('{"QMP": {"version": {}}}', None), ('{"return": {}}', None), ('{"event": "RESUME", "timestamp": {}}', True),
-    ('{"return": {"running": false, "status": "inmigrate"}}', False), ('{"event": "STOP"}', False),
-    ('{"return": {"running": true, "status": "running"}}', True), ('{"event": "NIC_RX_FILTER_CHANGED"}', None)])
+@pytest.mark.parametrize(
+    ("line", "runs"),
+    [
+        ('{"QMP": {"version": {}}}', None),
+        ('{"return": {}}', None),
+        ('{"event": "RESUME", "timestamp": {}}', True),
+        ('{"return": {"running": false, "status": "inmigrate"}}', False),
+        ('{"event": "STOP"}', False),
+        ('{"return": {"running": true, "status": "running"}}', True),
+        ('{"event": "NIC_RX_FILTER_CHANGED"}', None),
+    ],
+)
 def test_parse_qmp_messages(line, runs):
     assert parse(line) is runs
 

@@ -24,8 +24,12 @@ class _Faults:
 
 
 #: Shorter measurement windows, in seconds. Guests that send 200 frames a second need no more.
-WINDOWS = ((partition, "_COUNT_WINDOW_S", 0.15), (partition, "_PROVOKED_WINDOW_S", 0.3), (traffic, "_MAX_FLOOD_S", 0.3),
-           (traffic, "_ARP_TIMEOUT_S", 0.2))
+WINDOWS = (
+    (partition, "_COUNT_WINDOW_S", 0.15),
+    (partition, "_PROVOKED_WINDOW_S", 0.3),
+    (traffic, "_MAX_FLOOD_S", 0.3),
+    (traffic, "_ARP_TIMEOUT_S", 0.2),
+)
 
 
 class PacedLog(EventLog):
@@ -51,21 +55,34 @@ def _net(tmp_path_factory):
     topology = load_topology("web-iscsi-3")
     with real_fabric(topology, tmp_path_factory.mktemp("journal")) as fabric:
         beats = topology.networks_with("heartbeat")
-        guests = {(node, network): TapGuest(fabric, node, network, network in beats) for node in topology.nodes
-                  for network in topology.networks_of(node)}
+        guests = {
+            (node, network): TapGuest(fabric, node, network, network in beats)
+            for node in topology.nodes
+            for network in topology.networks_of(node)
+        }
 
         def spoken_to(node):
             """Return a session in which every command makes the node send frames."""
+
             def run(*_, **__):
                 for network in topology.networks_of(node):
                     guests[node, network].talk()
+
             return SimpleNamespace(run=run)
+
         cluster = SimpleNamespace(
-            topology=topology, fabric=fabric, log=PacedLog(), clock=HOST_CLOCK, boot_deadline=3.0,
+            topology=topology,
+            fabric=fabric,
+            log=PacedLog(),
+            clock=HOST_CLOCK,
+            boot_deadline=3.0,
             is_running=lambda node: True,
-            session=spoken_to, faults=_Faults(),
-            machine=lambda node: SimpleNamespace(power=lambda: Power.ON,
-                                                 link=lambda network: Cable(cluster, node, network)))
+            session=spoken_to,
+            faults=_Faults(),
+            machine=lambda node: SimpleNamespace(
+                power=lambda: Power.ON, link=lambda network: Cable(cluster, node, network)
+            ),
+        )
         try:
             yield SimpleNamespace(cluster=cluster, guests=guests)
         finally:

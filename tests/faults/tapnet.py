@@ -23,8 +23,11 @@ class TapGuest:
     def __init__(self, fabric: Fabric, node: str, network: str, talks: bool) -> None:
         self.settings = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
         self.ip = address(fabric.topology, node, network).packed
-        self.others = [bytes.fromhex(fabric.mac(other, network).replace(":", "")) for other in fabric.topology.nodes
-                       if other != node and network in fabric.topology.networks_of(other)]
+        self.others = [
+            bytes.fromhex(fabric.mac(other, network).replace(":", ""))
+            for other in fabric.topology.nodes
+            if other != node and network in fabric.topology.networks_of(other)
+        ]
         self.talks = talks
         self._stop = threading.Event()
         self._fd = open_tap(fabric, node, network)

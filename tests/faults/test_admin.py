@@ -82,11 +82,14 @@ def test_healing_deletes_a_property_that_was_unset(cluster):
     assert "batch-limit" not in cluster.stack.properties and fault.confirm_healed(cluster)
 
 
-@pytest.mark.parametrize(("name", "parameters"), [
-    ("ban", {"service": "web", "node": "rs-01"}), ("config-change", {}), ("service-stopped", {"service": "web"})])
+@pytest.mark.parametrize(
+    ("name", "parameters"),
+    [("ban", {"service": "web", "node": "rs-01"}), ("config-change", {}), ("service-stopped", {"service": "web"})],
+)
 def test_stack_without_the_capability_refuses_the_fault(cluster, name, parameters):
     class Old:
         name = "heartbeat"
+
     cluster.stack = Old()
     with pytest.raises(ClusterError, match="the heartbeat stack offers no"):
         make_fault(name, **parameters).inject(cluster)

@@ -22,6 +22,7 @@ class Busy(OnCluster):
         def turn() -> None:
             if self.error is not None:
                 raise self.error
+
         start_worker(cluster, self, turn, 0.001)
 
     def confirm(self, cluster, since_ns):
@@ -51,9 +52,15 @@ def test_worker_that_ran_until_the_end_heals(cluster):
     assert worker_of(cluster, fault) is None and kinds(cluster) == []
 
 
-@pytest.mark.parametrize(("error", "words"), [
-    (FaultError("no such tap"), "no such tap"), (OSError(19, "No such device"), "No such device"),
-    (KeyError("rs-09"), r"KeyError\('rs-09'\)"), (AttributeError("NoneType"), "AttributeError")])
+@pytest.mark.parametrize(
+    ("error", "words"),
+    [
+        (FaultError("no such tap"), "no such tap"),
+        (OSError(19, "No such device"), "No such device"),
+        (KeyError("rs-09"), r"KeyError\('rs-09'\)"),
+        (AttributeError("NoneType"), "AttributeError"),
+    ],
+)
 def test_worker_that_ended_early_fails_the_heal(cluster, error, words):
     fault = Busy(error)
     fault.inject(cluster)

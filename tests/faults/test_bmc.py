@@ -34,8 +34,9 @@ LATE = {"fence-device-slow": {"seconds": 60}, "fence-device-early": {"seconds": 
 def cluster(bench, monkeypatch):  # noqa: F811
     monkeypatch.setattr(bmc, "_LAMP_TIMEOUT_S", 0.3)  # here the lamp lights before the device answers
     # allow for a busy host
-    monkeypatch.setattr(bmc, "query_bmc",
-                        lambda *asked, timeout_s=1.0: query_bmc(*asked, timeout_s=max(timeout_s, 20.0)))
+    monkeypatch.setattr(
+        bmc, "query_bmc", lambda *asked, timeout_s=1.0: query_bmc(*asked, timeout_s=max(timeout_s, 20.0))
+    )
 
     def power_on(node: str) -> None:
         bench.machines[node].start()
@@ -46,9 +47,18 @@ def cluster(bench, monkeypatch):  # noqa: F811
         bench.log.record("guest", node, "tick", {}, t_ns=2**62)
         return bench.machines[node].power() is Power.ON
 
-    return SimpleNamespace(bmcs=bench.rack, fabric=bench.fabric, topology=bench.topology, log=bench.log,
-                           clock=bench.log.clock, bmc_password="secret", machine=bench.machines.__getitem__,
-                           is_running=is_running, power_on=power_on, boot_deadline=2.0)
+    return SimpleNamespace(
+        bmcs=bench.rack,
+        fabric=bench.fabric,
+        topology=bench.topology,
+        log=bench.log,
+        clock=bench.log.clock,
+        bmc_password="secret",
+        machine=bench.machines.__getitem__,
+        is_running=is_running,
+        power_on=power_on,
+        boot_deadline=2.0,
+    )
 
 
 @pytest.mark.parametrize(("name", "parameters", "mode"), FAULTS, ids=NAMES)
@@ -69,8 +79,10 @@ def test_fault_without_effect_is_unconfirmed(cluster, name, parameters, mode):
         make_fault(name, **parameters | LATE.get(name, {})).confirm(cluster, 0)
 
 
-@pytest.mark.parametrize(("name", "parameters"), [(name, parameters) for name, parameters, _ in FAULTS if name in (
-    "fence-device-lies", "fence-device-wrong-node")])
+@pytest.mark.parametrize(
+    ("name", "parameters"),
+    [(name, parameters) for name, parameters, _ in FAULTS if name in ("fence-device-lies", "fence-device-wrong-node")],
+)
 def test_evidence_contains_the_answer_of_the_device(cluster, name, parameters):
     fault = make_fault(name, **parameters)
     fault.inject(cluster)
@@ -81,8 +93,17 @@ def test_evidence_contains_the_answer_of_the_device(cluster, name, parameters):
 def silence(shared_bench):  # noqa: F811
     """Return ipmitool's result for a silent device, which takes 2 s to produce."""
     shared_bench.rack.set_mode("rs-01", BmcMode.SILENT)
-    return query_bmc(SimpleNamespace(topology=shared_bench.topology, clock=shared_bench.log.clock,
-                                   fabric=shared_bench.fabric, bmc_password="secret"), "rs-01", "power", "status")
+    return query_bmc(
+        SimpleNamespace(
+            topology=shared_bench.topology,
+            clock=shared_bench.log.clock,
+            fabric=shared_bench.fabric,
+            bmc_password="secret",
+        ),
+        "rs-01",
+        "power",
+        "status",
+    )
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -130,9 +151,15 @@ def test_healing_the_wiring_switches_the_wrong_victim_on_again(cluster, bench): 
     assert fault.confirm_healed(cluster)["lamp"] == "rs-01"
 
 
-@pytest.mark.parametrize(("name", "mode"), [
-    ("fence-device-gentle", BmcMode.LEAVES_OFF), ("fence-device-leaves-off", BmcMode.ON_NODE_SUPPLY),
-    ("fence-device-on-node-supply", BmcMode.GENTLE(20)), ("fence-device-early", BmcMode.SLOW(1))])
+@pytest.mark.parametrize(
+    ("name", "mode"),
+    [
+        ("fence-device-gentle", BmcMode.LEAVES_OFF),
+        ("fence-device-leaves-off", BmcMode.ON_NODE_SUPPLY),
+        ("fence-device-on-node-supply", BmcMode.GENTLE(20)),
+        ("fence-device-early", BmcMode.SLOW(1)),
+    ],
+)
 def test_other_bmc_mode_does_not_confirm(cluster, name, mode):
     cluster.bmcs.set_mode("rs-01", mode)
     with pytest.raises(FaultError, match="not confirmed"):
@@ -154,7 +181,8 @@ def test_impacts(cluster):
     assert make_fault("fence-device-early", node="rs-01").impact(cluster.topology) == Impact()
     assert make_fault("fence-device-on-node-supply", node="rs-01").impact(cluster.topology) == Impact()
     assert make_fault("fence-device-gentle", node="rs-01", seconds=30).impact(cluster.topology) == (
-        Impact(fencing_slower=frozenset({("rs-01", 30.0)})))
+        Impact(fencing_slower=frozenset({("rs-01", 30.0)}))
+    )
     # a reboot waits for the node to be on again, so it never succeeds
     leaves_off, fencing = make_fault("fence-device-leaves-off", node="rs-01"), cluster.topology.fencing
     assert leaves_off.impact(cluster.topology) == Impact(unfenceable=frozenset({"rs-01"}))
@@ -162,13 +190,16 @@ def test_impacts(cluster):
     assert leaves_off.impact(only_off) == Impact()
 
 
-@pytest.mark.parametrize(("name", "parameters", "message"), [
-    ("fence-device-slow", {"node": "rs-01", "seconds": 0}, "from 0.1 to 120"),
-    ("fence-device-slow", {"node": "rs-01", "seconds": "3min"}, "from 0.1 to 120"),
-    ("fence-device-early", {"node": "rs-01", "seconds": 0.5}, "from 1 to 120"),
-    ("fence-device-gentle", {"node": "rs-01", "seconds": "11min"}, "from 1 to 600"),
-    ("fence-device-wrong-node", {"node": "rs-01", "other": "rs-01"}, "the node itself"),
-])
+@pytest.mark.parametrize(
+    ("name", "parameters", "message"),
+    [
+        ("fence-device-slow", {"node": "rs-01", "seconds": 0}, "from 0.1 to 120"),
+        ("fence-device-slow", {"node": "rs-01", "seconds": "3min"}, "from 0.1 to 120"),
+        ("fence-device-early", {"node": "rs-01", "seconds": 0.5}, "from 1 to 120"),
+        ("fence-device-gentle", {"node": "rs-01", "seconds": "11min"}, "from 1 to 600"),
+        ("fence-device-wrong-node", {"node": "rs-01", "other": "rs-01"}, "the node itself"),
+    ],
+)
 def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, **parameters)

@@ -32,8 +32,11 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "configuration-lost": ("web-iscsi", {"node": "rs-01"}, None),
     "configuration-spoilt": ("web-iscsi", {"node": "rs-01", "service": "web"}, None),
     "cpu-overload": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "seconds": 5}),
-    "cut-one-by-one": ("web-iscsi", {"nodes": "rs-01,rs-02", "networks": "heartbeat", "interval": 0.1},
-                       {"nodes": "rs-02", "networks": "heartbeat,service", "interval": 0.1}),
+    "cut-one-by-one": (
+        "web-iscsi",
+        {"nodes": "rs-01,rs-02", "networks": "heartbeat", "interval": 0.1},
+        {"nodes": "rs-02", "networks": "heartbeat,service", "interval": 0.1},
+    ),
     "daemon-kill": ("web-iscsi", {"node": "rs-01", "daemon": "corosync"}, None),
     "daemon-respawn-loop": ("web-iscsi", {"node": "rs-01", "daemon": "corosync"}, None),
     "daemon-stop": ("web-iscsi", {"node": "rs-01", "daemon": "corosync"}, None),
@@ -57,25 +60,40 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "garp-drop": ("web-iscsi", {"service": "web"}, None),
     "hang": ("web-iscsi", {"node": "rs-01"}, None),
     "io-load": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "workers": 4}),
-    "link-flap": ("web-iscsi", {"node": "rs-01", "networks": "heartbeat"},
-                  {"node": "rs-01", "networks": "heartbeat,service", "up": 2}),
+    "link-flap": (
+        "web-iscsi",
+        {"node": "rs-01", "networks": "heartbeat"},
+        {"node": "rs-01", "networks": "heartbeat,service", "up": 2},
+    ),
     "lun-reserved": ("web-iscsi", {"lun": "www"}, None),
     "maintenance": ("web-iscsi", {}, None),
     "manual-fencing": ("web-iscsi", {"node": "rs-01", "by": "rs-02"}, None),
     "memory-pressure": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "percent": 50}),
     "move": ("web-iscsi", {"service": "web", "node": "rs-02"}, {"service": "web", "node": "rs-01"}),
     "near-quorum": ("web-iscsi-3", {"rounds": 1}, {"rounds": 1, "seed": 2}),
-    "network-cut": ("web-iscsi", {"node": "rs-01", "networks": "heartbeat"},
-                    {"node": "rs-01", "networks": "heartbeat,storage"}),
+    "network-cut": (
+        "web-iscsi",
+        {"node": "rs-01", "networks": "heartbeat"},
+        {"node": "rs-01", "networks": "heartbeat,storage"},
+    ),
     "nfs-hang": ("web-nfs-heartbeat", {}, None),
     "nfs-restart": ("web-nfs-heartbeat", {}, {"seconds": 5}),
     "nfs-stale": ("web-nfs-heartbeat", {}, None),
-    "one-way": ("web-iscsi", {"sender": "rs-01", "receiver": "rs-02", "networks": "heartbeat"},
-                {"sender": "rs-01", "receiver": "rs-02", "networks": "heartbeat,service"}),
-    "packet-corrupt": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"},
-                       {"node": "rs-01", "network": "heartbeat", "percent": 5}),
-    "packet-delay": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"},
-                     {"node": "rs-01", "network": "heartbeat", "delay": 1}),
+    "one-way": (
+        "web-iscsi",
+        {"sender": "rs-01", "receiver": "rs-02", "networks": "heartbeat"},
+        {"sender": "rs-01", "receiver": "rs-02", "networks": "heartbeat,service"},
+    ),
+    "packet-corrupt": (
+        "web-iscsi",
+        {"node": "rs-01", "network": "heartbeat"},
+        {"node": "rs-01", "network": "heartbeat", "percent": 5},
+    ),
+    "packet-delay": (
+        "web-iscsi",
+        {"node": "rs-01", "network": "heartbeat"},
+        {"node": "rs-01", "network": "heartbeat", "delay": 1},
+    ),
     "packet-drop": ("web-iscsi", {"network": "heartbeat", "percent": 10}, {"network": "heartbeat", "percent": 20}),
     "packet-duplicate": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"}, None),
     "packet-hold": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"}, None),
@@ -83,10 +101,16 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "packet-loss-bursts": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"}, None),
     "packet-reorder": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"}, None),
     "panic": ("web-iscsi", {"node": "rs-01"}, None),
-    "partition": ("web-iscsi-3", {"groups": "node1|node2,node3", "networks": "heartbeat-a"},
-                  {"groups": "node1|node2", "networks": "heartbeat-a,heartbeat-b"}),
-    "partition-bridge": ("web-iscsi-3", {"node": "node2", "networks": "heartbeat-a"},
-                         {"node": "node1", "networks": "heartbeat-a"}),
+    "partition": (
+        "web-iscsi-3",
+        {"groups": "node1|node2,node3", "networks": "heartbeat-a"},
+        {"groups": "node1|node2", "networks": "heartbeat-a,heartbeat-b"},
+    ),
+    "partition-bridge": (
+        "web-iscsi-3",
+        {"node": "node2", "networks": "heartbeat-a"},
+        {"node": "node1", "networks": "heartbeat-a"},
+    ),
     "partition-ring": ("web-16", {"networks": "heartbeat"}, None),
     "ping-lost": ("web-iscsi", {"pinged": "san-01"}, None),
     "pdu-dead": ("web-iscsi-levels", {"unit": "pdu-a"}, {"unit": "pdu-b"}),
@@ -94,8 +118,11 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "power-off-several": ("web-iscsi", {"nodes": "rs-01,rs-02"}, {"nodes": "rs-02"}),
     "process-exhaustion": ("web-iscsi", {"node": "rs-01"}, {"node": "rs-01", "seconds": 5}),
     "quorum-device-stop": ("web-iscsi-qdevice", {}, None),
-    "rate-limit": ("web-iscsi", {"node": "rs-01", "network": "heartbeat"},
-                   {"node": "rs-01", "network": "heartbeat", "kbit": 200}),
+    "rate-limit": (
+        "web-iscsi",
+        {"node": "rs-01", "network": "heartbeat"},
+        {"node": "rs-01", "network": "heartbeat", "kbit": 200},
+    ),
     "reboot": ("web-iscsi", {"node": "rs-01"}, None),
     "reservation-lost": ("web-iscsi", {"lun": "www"}, None),
     "reset": ("web-iscsi", {"node": "rs-01"}, None),
@@ -114,8 +141,17 @@ EXAMPLES: dict[str, tuple[str, dict, dict | None]] = {
     "write-cache-lies": ("web-iscsi", {"lun": "www"}, None),
 }
 REAL = sorted(name for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline."))
-FITS_ALL = ("web-iscsi", "web-iscsi-sbd", "ledger-drbd", "web-nfs-heartbeat", "lvs-keepalived", "web-iscsi-3",
-            "gfs2-iscsi", "web-remote", "ha-nfs")
+FITS_ALL = (
+    "web-iscsi",
+    "web-iscsi-sbd",
+    "ledger-drbd",
+    "web-nfs-heartbeat",
+    "lvs-keepalived",
+    "web-iscsi-3",
+    "gfs2-iscsi",
+    "web-remote",
+    "ha-nfs",
+)
 
 
 def derive_example(name: str) -> tuple[str, dict, None] | None:
@@ -124,7 +160,9 @@ def derive_example(name: str) -> tuple[str, dict, None] | None:
         parameters, used = {}, set()
         for field, kind in types_of(FAULTS[name]).items():
             if default_of(FAULTS[name], field) is None and kind.entity is not None:
-                unused_names = [candidate for candidate in kind.entity.names_in(topology) if (kind.entity, candidate) not in used]
+                unused_names = [
+                    candidate for candidate in kind.entity.names_in(topology) if (kind.entity, candidate) not in used
+                ]
                 parameters[field] = unused_names[0] if unused_names else "nowhere"
                 used.add((kind.entity, parameters[field]))
         with contextlib.suppress(FaultError):
@@ -142,11 +180,16 @@ def test_every_fault_has_an_example():
 
 def shared_state(cluster) -> dict:
     """Return the state of the fakes that one fault could undo for another."""
-    return {"cut": {node: sorted(machine.cut) for node, machine in cluster.machines.items()},
-            "power": {node: str(machine.state) for node, machine in cluster.machines.items()},
-            "tables": sorted(cluster.tables), "devices": {node: cluster.bmcs.mode(node) for node in cluster.machines},
-            "moves": dict(cluster.stack.moves), "properties": dict(cluster.stack.properties),
-            "standbys": sorted(cluster.stack.standbys), "units": sorted(cluster.pdus.dead)}
+    return {
+        "cut": {node: sorted(machine.cut) for node, machine in cluster.machines.items()},
+        "power": {node: str(machine.state) for node, machine in cluster.machines.items()},
+        "tables": sorted(cluster.tables),
+        "devices": {node: cluster.bmcs.mode(node) for node in cluster.machines},
+        "moves": dict(cluster.stack.moves),
+        "properties": dict(cluster.stack.properties),
+        "standbys": sorted(cluster.stack.standbys),
+        "units": sorted(cluster.pdus.dead),
+    }
 
 
 @pytest.fixture
@@ -172,19 +215,25 @@ def make(tmp_path, monkeypatch):
             if arguments[:3] == ["nft", "list", "tables"]:
                 return "".join(f"table bridge {name}\n" for name in cluster.tables)
             return json.dumps({"nftables": []}) if "-j" in arguments else ""
+
         monkeypatch.setattr(cluster.fabric, "run", run)
         return cluster
+
     yield cluster_of
     for context in clusters:
         context.__exit__(None, None, None)
 
 
-PAIRS = [(name, topology, first, second) for name, (topology, first, other) in sorted(EXAMPLES.items())
-         for second in ([first] if other is None else [first, other])]
+PAIRS = [
+    (name, topology, first, second)
+    for name, (topology, first, other) in sorted(EXAMPLES.items())
+    for second in ([first] if other is None else [first, other])
+]
 
 
-@pytest.mark.parametrize(("name", "topology", "first", "second"), PAIRS,
-                         ids=[f"{name}-{number}" for number, (name, *_) in enumerate(PAIRS)])
+@pytest.mark.parametrize(
+    ("name", "topology", "first", "second"), PAIRS, ids=[f"{name}-{number}" for number, (name, *_) in enumerate(PAIRS)]
+)
 def test_repeated_fault_is_refused_or_heals_independently(make, name, topology, first, second):
     cluster = make(topology)
     first_fault, second_fault = make_fault(name, **first), make_fault(name, **second)
@@ -202,7 +251,9 @@ def test_repeated_fault_is_refused_or_heals_independently(make, name, topology, 
     cluster.faults.inject(second_fault)
     cluster.faults.heal(cluster.faults.heal_me)
     assert shared_state(cluster) == shared_state(alone)
-    assert shared_state(alone) != shared_state(make(topology)), "the fakes do not show what this fault does: refuse it, or teach them"
+    assert shared_state(alone) != shared_state(make(topology)), (
+        "the fakes do not show what this fault does: refuse it, or teach them"
+    )
     for active in list(cluster.faults.active):
         cluster.faults.heal(active)
     assert shared_state(cluster) == shared_state(make(topology))
@@ -220,48 +271,84 @@ def heal_only_restarts(fault, make, topology) -> bool:
     return shared_state(cluster) == before and all(call.startswith("start_daemon") for call in cluster.stack.calls)
 
 
-@pytest.mark.parametrize(("first", "second", "thing"), [
-    (("network-cut", {"node": "rs-01", "networks": "heartbeat"}),
-     ("link-flap", {"node": "rs-01", "networks": "heartbeat"}), "the cable of rs-01 in heartbeat"),
-    (("link-flap", {"node": "rs-01", "networks": "heartbeat"}),
-     ("cut-one-by-one", {"nodes": "rs-02,rs-01", "networks": "heartbeat"}), "the cable of rs-01 in heartbeat"),
-    (("packet-delay", {"node": "rs-01", "network": "service"}),
-     ("rate-limit", {"node": "rs-01", "network": "service"}), "the queue of rs-01 in service"),
-    (("fence-device-slow", {"node": "rs-01"}), ("fence-device-dead", {"node": "rs-01"}),
-     "the fencing device of rs-01"),
-    (("io-load", {"node": "rs-01"}), ("cpu-overload", {"node": "rs-01"}), "the load of rs-01"),
-    (("power-off", {"node": "rs-01"}), ("power-off-several", {"nodes": "rs-02,rs-01"}), "the power of rs-01"),
-    (("daemon-stop", {"node": "rs-01", "daemon": "corosync"}),
-     ("daemon-respawn-loop", {"node": "rs-01", "daemon": "corosync"}), "the daemon corosync of rs-01"),
-    (("move", {"service": "web", "node": "rs-02"}), ("ban", {"service": "web", "node": "rs-01"}),
-     "the constraints of web"),
-    (("config-change", {"key": "maintenance-mode", "value": "true"}), ("maintenance", {}),
-     "the property maintenance-mode"),
-    (("disk-delay", {"lun": "www"}), ("write-cache-lies", {"lun": "www"}), "the disk behind www"),
-])
+@pytest.mark.parametrize(
+    ("first", "second", "thing"),
+    [
+        (
+            ("network-cut", {"node": "rs-01", "networks": "heartbeat"}),
+            ("link-flap", {"node": "rs-01", "networks": "heartbeat"}),
+            "the cable of rs-01 in heartbeat",
+        ),
+        (
+            ("link-flap", {"node": "rs-01", "networks": "heartbeat"}),
+            ("cut-one-by-one", {"nodes": "rs-02,rs-01", "networks": "heartbeat"}),
+            "the cable of rs-01 in heartbeat",
+        ),
+        (
+            ("packet-delay", {"node": "rs-01", "network": "service"}),
+            ("rate-limit", {"node": "rs-01", "network": "service"}),
+            "the queue of rs-01 in service",
+        ),
+        (
+            ("fence-device-slow", {"node": "rs-01"}),
+            ("fence-device-dead", {"node": "rs-01"}),
+            "the fencing device of rs-01",
+        ),
+        (("io-load", {"node": "rs-01"}), ("cpu-overload", {"node": "rs-01"}), "the load of rs-01"),
+        (("power-off", {"node": "rs-01"}), ("power-off-several", {"nodes": "rs-02,rs-01"}), "the power of rs-01"),
+        (
+            ("daemon-stop", {"node": "rs-01", "daemon": "corosync"}),
+            ("daemon-respawn-loop", {"node": "rs-01", "daemon": "corosync"}),
+            "the daemon corosync of rs-01",
+        ),
+        (
+            ("move", {"service": "web", "node": "rs-02"}),
+            ("ban", {"service": "web", "node": "rs-01"}),
+            "the constraints of web",
+        ),
+        (
+            ("config-change", {"key": "maintenance-mode", "value": "true"}),
+            ("maintenance", {}),
+            "the property maintenance-mode",
+        ),
+        (("disk-delay", {"lun": "www"}), ("write-cache-lies", {"lun": "www"}), "the disk behind www"),
+    ],
+)
 def test_conflicting_claims_refuse_the_second_fault(make, first, second, thing):
     cluster = make("web-iscsi")
     cluster.faults.active.append(active_of(make_fault(first[0], **first[1]), cluster.clock))
     with pytest.raises(FaultError, match=rf"fault 1 \({first[0]}\) already holds {thing}: heal it first"):
         cluster.faults.inject(make_fault(second[0], **second[1]))
     kinds = [event.kind for event in cluster.log.events()]
-    assert kinds == ["fault.begin", "fault.unconfirmed"]  # the run is INVALID, because a requested fault was not injected
+    assert kinds == [
+        "fault.begin",
+        "fault.unconfirmed",
+    ]  # the run is INVALID, because a requested fault was not injected
     assert len(cluster.faults.active) == 1
 
 
-@pytest.mark.parametrize(("first", "second"), [
-    (("network-cut", {"node": "rs-01", "networks": "heartbeat"}),
-     ("network-cut", {"node": "rs-01", "networks": "service"})),
-    (("network-cut", {"node": "rs-01", "networks": "heartbeat"}),
-     ("packet-delay", {"node": "rs-01", "network": "heartbeat"})),
-    (("daemon-stop", {"node": "rs-01", "daemon": "corosync"}),
-     ("daemon-stop", {"node": "rs-01", "daemon": "pacemakerd"})),
-    (("power-off", {"node": "rs-01"}), ("power-off", {"node": "rs-02"})),
-    (("fencing-off", {}), ("maintenance", {})),
-    (("fence-device-lies", {"node": "rs-01"}), ("hang", {"node": "rs-01"})),
-    (("service-kill", {"node": "rs-01", "service": "web"}), ("service-kill", {"node": "rs-01", "service": "web"})),
-    (("packet-kind-drop", {"network": "heartbeat"}), ("packet-drop", {"network": "heartbeat", "percent": 5})),
-])
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        (
+            ("network-cut", {"node": "rs-01", "networks": "heartbeat"}),
+            ("network-cut", {"node": "rs-01", "networks": "service"}),
+        ),
+        (
+            ("network-cut", {"node": "rs-01", "networks": "heartbeat"}),
+            ("packet-delay", {"node": "rs-01", "network": "heartbeat"}),
+        ),
+        (
+            ("daemon-stop", {"node": "rs-01", "daemon": "corosync"}),
+            ("daemon-stop", {"node": "rs-01", "daemon": "pacemakerd"}),
+        ),
+        (("power-off", {"node": "rs-01"}), ("power-off", {"node": "rs-02"})),
+        (("fencing-off", {}), ("maintenance", {})),
+        (("fence-device-lies", {"node": "rs-01"}), ("hang", {"node": "rs-01"})),
+        (("service-kill", {"node": "rs-01", "service": "web"}), ("service-kill", {"node": "rs-01", "service": "web"})),
+        (("packet-kind-drop", {"network": "heartbeat"}), ("packet-drop", {"network": "heartbeat", "percent": 5})),
+    ],
+)
 def test_unrelated_faults_do_not_conflict(make, first, second):
     cluster = make("web-iscsi")
     cluster.faults.active.append(active_of(make_fault(first[0], **first[1]), cluster.clock))
@@ -271,12 +358,19 @@ def test_unrelated_faults_do_not_conflict(make, first, second):
 @pytest.mark.parametrize("order", list(itertools.permutations(range(3))))
 def test_cable_stays_unplugged_until_the_last_cut_is_healed(make, order):
     cluster = make("web-iscsi")
-    cuts = [cluster.faults.inject(make_fault(name, **parameters)) for name, parameters in (
-        ("network-cut", {"node": "rs-01", "networks": "heartbeat,service"}),
-        ("network-cut", {"node": "rs-01", "networks": "heartbeat"}),
-        ("cut-one-by-one", {"nodes": "rs-01,rs-02", "networks": "heartbeat", "interval": 0.1}))]
-    wanted = [{("rs-01", "heartbeat"), ("rs-01", "service")}, {("rs-01", "heartbeat")},
-              {("rs-01", "heartbeat"), ("rs-02", "heartbeat")}]
+    cuts = [
+        cluster.faults.inject(make_fault(name, **parameters))
+        for name, parameters in (
+            ("network-cut", {"node": "rs-01", "networks": "heartbeat,service"}),
+            ("network-cut", {"node": "rs-01", "networks": "heartbeat"}),
+            ("cut-one-by-one", {"nodes": "rs-01,rs-02", "networks": "heartbeat", "interval": 0.1}),
+        )
+    ]
+    wanted = [
+        {("rs-01", "heartbeat"), ("rs-01", "service")},
+        {("rs-01", "heartbeat")},
+        {("rs-01", "heartbeat"), ("rs-02", "heartbeat")},
+    ]
     left = set(range(3))
     for number in order:
         cluster.faults.heal(cuts[number])
@@ -287,8 +381,10 @@ def test_cable_stays_unplugged_until_the_last_cut_is_healed(make, order):
 
 def test_heal_event_names_the_remaining_holder(make):
     cluster = make("web-iscsi")
-    first, second = (cluster.faults.inject(make_fault("network-cut", node="rs-01", networks=networks))
-                     for networks in ("heartbeat", "heartbeat,service"))
+    first, second = (
+        cluster.faults.inject(make_fault("network-cut", node="rs-01", networks=networks))
+        for networks in ("heartbeat", "heartbeat,service")
+    )
     cluster.faults.heal(first)
     assert cluster.log.events()[-1].data["evidence"] == {"left_to": [f"{second.id} (network-cut)"]}
 
@@ -335,6 +431,7 @@ def test_default_claim_refuses_an_identical_fault():
     class Plain:
         node: str
         name = "plain"
+
     topology = load_topology("web-iscsi")
     assert claims_of(Plain("a"), topology) == claims_of(Plain("a"), topology) != claims_of(Plain("b"), topology)
 
@@ -350,6 +447,7 @@ def test_claim_is_shared_only_if_both_faults_share_it():
 
         def claims(self, topology):
             return {Claim("it", shared=self.shared)}
+
     for mine, theirs, refused in ((True, True, False), (True, False, True), (False, True, True), (False, False, True)):
         claims = ClaimTracker(topology, [active_of(Mine(theirs))], list, HOST_CLOCK)
         assert (claims.conflict(Mine(mine)) is not None) is refused
@@ -361,6 +459,7 @@ def test_failed_heal_keeps_the_claims(make, monkeypatch):
 
     def fail(self, cluster):
         raise FaultError("not yet")
+
     with monkeypatch.context() as patch:
         patch.setattr(FAULTS["link-flap"], "confirm_healed", fail)
         with pytest.raises(FencelineError, match="not yet"):

@@ -45,7 +45,9 @@ def soft(cluster: FakeCluster, monkeypatch):
             elif "|| mv" in line:
                 cluster.spoilt -= {node} - cluster.deaf
             return 0
+
         return run
+
     for node, session in cluster.sessions.items():
         session.answer = answer(node)
         session.wait = lambda within: None
@@ -55,12 +57,19 @@ def soft(cluster: FakeCluster, monkeypatch):
 
 def _online(cluster, state):
     from dataclasses import replace
-    return replace(state, members=tuple(replace(member, online=member.online and cluster.running[member.name])
-                                        for member in state.members))
+
+    return replace(
+        state,
+        members=tuple(
+            replace(member, online=member.online and cluster.running[member.name]) for member in state.members
+        ),
+    )
 
 
 def _commands(cluster, node):
-    return [" ".join(command) if not isinstance(command, str) else command for command in cluster.sessions[node].commands]
+    return [
+        " ".join(command) if not isinstance(command, str) else command for command in cluster.sessions[node].commands
+    ]
 
 
 def test_software_is_stopped_and_started_on_all_at_once(soft):
@@ -92,7 +101,7 @@ def test_interrupted_start_on_a_remote_node_uses_its_own_units(tmp_path):
     with make_cluster(load_topology("web-remote"), tmp_path) as cluster:
         cluster.sessions["remote1"].answer = lambda command: 1 if command[0] == "pgrep" else 0  # it has stopped
         make_fault("start-interrupted", node="remote1").inject(cluster)
-        started, = (command for command in _commands(cluster, "remote1") if " start " in command)
+        (started,) = (command for command in _commands(cluster, "remote1") if " start " in command)
         assert started.startswith("systemctl --no-block start pacemaker_remote;") and "-x pacemaker-remot " in started
 
 
@@ -116,6 +125,7 @@ def test_unreachable_node_leaves_the_stop_unknown(soft):
         if "pgrep" in str(command):
             raise MachineError("no way in")
         return 0
+
     soft.sessions[OTHER].answer = fail
     with pytest.raises(FaultError, match="for the cluster software of rs-02 to stop"):
         soft.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
@@ -127,7 +137,7 @@ def test_node_fenced_during_the_stop_counts_as_stopped(soft):
     soft.deaf = {OTHER}
     soft.clock.soon(3.0, soft.log.record, "machine", OTHER, "power.off", {"why": "fence"})
     active = soft.faults.inject(make_fault("software-stop", nodes=(OTHER,)))
-    evidence, = (event.data["evidence"] for event in soft.log.events() if event.kind == "fault.confirmed")
+    (evidence,) = (event.data["evidence"] for event in soft.log.events() if event.kind == "fault.confirmed")
     assert active.fault.targets == (OTHER,) and evidence == {"stopped": [OTHER], "fenced_for_it": [OTHER]}
 
 
@@ -146,8 +156,10 @@ def test_pending_member_has_not_joined(soft, monkeypatch):
         wait_joined(soft, (NODE,))
 
 
-@pytest.mark.parametrize(("is_quorate", "members", "is_asked"), [
-    (True, ["rs-02"], False), (True, ["rs-01", "rs-02"], True), (False, [], True)])
+@pytest.mark.parametrize(
+    ("is_quorate", "members", "is_asked"),
+    [(True, ["rs-02"], False), (True, ["rs-01", "rs-02"], True), (False, [], True)],
+)
 def test_stack_is_not_polled_while_quorate_members_lack_the_node(soft, is_quorate, members, is_asked):
     soft.quorum["rs-02"] = {"quorate": is_quorate, "members": members}
     with contextlib.nullcontext() if is_asked else pytest.raises(FaultError, match="for rs-01 to be online again"):
@@ -179,15 +191,19 @@ def test_configuration_is_deleted_and_restored(soft):
 
 def test_configuration_that_remains_or_differs_is_an_error(soft, monkeypatch):
     soft.sessions[NODE].answer = lambda command, real=soft.sessions[NODE].answer: (
-        (0, "cib.xml") if "ls" in command else real(command))
+        (0, "cib.xml") if "ls" in command else real(command)
+    )
     with pytest.raises(FaultError, match="cib.xml is left"):
         soft.faults.inject(make_fault("configuration-lost", node=NODE))
     soft.faults.active.clear()
     fault = make_fault("configuration-lost", node=NODE)
     soft.files[OTHER] = "another"
     soft.running[NODE] = True
-    monkeypatch.setattr(soft, "poll", lambda condition, within, what, error, backoff=0.0: (
-        0.0 if condition() else (_ for _ in ()).throw(error(what))))
+    monkeypatch.setattr(
+        soft,
+        "poll",
+        lambda condition, within, what, error, backoff=0.0: 0.0 if condition() else (_ for _ in ()).throw(error(what)),
+    )
     with pytest.raises(FaultError, match="all nodes to have the same configuration"):
         fault.confirm_healed(soft)
 
@@ -206,9 +222,15 @@ def test_near_quorum_needs_a_quorum(soft):
         soft.faults.inject(make_fault("near-quorum", seed=1, rounds=2))
 
 
-@pytest.mark.parametrize(("told", "right"), [
-    ({"quorate": True, "members": [NODE, OTHER]}, True), ({"quorate": False, "members": [NODE, OTHER]}, False),
-    ({"quorate": True, "members": [NODE]}, False), (None, False)])
+@pytest.mark.parametrize(
+    ("told", "right"),
+    [
+        ({"quorate": True, "members": [NODE, OTHER]}, True),
+        ({"quorate": False, "members": [NODE, OTHER]}, False),
+        ({"quorate": True, "members": [NODE]}, False),
+        (None, False),
+    ],
+)
 def test_near_quorum_detects_a_wrong_quorum(soft, monkeypatch, told, right):
     soft.quorum = dict.fromkeys((NODE, OTHER), told)
     soft.agents = SimpleNamespace(quorum_of=soft.quorum.get)

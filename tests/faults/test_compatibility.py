@@ -28,56 +28,81 @@ def wrong_names():
         for field, kind in types_of(FAULTS[name]).items():
             if kind.entity is not None and field in parameters:
                 value = parameters[field]
-                wrong = value.rpartition(",")[0] + ",nowhere" if "," in value and "|" not in value else (
-                    value.rpartition("|")[0] + "|nowhere" if "|" in value else "nowhere")
+                wrong = (
+                    value.rpartition(",")[0] + ",nowhere"
+                    if "," in value and "|" not in value
+                    else (value.rpartition("|")[0] + "|nowhere" if "|" in value else "nowhere")
+                )
                 yield name, topology, {**parameters, field: wrong}, kind.entity.noun
 
 
 CASES = list(wrong_names())
 
 
-@pytest.mark.parametrize(("name", "topology", "parameters", "word"), CASES,
-                         ids=[f"{case[0]}-{case[3]}-{number}" for number, case in enumerate(CASES)])
+@pytest.mark.parametrize(
+    ("name", "topology", "parameters", "word"),
+    CASES,
+    ids=[f"{case[0]}-{case[3]}-{number}" for number, case in enumerate(CASES)],
+)
 def test_unknown_name_is_incompatible(name, topology, parameters, word):
     reason = incompatibility(make_fault(name, **parameters), load_topology(topology))
     assert reason is not None and reason.startswith(f"no {word} 'nowhere' in {topology}; there are "), reason
 
 
-@pytest.mark.parametrize(("name", "parameters", "said"), [
-    ("network-cut", {"node": "san-01", "networks": "heartbeat"}, "san-01 is not connected to 'heartbeat'; its networks are"),
-    ("cut-one-by-one", {"nodes": "rs-01,san-01", "networks": "heartbeat"}, "san-01 is not connected to 'heartbeat'"),
-    ("packet-delay", {"node": "san-01", "network": "service"}, "san-01 is not connected to 'service'"),
-    ("one-way", {"sender": "rs-01", "receiver": "san-01", "networks": "heartbeat"}, "san-01 is not connected"),
-    ("partition", {"groups": "rs-01|san-01", "networks": "heartbeat"}, "san-01 is not connected"),
-    ("drbd-link-cut", {"resource": "r0"}, "no DRBD resource 'r0' in web-iscsi; there are none"),
-])
+@pytest.mark.parametrize(
+    ("name", "parameters", "said"),
+    [
+        (
+            "network-cut",
+            {"node": "san-01", "networks": "heartbeat"},
+            "san-01 is not connected to 'heartbeat'; its networks are",
+        ),
+        (
+            "cut-one-by-one",
+            {"nodes": "rs-01,san-01", "networks": "heartbeat"},
+            "san-01 is not connected to 'heartbeat'",
+        ),
+        ("packet-delay", {"node": "san-01", "network": "service"}, "san-01 is not connected to 'service'"),
+        ("one-way", {"sender": "rs-01", "receiver": "san-01", "networks": "heartbeat"}, "san-01 is not connected"),
+        ("partition", {"groups": "rs-01|san-01", "networks": "heartbeat"}, "san-01 is not connected"),
+        ("drbd-link-cut", {"resource": "r0"}, "no DRBD resource 'r0' in web-iscsi; there are none"),
+    ],
+)
 def test_missing_connection_or_object_is_incompatible(name, parameters, said):
     assert said in incompatibility(make_fault(name, **parameters), load_topology("web-iscsi"))
 
 
-@pytest.mark.parametrize(("topology", "node", "daemon", "said"), [
-    ("haproxy-keepalived", "www2", "keepalived", "keepalived does not run on www2; it runs on lb1, lb2"),
-    ("web-remote", "remote1", "corosync", "corosync does not run on remote1"),
-    ("web-remote", "node1", "pacemaker-remoted", "pacemaker-remoted does not run on node1; it runs on remote1"),
-    ("web-remote", "remote1", "pacemaker-remoted", None), ("web-remote", "node1", "corosync", None)])
+@pytest.mark.parametrize(
+    ("topology", "node", "daemon", "said"),
+    [
+        ("haproxy-keepalived", "www2", "keepalived", "keepalived does not run on www2; it runs on lb1, lb2"),
+        ("web-remote", "remote1", "corosync", "corosync does not run on remote1"),
+        ("web-remote", "node1", "pacemaker-remoted", "pacemaker-remoted does not run on node1; it runs on remote1"),
+        ("web-remote", "remote1", "pacemaker-remoted", None),
+        ("web-remote", "node1", "corosync", None),
+    ],
+)
 def test_daemon_on_the_wrong_node_is_incompatible(topology, node, daemon, said):
     """Otherwise chaos could kill keepalived on a web server, and wait for it to run there again."""
     reason = incompatibility(make_fault("daemon-kill", node=node, daemon=daemon), load_topology(topology))
     assert reason == said if said is None else reason.startswith(said)
 
 
-@pytest.mark.parametrize(("topology", "name", "parameters", "lacks"), [
-    ("web-nfs-heartbeat", "maintenance", {}, "the heartbeat stack .* offers no maintenance"),
-    ("lvs-keepalived", "maintenance", {}, "the keepalived stack .* offers no maintenance"),
-    ("web-nfs-heartbeat", "fencing-off", {}, "the heartbeat stack .* offers no .*fencing switch"),
-    ("lvs-keepalived", "fencing-off", {}, "the keepalived stack .* offers no .*fencing switch"),
-    ("lvs-keepalived", "standby", {"node": "lb-01"}, "no standby"),
-    ("lvs-keepalived", "config-change", {}, "no configuration"),
-    ("web-nfs-heartbeat", "ban", {"service": "web", "node": "node1"}, "no ban"),
-    ("web-iscsi", "nfs-hang", {}, "no nfs"),
-    ("web-iscsi", "fence-watchdog-dead", {"node": "rs-01"}, "no watchdog"),
-    ("web-iscsi-sbd", "fence-device-dead", {"node": "rs-01"}, "no BMC"),
-])
+@pytest.mark.parametrize(
+    ("topology", "name", "parameters", "lacks"),
+    [
+        ("web-nfs-heartbeat", "maintenance", {}, "the heartbeat stack .* offers no maintenance"),
+        ("lvs-keepalived", "maintenance", {}, "the keepalived stack .* offers no maintenance"),
+        ("web-nfs-heartbeat", "fencing-off", {}, "the heartbeat stack .* offers no .*fencing switch"),
+        ("lvs-keepalived", "fencing-off", {}, "the keepalived stack .* offers no .*fencing switch"),
+        ("lvs-keepalived", "standby", {"node": "lb-01"}, "no standby"),
+        ("lvs-keepalived", "config-change", {}, "no configuration"),
+        ("web-nfs-heartbeat", "ban", {"service": "web", "node": "node1"}, "no ban"),
+        ("web-iscsi", "nfs-hang", {}, "no nfs"),
+        ("web-iscsi", "fence-watchdog-dead", {"node": "rs-01"}, "no watchdog"),
+        ("web-iscsi-sbd", "fence-device-dead", {"node": "rs-01"}, "no BMC"),
+    ],
+)
 def test_missing_capability_is_refused_before_injection(topology, name, parameters, lacks, tmp_path):
     model = load_topology(topology)
     if "node" in parameters:
@@ -96,7 +121,9 @@ def test_bridge_sample_needs_three_members(name, is_drawn):
     assert ("partition-bridge" in repertoire.names) is is_drawn
 
 
-@pytest.mark.parametrize(("name", "parameters", "words"), [
-    ("partition-bridge", {"node": "node1"}, "a bridge needs three nodes"), ("partition-ring", {}, "four nodes")])
+@pytest.mark.parametrize(
+    ("name", "parameters", "words"),
+    [("partition-bridge", {"node": "node1"}, "a bridge needs three nodes"), ("partition-ring", {}, "four nodes")],
+)
 def test_shape_that_needs_more_members_is_refused(name, parameters, words):
     assert words in incompatibility(make_fault(name, networks="heartbeat", **parameters), load_topology("web-remote"))

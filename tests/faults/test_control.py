@@ -72,8 +72,13 @@ def test_fault_lifecycle(cluster):
     cluster.faults.heal(active)
     assert kinds(cluster) == ["begin", "injected", "confirmed", "healed"]
     assert [data["id"] for _, data in fault_events(cluster)] == [active.id] * 4
-    assert fault_events(cluster)[0][1] == {"id": active.id, "fault": "trouble", "targets": ["rs-01"], "params": {"bad": ""},
-                                 "cost": {"disturbed": ["web"]}}
+    assert fault_events(cluster)[0][1] == {
+        "id": active.id,
+        "fault": "trouble",
+        "targets": ["rs-01"],
+        "params": {"bad": ""},
+        "cost": {"disturbed": ["web"]},
+    }
     assert fault_events(cluster)[2][1]["evidence"] == active.evidence
     assert cluster.faults.active == [] and active.healed
     assert open_entries(cluster.journal.path) == []
@@ -86,14 +91,14 @@ def test_journal_entry_exists_from_before_injection_until_healed(cluster):
 
 def test_journal_records_the_fault_and_its_parameters(cluster):
     cluster.faults.inject(make_fault("network-cut", node="rs-01", networks="storage,heartbeat"))
-    entry, = open_entries(cluster.journal.path)
+    (entry,) = open_entries(cluster.journal.path)
     assert entry.kind == "fault"
-    assert entry.undo == {"name": "network-cut",
-                          "parameters": {"node": "rs-01", "networks": ["storage", "heartbeat"]}}
+    assert entry.undo == {"name": "network-cut", "parameters": {"node": "rs-01", "networks": ["storage", "heartbeat"]}}
 
 
-@pytest.mark.parametrize(("bad", "wanted"), [
-    ("inject", ["begin", "unconfirmed"]), ("confirm", ["begin", "injected", "unconfirmed"])])
+@pytest.mark.parametrize(
+    ("bad", "wanted"), [("inject", ["begin", "unconfirmed"]), ("confirm", ["begin", "injected", "unconfirmed"])]
+)
 def test_fault_without_effect_raises_and_stays_active(cluster, bad, wanted):
     with pytest.raises(FaultError, match=f"the fault trouble on rs-01 had no effect: {bad} went wrong"):
         cluster.faults.inject(Trouble(bad))
@@ -126,6 +131,7 @@ def test_heal_is_retried_if_the_machine_is_fenced_meanwhile(cluster, monkeypatch
             left[0] -= 1
             cluster.log.record("driver", "rs-01", "power.off", {"why": "fence"})
             raise ClusterError("rs-01: no SSH")
+
     monkeypatch.setattr(Trouble, "heal", heal)
     if shot == 1:
         cluster.faults.heal(active)
@@ -148,8 +154,12 @@ def test_heal_all_goes_newest_first_and_continues_after_a_failure(cluster):
     first, bad, last = (cluster.faults.inject(Trouble(word)) for word in ("", "heal", "nothing"))
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]
     ends = [(kind, data["id"]) for kind, data in fault_events(cluster) if "healed" in kind]
-    assert ends == [("fault.healed", last.id), ("fault.unhealed", bad.id), ("fault.healed", first.id),
-                    ("fault.unhealed", bad.id)]
+    assert ends == [
+        ("fault.healed", last.id),
+        ("fault.unhealed", bad.id),
+        ("fault.healed", first.id),
+        ("fault.unhealed", bad.id),
+    ]
     assert cluster.faults.active == [bad]
     assert cluster.faults.heal_all() == ["trouble: heal went wrong"]
 
@@ -160,6 +170,7 @@ def test_heal_all_retries_after_healing_an_older_fault(cluster, monkeypatch):
     def heal(self, cluster):
         if self.bad and not older.healed:
             raise ClusterError("too slow to join")
+
     monkeypatch.setattr(Trouble, "heal", heal)
     assert cluster.faults.heal_all() == [] and cluster.faults.active == []
 
@@ -176,37 +187,45 @@ def test_bug_in_a_fault_is_not_reported_as_no_effect(cluster, monkeypatch):
 PINGED = {"stack": {"ping": {"hosts": ["client"], "dampen": "10s", "monitor": "2s", "attempts": 2, "timeout": "1s"}}}
 
 
-@pytest.mark.parametrize(("name", "parameters", "changes", "wanted"), [
-    ("network-cut", {"node": "rs-01", "networks": "heartbeat"}, None, {}),
-    ("cpu-overload", {"node": "rs-01", "seconds": 10}, None, {"lasts_s": 10, "gone_with": ["rs-01"]}),
-    ("power-off-several", {"nodes": "rs-01,rs-02"}, None, {"gone_with": ["rs-01", "rs-02"]}),
-    ("daemon-kill", {"node": "rs-01", "daemon": "corosync"}, None, {"once": True}),
-    ("daemon-stop", {"node": "rs-01", "daemon": "corosync"}, None, {"gone_with": ["rs-01"]}),
-    ("stun-again", {"node": "rs-01"}, None, {}),  # a fenced node is paused again
-    ("disk-full", {"node": "rs-01"}, None, {}),   # the filler file survives a reboot
-    ("ping-lost", {"pinged": "client"}, None, {}),
-    ("ping-lost", {"pinged": "client"}, PINGED, {"borne_s": 6}),
-])
+@pytest.mark.parametrize(
+    ("name", "parameters", "changes", "wanted"),
+    [
+        ("network-cut", {"node": "rs-01", "networks": "heartbeat"}, None, {}),
+        ("cpu-overload", {"node": "rs-01", "seconds": 10}, None, {"lasts_s": 10, "gone_with": ["rs-01"]}),
+        ("power-off-several", {"nodes": "rs-01,rs-02"}, None, {"gone_with": ["rs-01", "rs-02"]}),
+        ("daemon-kill", {"node": "rs-01", "daemon": "corosync"}, None, {"once": True}),
+        ("daemon-stop", {"node": "rs-01", "daemon": "corosync"}, None, {"gone_with": ["rs-01"]}),
+        ("stun-again", {"node": "rs-01"}, None, {}),  # a fenced node is paused again
+        ("disk-full", {"node": "rs-01"}, None, {}),  # the filler file survives a reboot
+        ("ping-lost", {"pinged": "client"}, None, {}),
+        ("ping-lost", {"pinged": "client"}, PINGED, {"borne_s": 6}),
+    ],
+)
 def test_begin_event_says_how_the_fault_ends(name, parameters, changes, wanted):
-    assert ending_fields(make_fault(name, **parameters), load_with_overrides("web-iscsi", (), changes, "a test")) == wanted
+    assert (
+        ending_fields(make_fault(name, **parameters), load_with_overrides("web-iscsi", (), changes, "a test")) == wanted
+    )
 
 
 # -- faults as values ----------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("name", "parameters", "wanted"), [
-    ("power-of", {"node": "a"}, "no fault 'power-of'; the nearest: .*power-off"),
-    ("power-off", {"nod": "a"}, "fault power-off: no parameter nod; there are node"),
-    ("power-off", {}, "fault power-off: .*node"),
-    ("packet-drop", {"network": "a", "percent": 0}, "fault packet-drop: percent: 0.* not above 0 and at most 100"),
-    ("packet-drop", {"network": "a", "percent": 100.5}, "percent: 100.5"),
-    ("packet-drop", {"network": "a", "percent": "nan"}, "percent: nan"),
-    ("packet-drop", {"network": "a", "percent": "much"}, "fault packet-drop: .*much"),
-    ("cpu-overload", {"node": "a", "seconds": 0}, "fault cpu-overload: seconds: 0"),
-    ("cpu-overload", {"node": "a", "seconds": 601}, "seconds: 601"),
-    ("cpu-overload", {"node": "a", "seconds": "long"}, "'long' is not a duration"),
-    ("network-cut", {"node": "a", "networks": ()}, "fault network-cut: networks: name at least one"),
-])
+@pytest.mark.parametrize(
+    ("name", "parameters", "wanted"),
+    [
+        ("power-of", {"node": "a"}, "no fault 'power-of'; the nearest: .*power-off"),
+        ("power-off", {"nod": "a"}, "fault power-off: no parameter nod; there are node"),
+        ("power-off", {}, "fault power-off: .*node"),
+        ("packet-drop", {"network": "a", "percent": 0}, "fault packet-drop: percent: 0.* not above 0 and at most 100"),
+        ("packet-drop", {"network": "a", "percent": 100.5}, "percent: 100.5"),
+        ("packet-drop", {"network": "a", "percent": "nan"}, "percent: nan"),
+        ("packet-drop", {"network": "a", "percent": "much"}, "fault packet-drop: .*much"),
+        ("cpu-overload", {"node": "a", "seconds": 0}, "fault cpu-overload: seconds: 0"),
+        ("cpu-overload", {"node": "a", "seconds": 601}, "seconds: 601"),
+        ("cpu-overload", {"node": "a", "seconds": "long"}, "'long' is not a duration"),
+        ("network-cut", {"node": "a", "networks": ()}, "fault network-cut: networks: name at least one"),
+    ],
+)
 def test_invalid_names_and_parameters_are_refused(name, parameters, wanted):
     with pytest.raises(FaultError, match=wanted):
         make_fault(name, **parameters)
@@ -227,11 +246,13 @@ def test_duplicate_name_is_refused():
     @dataclass(frozen=True)
     class Another(FAULTS["power-off"]):
         """A second fault with the same name."""
+
     with pytest.raises(TypeError, match="'power-off' is registered twice"):
         fault(Another)
 
     class Plain:
         name = "plain"
+
     with pytest.raises(TypeError, match="is not a dataclass"):
         fault(Plain)
     assert "plain" not in FAULTS
@@ -244,17 +265,26 @@ def test_every_fault_has_a_name_a_docstring_and_the_required_methods():
             assert hasattr(cls, part), f"{name}: {part}"
 
 
-@pytest.mark.parametrize(("changes", "wanted"), [
-    ({"name": None}, "Half: a fault needs a name"),
-    ({"__doc__": None}, "the fault 'half' has no docstring"),
-    ({"impact": None}, "does not declare its impact"),
-    ({"heal": None, "confirm": None}, "the fault 'half' has no confirm, no heal$"),
-    ({"inject_steps": "it is half"}, "inject_steps must be a tuple"),
-    ({"heal_steps": StepText("it is whole")}, "heal_steps must be a tuple")])
+@pytest.mark.parametrize(
+    ("changes", "wanted"),
+    [
+        ({"name": None}, "Half: a fault needs a name"),
+        ({"__doc__": None}, "the fault 'half' has no docstring"),
+        ({"impact": None}, "does not declare its impact"),
+        ({"heal": None, "confirm": None}, "the fault 'half' has no confirm, no heal$"),
+        ({"inject_steps": "it is half"}, "inject_steps must be a tuple"),
+        ({"heal_steps": StepText("it is whole")}, "heal_steps must be a tuple"),
+    ],
+)
 def test_incomplete_fault_class_is_refused(changes, wanted):
-    attributes = {"name": "half", "__doc__": "It.", **dict.fromkeys(("impact", "inject", "confirm", "heal", "confirm_healed"),
-                                                               lambda self, *given: None)}
-    fault_class = type("Half", (OnNode,), {key: value for key, value in (attributes | changes).items() if value is not None})
+    attributes = {
+        "name": "half",
+        "__doc__": "It.",
+        **dict.fromkeys(("impact", "inject", "confirm", "heal", "confirm_healed"), lambda self, *given: None),
+    }
+    fault_class = type(
+        "Half", (OnNode,), {key: value for key, value in (attributes | changes).items() if value is not None}
+    )
     with pytest.raises(TypeError, match=wanted):
         fault(dataclass(frozen=True)(fault_class))
     with pytest.raises(TypeError, match="is not a dataclass: write @dataclass"):

@@ -48,15 +48,18 @@ def disk(cluster):
     return Disk(cluster.sessions["san-01"])
 
 
-@pytest.mark.parametrize(("what", "reads", "writes"), [("all", False, False), ("reads", False, True),
-                                                       ("writes", True, False)])
+@pytest.mark.parametrize(
+    ("what", "reads", "writes"), [("all", False, False), ("reads", False, True), ("writes", True, False)]
+)
 def test_errors_are_confirmed_by_the_operations_that_fail(cluster, disk, what, reads, writes):
     fault = make_fault("disk-errors", lun="www", what=what)
     with pytest.raises(FaultError, match="reads pass, writes pass"):
         fault.confirm(cluster, 0)
     disk.reads, disk.writes = reads, writes
-    assert fault.confirm(cluster, 0) == {"reads": "pass" if reads else "I/O error",
-                                         "writes": "pass" if writes else "I/O error"}
+    assert fault.confirm(cluster, 0) == {
+        "reads": "pass" if reads else "I/O error",
+        "writes": "pass" if writes else "I/O error",
+    }
     disk.reads, disk.writes = writes, not reads or what == "all"
     with pytest.raises(FaultError, match="not confirmed"):
         fault.confirm(cluster, 0)
@@ -98,8 +101,11 @@ def test_cache_is_unconfirmed_without_writes(cluster, disk):
 @pytest.mark.parametrize("name", ["disk-errors", "disk-delay", "write-cache-lies"])
 def test_healed_only_when_the_disk_works_at_normal_speed(cluster, disk, name):
     fault = make_fault(name, lun="www")
-    for field, bad, message in (("reads", False, "can't be read"), ("writes", False, "can't be written"),
-                                ("read_s", 1.5, "takes 1.50 s")):
+    for field, bad, message in (
+        ("reads", False, "can't be read"),
+        ("writes", False, "can't be written"),
+        ("read_s", 1.5, "takes 1.50 s"),
+    ):
         good = getattr(disk, field)
         setattr(disk, field, bad)
         with pytest.raises(FaultError, match=message):
@@ -123,10 +129,16 @@ def test_disk_has_one_fault_at_a_time(cluster, disk, name, table):
         make_fault(name, lun="www").inject(cluster)
 
 
-@pytest.mark.parametrize(("name", "parameters", "part"), [
-    ("disk-errors", {}, "flakey $D 0 0 1\""), ("disk-errors", {"what": "reads"}, "0 0 1 1 error_reads"),
-    ("disk-errors", {"what": "writes"}, "0 0 1 1 error_writes"), ("disk-delay", {"delay": 0.25}, "delay $D 0 250\""),
-    ("write-cache-lies", {}, "snapshot $D /dev/ram0 P 8\"")])
+@pytest.mark.parametrize(
+    ("name", "parameters", "part"),
+    [
+        ("disk-errors", {}, 'flakey $D 0 0 1"'),
+        ("disk-errors", {"what": "reads"}, "0 0 1 1 error_reads"),
+        ("disk-errors", {"what": "writes"}, "0 0 1 1 error_writes"),
+        ("disk-delay", {"delay": 0.25}, 'delay $D 0 250"'),
+        ("write-cache-lies", {}, 'snapshot $D /dev/ram0 P 8"'),
+    ],
+)
 def test_table_is_swapped_and_restored(cluster, disk, name, parameters, part):
     fault = make_fault(name, lun="www", **parameters)
     fault.inject(cluster)
@@ -149,9 +161,14 @@ def test_cache_larger_than_memory_is_refused(cluster, disk):
         make_fault("write-cache-lies", lun="www").inject(cluster)
 
 
-@pytest.mark.parametrize(("name", "parameters", "message"), [
-    ("disk-errors", {"what": "some"}, "not one of all, reads, writes"), ("disk-delay", {"delay": 0}, "from 0.01"),
-    ("disk-delay", {"delay": "1min"}, "to 30")])
+@pytest.mark.parametrize(
+    ("name", "parameters", "message"),
+    [
+        ("disk-errors", {"what": "some"}, "not one of all, reads, writes"),
+        ("disk-delay", {"delay": 0}, "from 0.01"),
+        ("disk-delay", {"delay": "1min"}, "to 30"),
+    ],
+)
 def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, lun="www", **parameters)

@@ -36,8 +36,10 @@ def report_disk(cluster, node: str, disk: str):
     report(cluster, "drbd.disk", node, disk=disk, peer_disk="UpToDate", replication="Established")
 
 
-@pytest.mark.parametrize(("name", "node"), [("drbd-link-cut", None), ("drbd-split-brain", OTHER),
-                                            ("drbd-disk-failure", ONE), ("drbd-resync", OTHER)])
+@pytest.mark.parametrize(
+    ("name", "node"),
+    [("drbd-link-cut", None), ("drbd-split-brain", OTHER), ("drbd-disk-failure", ONE), ("drbd-resync", OTHER)],
+)
 def test_unknown_resource_is_refused(cluster, name, node):
     with pytest.raises(FaultError, match="no DRBD resource 'r7' in ledger-drbd; there are r0"):
         fault(name, node, "r7").inject(cluster)
@@ -48,7 +50,7 @@ def test_unknown_resource_is_refused(cluster, name, node):
 
 def test_only_the_replication_link_is_cut(cluster):
     fault("drbd-link-cut", None).inject(cluster)
-    (command, text), = cluster.fabric.commands
+    ((command, text),) = cluster.fabric.commands
     assert command == ("nft", "-f", "-")
     assert "tcp dport 7788 counter name dropped drop" in text and "tcp sport 7788 counter name dropped drop" in text
     assert cluster.fabric.tap(ONE, "storage") in text and cluster.fabric.tap(ONE, "heartbeat") not in text
@@ -74,7 +76,9 @@ def test_link_is_healed_when_the_replicas_reconnect(cluster):
     cluster.drbd[ONE]["connection"] = "Connecting"
     with pytest.raises(FaultError, match="to reconnect"):
         cut.confirm_healed(cluster)
-    cluster.drbd[ONE]["connection"] = "StandAlone"  # they connected and went StandAlone: a split brain, although the link works
+    cluster.drbd[ONE]["connection"] = (
+        "StandAlone"  # they connected and went StandAlone: a split brain, although the link works
+    )
     assert cut.confirm_healed(cluster)
     cluster.drbd[ONE]["connection"] = "Connected"
     assert cut.confirm_healed(cluster)
@@ -155,7 +159,9 @@ def test_replacing_the_disk_cleans_up_the_failed_resource(cluster, monkeypatch, 
 @pytest.mark.parametrize(("rate", "seconds"), [("512k", 248), (None, 382.144)])
 def test_heal_timeout_allows_for_a_slow_resync(tmp_path, rate, seconds):
     """Copying 64M at 500k a second takes more than two minutes."""
-    slow = load_with_overrides("ledger-drbd", (), {"storage": {"drbd": [{"name": "r0", "resync_rate": rate}]}}, "a test")
+    slow = load_with_overrides(
+        "ledger-drbd", (), {"storage": {"drbd": [{"name": "r0", "resync_rate": rate}]}}, "a test"
+    )
     with make_cluster(slow, tmp_path) as fake_cluster:
         fake_cluster.drbd[OTHER]["disk"] = "Inconsistent"
         with pytest.raises(FaultError, match=f"waited {seconds} s for both replicas of r0 to be the same"):
@@ -176,9 +182,15 @@ def test_invalidated_replica_is_confirmed_and_healed(cluster):
         fault("drbd-resync").confirm_healed(cluster)
 
 
-@pytest.mark.parametrize(("node", "word", "value"), [
-    (ONE, "connection", "Connecting"), (OTHER, "disk", "Outdated"), (ONE, "peer_disk", "Inconsistent"),
-    (OTHER, "kib", 4)])
+@pytest.mark.parametrize(
+    ("node", "word", "value"),
+    [
+        (ONE, "connection", "Connecting"),
+        (OTHER, "disk", "Outdated"),
+        (ONE, "peer_disk", "Inconsistent"),
+        (OTHER, "kib", 4),
+    ],
+)
 def test_in_sync_needs_both_nodes_to_report_it(cluster, node, word, value):
     assert is_in_sync(cluster, "r0")
     cluster.drbd[node][word] = value

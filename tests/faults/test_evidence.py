@@ -10,15 +10,20 @@ from fenceline.faults import FAULTS
 from fenceline.reference import fault_evidence
 from fenceline.reference.fault_evidence import gather, load, examples_in_run, format_evidence
 
-HANG = [{"kind": "fault.begin", "data": {"id": 1, "fault": "hang", "params": {"node": "rs-01"}}},
-        {"kind": "tick", "data": {}},
-        {"kind": "fault.confirmed", "data": {"id": 1, "evidence": {"agent": "silent for 0.6 s"}}}]
+HANG = [
+    {"kind": "fault.begin", "data": {"id": 1, "fault": "hang", "params": {"node": "rs-01"}}},
+    {"kind": "tick", "data": {}},
+    {"kind": "fault.confirmed", "data": {"id": 1, "evidence": {"agent": "silent for 0.6 s"}}},
+]
 
 
 def run(folder, events, begun="2026-01-01T00:00:00+00:00", kernel="7.2.7", driver="uml"):
     folder.mkdir(parents=True)
-    (folder / "run.json").write_text(json.dumps({"scenario": "S", "begun": begun, "versions": {"kernel": kernel},
-                                                 "driver": "auto", "driver_used": driver}))
+    (folder / "run.json").write_text(
+        json.dumps(
+            {"scenario": "S", "begun": begun, "versions": {"kernel": kernel}, "driver": "auto", "driver_used": driver}
+        )
+    )
     (folder / "events.jsonl").write_text("".join(json.dumps(event) + "\n" for event in events))
     return folder
 
@@ -30,7 +35,9 @@ def test_confirmed_fault_is_recorded(tmp_path):
 
 
 def test_example_is_keyed_by_the_driver_used(tmp_path):
-    assert list(examples_in_run(run(tmp_path / "r", HANG, driver="libvirt", kernel="6.1.0-56-amd64"))) == ["hang libvirt"]
+    assert list(examples_in_run(run(tmp_path / "r", HANG, driver="libvirt", kernel="6.1.0-56-amd64"))) == [
+        "hang libvirt"
+    ]
     assert examples_in_run(run(tmp_path / "none", HANG, driver=None)) == {}
 
 
@@ -57,8 +64,9 @@ def test_latest_example_wins(tmp_path, monkeypatch):
     assert gather([tmp_path / "runs"])["hang uml"]["evidence"] == "newer"
 
 
-@pytest.mark.parametrize(("evidence", "line"), [
-    ({"a": 1, "b": {"c": [1, 2]}}, "a 1, b c 1/2"), ({"x": []}, "x none"), ("a\n b", "a b")])
+@pytest.mark.parametrize(
+    ("evidence", "line"), [({"a": 1, "b": {"c": [1, 2]}}, "a 1, b c 1/2"), ({"x": []}, "x none"), ("a\n b", "a b")]
+)
 def test_evidence_is_formatted_as_one_line(evidence, line):
     assert format_evidence(evidence) == line
 

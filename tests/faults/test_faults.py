@@ -18,9 +18,11 @@ NODE = "rs-01"
 
 def ticking(cluster, node=NODE, while_off=False):
     """Make the node's agent tick while its machine runs."""
+
     def tick():
         if while_off or cluster.machines[node].power() is Power.ON:
             cluster.log.record("guest", node, "tick", {})
+
     return cluster.clock.every(0.25, tick)
 
 
@@ -34,8 +36,10 @@ def inject(cluster, name, **parameters):
 # -- nodes ---------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("name", "state", "call"), [
-    ("power-off", Power.OFF, "power_off power_off"), ("panic", Power.OFF, "panic"), ("hang", Power.PAUSED, "pause")])
+@pytest.mark.parametrize(
+    ("name", "state", "call"),
+    [("power-off", Power.OFF, "power_off power_off"), ("panic", Power.OFF, "panic"), ("hang", Power.PAUSED, "pause")],
+)
 def test_node_fault_is_injected_and_healed(cluster, name, state, call):
     with ticking(cluster):
         active = cluster.faults.inject(make_fault(name, node=NODE))
@@ -105,8 +109,11 @@ def test_watchdog_of_a_hung_node_keeps_running(tmp_path):
     """Otherwise a hung node of an SBD pair is never reset, and a correct cluster mounts its disk twice."""
     with make_cluster(load_topology("web-iscsi-sbd"), tmp_path) as cluster:
         for node, dead, call in (("rs-01", (), "pause 5"), ("rs-02", ("rs-02",), "pause"), ("san-01", (), "pause")):
-            cluster.faults = SimpleNamespace(active_by_name=lambda name, dead=dead: [
-                SimpleNamespace(fault=make_fault(name, node=dead_node)) for dead_node in dead])
+            cluster.faults = SimpleNamespace(
+                active_by_name=lambda name, dead=dead: [
+                    SimpleNamespace(fault=make_fault(name, node=dead_node)) for dead_node in dead
+                ]
+            )
             make_fault("hang", node=node).inject(cluster)
             assert cluster.machines[node].calls == [call]
 
@@ -190,9 +197,11 @@ def test_cables_are_cut_in_order_and_restored_in_reverse(cluster):
             def up(self):
                 super().up()
                 order.append(f"{self.machine.name} up")
+
         cluster.machines[name].link = lambda network, name=name, told=Told: told(cluster.machines[name], network)
-    active = cluster.faults.inject(make_fault("cut-one-by-one", nodes="rs-01,rs-02", networks="heartbeat",
-                                              interval=0.1))
+    active = cluster.faults.inject(
+        make_fault("cut-one-by-one", nodes="rs-01,rs-02", networks="heartbeat", interval=0.1)
+    )
     assert active.evidence["rs-01"] == active.evidence["rs-02"] == "no answer for 300 ms"
     cluster.faults.heal(active)
     assert order == ["rs-01 down", "rs-02 down", "rs-02 up", "rs-01 up"]
@@ -212,9 +221,15 @@ def test_no_cable_is_cut_if_one_does_not_exist(cluster):
 
 
 def counters(seen, dropped):
-    return json.dumps({"nftables": [{"metainfo": {}}] + [
-        {"counter": {"family": "bridge", "name": name, "packets": packets, "bytes": 0}}
-        for name, packets in (("seen", seen), ("all", seen), ("dropped", dropped))]})
+    return json.dumps(
+        {
+            "nftables": [{"metainfo": {}}]
+            + [
+                {"counter": {"family": "bridge", "name": name, "packets": packets, "bytes": 0}}
+                for name, packets in (("seen", seen), ("all", seen), ("dropped", dropped))
+            ]
+        }
+    )
 
 
 @pytest.fixture
@@ -229,13 +244,14 @@ def nft(cluster):
         if "list tables" in command_line:
             return state["tables"]
         return ""
+
     cluster.fabric.answer = answer
     return state
 
 
 def test_packets_are_dropped_at_switch_ingress(cluster, nft):
     fault, since = inject(cluster, "packet-drop", network="heartbeat", percent=10)
-    (arguments, rules), = cluster.fabric.commands
+    ((arguments, rules),) = cluster.fabric.commands
     assert arguments == ("nft", "-f", "-")
     assert "{ t0n0, t1n0 }" in rules and "t2" not in rules  # san-01 is not in this network
     assert "mod 10000 < 1000 counter name dropped drop" in rules
@@ -243,8 +259,10 @@ def test_packets_are_dropped_at_switch_ingress(cluster, nft):
     assert fault.targets == ()
 
 
-@pytest.mark.parametrize(("percent", "seen", "dropped"), [
-    (10, 1000, 0), (10, 1000, 200), (10, 1000, 50), (95, 1000, 800), (95, 1000, 1000), (1, 2000, 100)])
+@pytest.mark.parametrize(
+    ("percent", "seen", "dropped"),
+    [(10, 1000, 0), (10, 1000, 200), (10, 1000, 50), (95, 1000, 800), (95, 1000, 1000), (1, 2000, 100)],
+)
 def test_wrong_loss_rate_is_unconfirmed(cluster, nft, percent, seen, dropped):
     nft["counters"] = (seen, dropped)
     with pytest.raises(FaultError, match=f"not confirmed: .* of {seen} packets dropped, {percent} % wanted"):
@@ -258,8 +276,9 @@ def test_too_few_packets_are_unconfirmed(cluster, nft, percent, seen, dropped):
         make_fault("packet-drop", network="heartbeat", percent=percent).confirm(cluster, 0)
 
 
-@pytest.mark.parametrize(("percent", "seen", "dropped"), [
-    (10, 1000, 100), (10, 1000, 120), (95, 200, 190), (100, 500, 500), (1, 600, 6)])
+@pytest.mark.parametrize(
+    ("percent", "seen", "dropped"), [(10, 1000, 100), (10, 1000, 120), (95, 200, 190), (100, 500, 500), (1, 600, 6)]
+)
 def test_requested_loss_rate_is_confirmed(cluster, nft, percent, seen, dropped):
     nft["counters"] = (seen, dropped)
     evidence = make_fault("packet-drop", network="heartbeat", percent=percent).confirm(cluster, 0)
@@ -270,6 +289,7 @@ def test_idle_network_gets_pings(cluster, nft):
     def ping(command):
         nft["counters"] = (1000, 10)
         return 0, ""
+
     nft["counters"], cluster.sessions[NODE].answer = (3, 0), ping
     assert make_fault("packet-drop", network="management", percent=1).confirm(cluster, 0)["percent"] == 1
     assert cluster.sessions[NODE].commands[-1][:4] == ["ping", "-n", "-c", "500"]
@@ -305,7 +325,7 @@ def test_unknown_network_is_refused(cluster):
 
 def test_overload_is_confirmed_by_a_silent_running_machine(cluster):
     fault, since = inject(cluster, "cpu-overload", node=NODE, seconds=5)
-    command, = cluster.sessions[NODE].commands
+    (command,) = cluster.sessions[NODE].commands
     assert "chrt -f 99 stress-ng" in command and "--timeout 5s" in command
     fault.confirm(cluster, since)
     with ticking(cluster), pytest.raises(FaultError, match="agent still runs"):
@@ -344,9 +364,15 @@ def test_daemon_kill(cluster):
         assert cluster.machines[NODE].power() is Power.ON
 
 
-@pytest.mark.parametrize(("status", "wanted"), [
-    (3, "corosync does not run on rs-01"), (4, r"corosync on rs-01 survives SIGKILL \(4\)"),
-    (5, r"corosync on rs-01 survives SIGKILL \(5\)"), (127, r"survives SIGKILL \(127\)")])
+@pytest.mark.parametrize(
+    ("status", "wanted"),
+    [
+        (3, "corosync does not run on rs-01"),
+        (4, r"corosync on rs-01 survives SIGKILL \(4\)"),
+        (5, r"corosync on rs-01 survives SIGKILL \(5\)"),
+        (127, r"survives SIGKILL \(127\)"),
+    ],
+)
 def test_failed_daemon_kill_is_an_error(cluster, status, wanted):
     cluster.sessions[NODE].answer = lambda command: status
     with pytest.raises(FaultError, match=wanted):
@@ -384,7 +410,9 @@ def test_service_kill(cluster):
     cluster.log.record("guest", "rs-02", "listen", {"port": 80, "present": False})
     cluster.log.record("guest", NODE, "listen", {"port": 81, "present": False})
     cluster.log.record("guest", NODE, "listen", {"port": 80, "present": True})
-    with pytest.raises(FaultError, match=r"port 80 of rs-01 to close.*\(it may have restarted too quickly to be observed\)"):
+    with pytest.raises(
+        FaultError, match=r"port 80 of rs-01 to close.*\(it may have restarted too quickly to be observed\)"
+    ):
         fault.confirm(cluster, since)
     cluster.log.record("guest", NODE, "listen", {"port": 80, "present": False})
     assert fault.confirm(cluster, since)["port"] == 80
@@ -457,8 +485,10 @@ def test_standby_of_a_node_that_the_cluster_does_not_list(cluster):
             getattr(make_fault("standby", node=NODE), part)(*((cluster, 0) if part == "confirm" else (cluster,)))
 
 
-@pytest.mark.parametrize(("name", "key", "value", "undone"), [
-    ("maintenance", "maintenance-mode", "true", "false"), ("fencing-off", "stonith-enabled", "false", "true")])
+@pytest.mark.parametrize(
+    ("name", "key", "value", "undone"),
+    [("maintenance", "maintenance-mode", "true", "false"), ("fencing-off", "stonith-enabled", "false", "true")],
+)
 def test_cluster_property_is_set_and_restored(cluster, name, key, value, undone):
     active = cluster.faults.inject(make_fault(name))
     assert cluster.stack.properties == {key: value} and active.fault.targets == ()
@@ -477,14 +507,26 @@ def test_cluster_property_is_set_and_restored(cluster, name, key, value, undone)
 def test_refused_cluster_command_is_an_error(cluster, monkeypatch):
     def refuse(*_, **__):
         raise ClusterError("crm_resource: Permission denied")
+
     monkeypatch.setattr(cluster.stack, "move", refuse)
     with pytest.raises(FaultError, match="had no effect: crm_resource: Permission denied"):
         cluster.faults.inject(make_fault("move", service="web", node="rs-02"))
 
 
 def test_basic_faults_are_registered():
-    assert {"power-off", "panic", "hang", "network-cut", "packet-drop", "cpu-overload", "daemon-kill", "service-kill",
-            "move", "standby", "fence-device-dead"} <= set(FAULTS)
+    assert {
+        "power-off",
+        "panic",
+        "hang",
+        "network-cut",
+        "packet-drop",
+        "cpu-overload",
+        "daemon-kill",
+        "service-kill",
+        "move",
+        "standby",
+        "fence-device-dead",
+    } <= set(FAULTS)
 
 
 def test_manual_fencing(cluster):

@@ -19,13 +19,24 @@ PING = "3 packets transmitted, {} received, 0% packet loss\n"
 
 def answers(kept_out, came=0):
     """Script a guest with the given counter values and number of replies to three pings."""
+
     def answer(command):
         if command[0] == "ping":
             return 0, PING.format(came)
         if "list counters" in command:
-            return 0, json.dumps({"nftables": [{"metainfo": {}}, *(
-                {"counter": {"name": f"shut{number}", "packets": count}} for number, count in enumerate(kept_out))]})
+            return 0, json.dumps(
+                {
+                    "nftables": [
+                        {"metainfo": {}},
+                        *(
+                            {"counter": {"name": f"shut{number}", "packets": count}}
+                            for number, count in enumerate(kept_out)
+                        ),
+                    ]
+                }
+            )
         return 0
+
     return answer
 
 
@@ -39,8 +50,13 @@ def test_firewall_blocks_and_is_healed(cluster):
     assert any("nft delete table ip fl_firewall_" in command for command in guest.commands if isinstance(command, str))
 
 
-@pytest.mark.parametrize(("kept_out", "came", "message"), [
-    ([4], 3, "rs-02 still answers rs-01 on heartbeat"), ([0], 0, "has blocked no packets on at least one of heartbeat")])
+@pytest.mark.parametrize(
+    ("kept_out", "came", "message"),
+    [
+        ([4], 3, "rs-02 still answers rs-01 on heartbeat"),
+        ([0], 0, "has blocked no packets on at least one of heartbeat"),
+    ],
+)
 def test_unconfirmed_cases(cluster, kept_out, came, message):
     cluster.sessions[NODE].answer = answers(kept_out, came)
     with pytest.raises(FaultError, match=message):
@@ -64,6 +80,7 @@ def test_blocked_port_without_traffic_is_unconfirmed(cluster):
 def test_impact(web):
     def impact(**more):
         return make_fault("firewall", node=NODE, **more).impact(web)
+
     assert impact(networks="heartbeat") == Impact(unheard=frozenset({("heartbeat", "rs-02", NODE)}))
     assert impact(networks="heartbeat", way="out") == Impact(unheard=frozenset({("heartbeat", NODE, "rs-02")}))
     assert impact(networks="service") == Impact(unfit=frozenset({NODE}))
@@ -87,19 +104,24 @@ print(subprocess.run(["nft", "-j", "list", "counters"], capture_output=True, tex
 """
 
 
-@pytest.mark.parametrize(("name", "parameters", "said"), [
-    ("firewall", {"networks": "heartbeat"}, "TimeoutError"),
-    ("firewall", {"networks": "heartbeat", "way": "out", "answer": "reject"}, "PermissionError"),
-    ("firewall", {"networks": "heartbeat", "peers": "rs-02"}, "heard"),
-    ("port-shut", {"service": "web"}, "heard")])  # the request comes from the node itself
+@pytest.mark.parametrize(
+    ("name", "parameters", "said"),
+    [
+        ("firewall", {"networks": "heartbeat"}, "TimeoutError"),
+        ("firewall", {"networks": "heartbeat", "way": "out", "answer": "reject"}, "PermissionError"),
+        ("firewall", {"networks": "heartbeat", "peers": "rs-02"}, "heard"),
+        ("port-shut", {"service": "web"}, "heard"),
+    ],
+)  # the request comes from the node itself
 def test_kernel_accepts_the_rules(cluster, monkeypatch, name, parameters, said):
     skip_unless("ip", "nft", "unshare")
     rules = []
     monkeypatch.setattr("fenceline.faults.network.firewall.device", lambda *_: "lo")
     monkeypatch.setattr(cluster.sessions[NODE], "run", lambda command, within, text: rules.append(text))
     make_fault(name, node=NODE, **parameters).inject(cluster)
-    done = subprocess.run(["unshare", "-n", "python3", "-c", _ASK, rules[0]], capture_output=True, text=True,
-                          timeout=WAIT_TIMEOUT_S)
+    done = subprocess.run(
+        ["unshare", "-n", "python3", "-c", _ASK, rules[0]], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S
+    )
     assert done.returncode == 0, done.stderr
     heard, counted = done.stdout.split("\n", 1)
     packets = sum(item["counter"]["packets"] for item in json.loads(counted)["nftables"] if "counter" in item)

@@ -49,8 +49,9 @@ class Guest:
 @pytest.fixture
 def cluster(monkeypatch):
     monkeypatch.setattr(clock, "_DRIFT_WINDOW_S", 0.1)  # here reading a clock takes microseconds
-    settings = raw(fencing={"method": "sbd", "sbd": {"luns": ["sbd"]}},
-               storage__iscsi__luns__1={"name": "sbd", "filesystem": None})
+    settings = raw(
+        fencing={"method": "sbd", "sbd": {"luns": ["sbd"]}}, storage__iscsi__luns__1={"name": "sbd", "filesystem": None}
+    )
     topology, log = parse_topology(settings, "web-iscsi with sbd"), EventLog()
     guests = {node: Guest(log, node) for node in topology.nodes}
     for guest in guests.values():
@@ -63,12 +64,22 @@ def cluster(monkeypatch):
 
     class Faults:
         pass
+
     for node in topology.nodes:  # the agent ticks continuously
         log.record("guest", node, "tick", {}, t_ns=2**62)
-    return SimpleNamespace(topology=topology, log=log, clock=log.clock, guests=guests, session=guests.__getitem__,
-                           poll=poll, boot_deadline=1.0, is_running=lambda node: True, faults=Faults(),
-                           machine=lambda node: SimpleNamespace(power=lambda: Power.ON),
-                           stack=SimpleNamespace(name="pacemaker", daemons={"corosync": "corosync"}))
+    return SimpleNamespace(
+        topology=topology,
+        log=log,
+        clock=log.clock,
+        guests=guests,
+        session=guests.__getitem__,
+        poll=poll,
+        boot_deadline=1.0,
+        is_running=lambda node: True,
+        faults=Faults(),
+        machine=lambda node: SimpleNamespace(power=lambda: Power.ON),
+        stack=SimpleNamespace(name="pacemaker", daemons={"corosync": "corosync"}),
+    )
 
 
 MEMINFO, BEGUN = "/proc/meminfo", time.monotonic()
@@ -78,31 +89,59 @@ CASES = [
     ("memory-pressure", {"percent": 90}, MEMINFO, {"out": "500000\n0\n"}, {"out": "500000\n1\n"}),
     ("io-load", {}, "/proc/diskstats", {"out": "1000\n1200\n"}, {"out": "1000\n90000\n"}),
     ("disk-full", {"disk": "logs"}, "-probe", {}, {"status": 1, "err": "write error: No space left on device"}),
-    ("disk-full", {"disk": "service"}, "-probe", {"status": 1, "err": "Read-only file system"},
-     {"status": 1, "err": "write error: No space left on device"}),
+    (
+        "disk-full",
+        {"disk": "service"},
+        "-probe",
+        {"status": 1, "err": "Read-only file system"},
+        {"status": 1, "err": "write error: No space left on device"},
+    ),
     ("file-exhaustion", {}, "setpriv", {}, {"status": 2, "err": "Too many open files in system"}),
     ("process-exhaustion", {}, "/bin/true", {}, {"out": MachineError("no SSH")}),
-    ("clock-step", {"seconds": 60}, "date +%s", {"out": lambda: f"{time.time():.6f}"},
-     {"out": lambda: f"{time.time() + 60:.6f}"}),
-    ("clock-step", {"seconds": "-1min"}, "date +%s", {"out": lambda: f"{time.time() + 60:.6f}"},
-     {"out": lambda: f"{time.time() - 60:.6f}"}),
-    ("clock-drift", {"percent": 8}, "date +%s", {"out": lambda: f"{time.time():.6f}"},
-     {"out": lambda: f"{time.time() + 0.08 * (time.monotonic() - BEGUN):.6f}"}),
+    (
+        "clock-step",
+        {"seconds": 60},
+        "date +%s",
+        {"out": lambda: f"{time.time():.6f}"},
+        {"out": lambda: f"{time.time() + 60:.6f}"},
+    ),
+    (
+        "clock-step",
+        {"seconds": "-1min"},
+        "date +%s",
+        {"out": lambda: f"{time.time() + 60:.6f}"},
+        {"out": lambda: f"{time.time() - 60:.6f}"},
+    ),
+    (
+        "clock-drift",
+        {"percent": 8},
+        "date +%s",
+        {"out": lambda: f"{time.time():.6f}"},
+        {"out": lambda: f"{time.time() + 0.08 * (time.monotonic() - BEGUN):.6f}"},
+    ),
     ("daemon-stop", {"daemon": "corosync"}, "/stat", {"out": "S\nT\n"}, {"out": "T\nT\n"}),
     ("service-stop", {"service": "web"}, "python3 -S -", {"status": 1}, {"out": "T T\n"}),
     ("service-stop", {"service": "web"}, "python3 -S -", {"out": "S T\n"}, {"out": "T T\n"}),
     ("session-logout", {}, "iscsi_session", {"out": "LOGGED_IN\n"}, {"out": ""}),
     ("fence-watchdog-dead", {}, "python3 -S -", {"out": "3\n"}, {"out": "65535\n"}),
-    ("daemon-respawn-loop", {"daemon": "corosync"}, "pgrep -x corosync; sleep", {"out": "900\n900\n"},
-     {"out": "900\n950\n950\n1001\n"}),
+    (
+        "daemon-respawn-loop",
+        {"daemon": "corosync"},
+        "pgrep -x corosync; sleep",
+        {"out": "900\n900\n"},
+        {"out": "900\n950\n950\n1001\n"},
+    ),
     ("session-reset", {}, "ss -Htn", {"out": "10.71.3.11:41000\n"}, {"out": "10.71.3.11:41002\n"}),
     ("session-reset", {}, "ss -Htn", {"out": ""}, {"out": "10.71.3.11:41002\n"}),
     ("dns-gone", {}, "getent hosts", {"out": "4000000\n"}, {"out": "2004000000\n"}),
 ]
 
 
-@pytest.mark.parametrize(("name", "parameters", "part", "healthy", "broken"), CASES,
-                         ids=[f"{case[0]}-{number}" for number, case in enumerate(CASES)])
+@pytest.mark.parametrize(
+    ("name", "parameters", "part", "healthy", "broken"),
+    CASES,
+    ids=[f"{case[0]}-{number}" for number, case in enumerate(CASES)],
+)
 def test_fault_is_confirmed_only_by_its_effect(cluster, name, parameters, part, healthy, broken):
     fault = make_fault(name, node="rs-01", **parameters)
     guest = cluster.guests["rs-01"]
@@ -114,22 +153,36 @@ def test_fault_is_confirmed_only_by_its_effect(cluster, name, parameters, part, 
     assert fault.confirm(cluster, 0)
 
 
-@pytest.mark.parametrize(("name", "parameters", "part", "healed", "left"), [
-    ("memory-pressure", {}, "pgrep -c", {"out": "0"}, {"out": "2"}),
-    ("disk-full", {"disk": "service"}, "[ -e", {"status": 1}, {"status": 0}),
-    ("file-exhaustion", {}, "setpriv", {}, {"status": 2, "err": "Too many open files in system"}),
-    ("process-exhaustion", {}, "cat /proc/sys/kernel/threads-max", {"out": "3900"}, {"out": "20"}),
-    ("clock-step", {}, "date +%s", {"out": lambda: f"{time.time():.6f}"}, {"out": lambda: f"{time.time() + 5:.6f}"}),
-    ("daemon-stop", {"daemon": "corosync"}, "/stat", {"out": "S\n"}, {"out": "T\n"}),
-    ("session-logout", {}, "iscsi_session", {"out": "LOGGED_IN\n"}, {"out": "FAILED\n"}),
-    ("fence-watchdog-dead", {}, "python3 -S -", {"out": "5\n"}, {"out": "65535\n"}),
-    ("daemon-respawn-loop", {"daemon": "corosync"}, "ps -o etimes=", {"out": "      7\n"}, {"out": "      0\n"}),
-    ("daemon-respawn-loop", {"daemon": "corosync"}, "ps -o etimes=", {"out": "      7\n"}, {"out": ""}),
-    ("session-reset", {}, "iscsi_session", {"out": "LOGGED_IN\n"}, {"out": "FAILED\n"}),
-    ("dns-gone", {}, "getent hosts", {"out": "4000000\n"}, {"out": "2004000000\n"}),
-    ("clock-strobe", {"period": 0.1}, "date +%s", {"out": lambda: f"{time.time():.6f}"},
-     {"out": lambda: f"{time.time() + 60:.6f}"}),
-])
+@pytest.mark.parametrize(
+    ("name", "parameters", "part", "healed", "left"),
+    [
+        ("memory-pressure", {}, "pgrep -c", {"out": "0"}, {"out": "2"}),
+        ("disk-full", {"disk": "service"}, "[ -e", {"status": 1}, {"status": 0}),
+        ("file-exhaustion", {}, "setpriv", {}, {"status": 2, "err": "Too many open files in system"}),
+        ("process-exhaustion", {}, "cat /proc/sys/kernel/threads-max", {"out": "3900"}, {"out": "20"}),
+        (
+            "clock-step",
+            {},
+            "date +%s",
+            {"out": lambda: f"{time.time():.6f}"},
+            {"out": lambda: f"{time.time() + 5:.6f}"},
+        ),
+        ("daemon-stop", {"daemon": "corosync"}, "/stat", {"out": "S\n"}, {"out": "T\n"}),
+        ("session-logout", {}, "iscsi_session", {"out": "LOGGED_IN\n"}, {"out": "FAILED\n"}),
+        ("fence-watchdog-dead", {}, "python3 -S -", {"out": "5\n"}, {"out": "65535\n"}),
+        ("daemon-respawn-loop", {"daemon": "corosync"}, "ps -o etimes=", {"out": "      7\n"}, {"out": "      0\n"}),
+        ("daemon-respawn-loop", {"daemon": "corosync"}, "ps -o etimes=", {"out": "      7\n"}, {"out": ""}),
+        ("session-reset", {}, "iscsi_session", {"out": "LOGGED_IN\n"}, {"out": "FAILED\n"}),
+        ("dns-gone", {}, "getent hosts", {"out": "4000000\n"}, {"out": "2004000000\n"}),
+        (
+            "clock-strobe",
+            {"period": 0.1},
+            "date +%s",
+            {"out": lambda: f"{time.time():.6f}"},
+            {"out": lambda: f"{time.time() + 60:.6f}"},
+        ),
+    ],
+)
 def test_fault_is_healed_only_when_its_effect_is_gone(cluster, name, parameters, part, healed, left):
     fault = make_fault(name, node="rs-01", **parameters)
     for guest in cluster.guests.values():
@@ -143,9 +196,11 @@ def test_fault_is_healed_only_when_its_effect_is_gone(cluster, name, parameters,
 
 def slow_clock(seconds):
     """Return a correct clock that answers after the given delay."""
+
     def out():
         time.sleep(seconds)
         return f"{time.time():.6f}"
+
     return out
 
 
@@ -185,18 +240,27 @@ def test_target_stop_is_seen_by_every_initiator(cluster):
         fault.confirm_healed(cluster)
 
 
-@pytest.mark.parametrize(("name", "parameters", "message"), [
-    ("memory-pressure", {"percent": 0}, "above 0"), ("memory-pressure", {"seconds": "1h"}, "to 600"),
-    ("io-load", {"workers": 33}, "from 1 to 32"), ("disk-full", {"disk": "tmp"}, "not one of logs, service"),
-    ("clock-step", {"seconds": 0}, "from 2 to 86400"), ("clock-step", {"seconds": 1}, "from 2 to 86400"),
-    ("clock-step", {"seconds": "-2000000"}, "-86400"), ("clock-drift", {"percent": 11}, "from 2 to 10"),
-    ("clock-drift", {"percent": 1}, "from 2 to 10"), ("clock-strobe", {"seconds": 2}, "from 3"),
-    ("clock-strobe", {"period": 0}, "from 0.1"), ("slow-boot", {"seconds": 0}, "from 1"),
-    ("packet-hold", {"network": "heartbeat", "period": 9}, "to 5"),
-    ("packet-loss-bursts", {"network": "heartbeat", "percent": 90}, "at most 80"),
-    ("packet-loss-bursts", {"network": "heartbeat", "burst": 0.5}, "from 1 to 20"),
-    ("process-exhaustion", {"seconds": 0}, "from 1"),
-])
+@pytest.mark.parametrize(
+    ("name", "parameters", "message"),
+    [
+        ("memory-pressure", {"percent": 0}, "above 0"),
+        ("memory-pressure", {"seconds": "1h"}, "to 600"),
+        ("io-load", {"workers": 33}, "from 1 to 32"),
+        ("disk-full", {"disk": "tmp"}, "not one of logs, service"),
+        ("clock-step", {"seconds": 0}, "from 2 to 86400"),
+        ("clock-step", {"seconds": 1}, "from 2 to 86400"),
+        ("clock-step", {"seconds": "-2000000"}, "-86400"),
+        ("clock-drift", {"percent": 11}, "from 2 to 10"),
+        ("clock-drift", {"percent": 1}, "from 2 to 10"),
+        ("clock-strobe", {"seconds": 2}, "from 3"),
+        ("clock-strobe", {"period": 0}, "from 0.1"),
+        ("slow-boot", {"seconds": 0}, "from 1"),
+        ("packet-hold", {"network": "heartbeat", "period": 9}, "to 5"),
+        ("packet-loss-bursts", {"network": "heartbeat", "percent": 90}, "at most 80"),
+        ("packet-loss-bursts", {"network": "heartbeat", "burst": 0.5}, "from 1 to 20"),
+        ("process-exhaustion", {"seconds": 0}, "from 1"),
+    ],
+)
 def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, node="rs-01", **parameters)
@@ -218,16 +282,28 @@ def test_tick_is_at_its_offset_in_struct_timex():
     import ctypes
 
     class Timex(ctypes.Structure):
-        _fields_ = [("modes", ctypes.c_uint), ("offset", ctypes.c_long), ("freq", ctypes.c_long),
-                    ("maxerror", ctypes.c_long), ("esterror", ctypes.c_long), ("status", ctypes.c_int),
-                    ("constant", ctypes.c_long), ("precision", ctypes.c_long), ("tolerance", ctypes.c_long),
-                    ("tv_sec", ctypes.c_long), ("tv_usec", ctypes.c_long), ("tick", ctypes.c_long)]
+        _fields_ = [
+            ("modes", ctypes.c_uint),
+            ("offset", ctypes.c_long),
+            ("freq", ctypes.c_long),
+            ("maxerror", ctypes.c_long),
+            ("esterror", ctypes.c_long),
+            ("status", ctypes.c_int),
+            ("constant", ctypes.c_long),
+            ("precision", ctypes.c_long),
+            ("tolerance", ctypes.c_long),
+            ("tv_sec", ctypes.c_long),
+            ("tv_usec", ctypes.c_long),
+            ("tick", ctypes.c_long),
+        ]
+
     assert f'pack_into("q", raw, {Timex.tick.offset},' in _SET_TICK_SCRIPT
     assert 'pack_into("I", raw, 0, 0x4000)' in _SET_TICK_SCRIPT
 
 
-@pytest.mark.parametrize(("name", "value", "opposite"), [("maintenance", "true", "false"),
-                                                         ("fencing-off", "false", "true")])
+@pytest.mark.parametrize(
+    ("name", "value", "opposite"), [("maintenance", "true", "false"), ("fencing-off", "false", "true")]
+)
 def test_properties_are_set_and_restored(cluster, name, value, opposite):
     namespace = {}
     cluster.stack.set_property = namespace.__setitem__
@@ -259,6 +335,7 @@ def test_strobe_jumps_ahead_and_back(cluster):
     def poll(condition, within, what, error):
         if not any(condition() for _ in range(8)):
             raise error(what)
+
     cluster.poll = poll
     for always in (0, 60):
         guest.says("date +%s.%N", lambda always=always: f"{time.time() + always:.6f}")
@@ -289,6 +366,7 @@ def test_scripts_for_the_guest_are_python(name):
     from fenceline.faults.machine import clock
     from fenceline.faults.fencing import watchdog
     from fenceline.faults.storage import iscsi
+
     source = next(getattr(module, name) for module in (clock, iscsi, watchdog) if hasattr(module, name))
     compile(source, name, "exec")
 

@@ -12,11 +12,13 @@ SLOW = make_fault("cpu-slow", node="rs-01", times=100)
 
 def takes(cluster, node: str, seconds: float | None) -> None:
     """Make the system calls take ``seconds`` on a node. None makes them time out."""
+
     def answer(command):
         if seconds is None:
             raise Timeout("no answer", 3.0)
         cluster.clock.sleep(0.01)
         return 0, f"100 bytes copied, {seconds} s, 1 kB/s"
+
     cluster.sessions[node].answer = answer
 
 

@@ -36,10 +36,18 @@ def cases(*, required: bool | None = None) -> tuple:
     If ``required`` is given, return only the cases in which the service is, or is not, required.
     """
     if required is not None:
-        return tuple((roles, fault, title) for roles, fault, title in cases()
-                     if (exemption_reason(roles.topology, roles.service, fault.impact(roles.topology)) is None) is required)
-    return tuple((roles, fault, f"{where}: {name} {sample}") for name in shipped_faults() for sample in samples(FAULTS[name])
-                 for where, roles in ROLE_MAPS.items() if (fault := fault_from_sample(roles, name, sample)) is not None)
+        return tuple(
+            (roles, fault, title)
+            for roles, fault, title in cases()
+            if (exemption_reason(roles.topology, roles.service, fault.impact(roles.topology)) is None) is required
+        )
+    return tuple(
+        (roles, fault, f"{where}: {name} {sample}")
+        for name in shipped_faults()
+        for sample in samples(FAULTS[name])
+        for where, roles in ROLE_MAPS.items()
+        if (fault := fault_from_sample(roles, name, sample)) is not None
+    )
 
 
 def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> list[Event]:
@@ -51,18 +59,38 @@ def outage(roles: RoleMap, fault, seconds: int, fenced: str | None = None) -> li
 
     def add(t, source, node, kind, **data):
         events.append(Event(round((1000 + t) * SECOND), source, node, kind, data, 0))
+
     add(0, "scenario", None, "scenario.begin", name="x", feature="x", tags=[], seed=1)
     add(1, "scenario", None, "ready", service=roles.service)
-    add(4, "fault", None, "fault.begin", id=1, fault=fault.name, targets=list(fault.targets),
-        params=dataclasses.asdict(fault), cost=fault.impact(roles.topology).as_dict())
+    add(
+        4,
+        "fault",
+        None,
+        "fault.begin",
+        id=1,
+        fault=fault.name,
+        targets=list(fault.targets),
+        params=dataclasses.asdict(fault),
+        cost=fault.impact(roles.topology).as_dict(),
+    )
     if fenced:
         add(4.5, "bmc", fenced, "bmc.request", action="off")
     back = 5 + seconds + 1
     for step in (*range(1, 5), *range(5, back - 1, 10), back - 1, *range(back, back + 3)):
         ok = step < 5 or step >= back
         for kind, more in (("reply", {}), ("append", {"id": step})):
-            add(step + .01, "client", owner if ok else None, kind, service=roles.service, ok=ok, error=None,
-                sent_ns=(1000 + step) * SECOND, **more, **{"from": owner if ok else None})
+            add(
+                step + 0.01,
+                "client",
+                owner if ok else None,
+                kind,
+                service=roles.service,
+                ok=ok,
+                error=None,
+                sent_ns=(1000 + step) * SECOND,
+                **more,
+                **{"from": owner if ok else None},
+            )
     add(back + 3, "scenario", None, "scenario.end")
     return events
 
@@ -73,13 +101,15 @@ def liveness(roles: RoleMap, events: list[Event]):
 
 def test_table_matches_the_reviewed_copy():
     assert list(table()) == TABLE.read_text().splitlines(), (
-        "review the differences, then run: python -m fenceline.reference.impacts table > tests/faults/impacts.txt")
+        "review the differences, then run: python -m fenceline.reference.impacts table > tests/faults/impacts.txt"
+    )
 
 
 def test_the_page_is_up_to_date():
     saved_page = Path(__file__).parents[2] / "docs" / "reference" / "impacts.md"
     assert saved_page.read_text() == page(table()), (
-        "run: python -m fenceline.reference.impacts > docs/reference/impacts.md")
+        "run: python -m fenceline.reference.impacts > docs/reference/impacts.md"
+    )
 
 
 def test_every_fault_is_in_the_table():
@@ -88,14 +118,22 @@ def test_every_fault_is_in_the_table():
 
 
 def test_long_outage_fails_if_the_service_is_required():
-    passed = [title for roles, fault, title in cases(required=True) if serves_clients(roles.topology.services[roles.service])
-              and liveness(roles, outage(roles, fault, 300)).verdict is not Verdict.FAIL]
+    passed = [
+        title
+        for roles, fault, title in cases(required=True)
+        if serves_clients(roles.topology.services[roles.service])
+        and liveness(roles, outage(roles, fault, 300)).verdict is not Verdict.FAIL
+    ]
     assert not passed
 
 
 def test_long_outage_does_not_fail_if_the_service_is_exempt():
-    failed = [title for roles, fault, title in cases(required=False) if serves_clients(roles.topology.services[roles.service])
-              and liveness(roles, outage(roles, fault, 300)).verdict is Verdict.FAIL]
+    failed = [
+        title
+        for roles, fault, title in cases(required=False)
+        if serves_clients(roles.topology.services[roles.service])
+        and liveness(roles, outage(roles, fault, 300)).verdict is Verdict.FAIL
+    ]
     assert not failed
 
 
@@ -126,7 +164,10 @@ def test_judge_refers_to_no_fault_by_name():
     """A few fault names are also power-off reasons, fence device actions or member states."""
     acts = {"panic", "reboot", "reset", "standby", "maintenance"}
     judge = Path(__file__).parents[2] / "harness" / "fenceline" / "judge"
-    known = [f"{path.name}:{node.lineno}: {node.value}" for path in sorted(judge.rglob("*.py"))
-             for node in ast.walk(ast.parse(path.read_text()))
-             if isinstance(node, ast.Constant) and node.value in FAULTS.keys() - acts]
+    known = [
+        f"{path.name}:{node.lineno}: {node.value}"
+        for path in sorted(judge.rglob("*.py"))
+        for node in ast.walk(ast.parse(path.read_text()))
+        if isinstance(node, ast.Constant) and node.value in FAULTS.keys() - acts
+    ]
     assert not known

@@ -11,8 +11,10 @@ from fenceline.model.load import load_topology
 from tests.faults.test_faults import NODE, inject, ticking
 
 
-@pytest.mark.parametrize(("addresses", "down"), [
-    ("kept", "ip link set dev eth0 down"), ("gone", "ip link set dev eth0 down; ip addr flush dev eth0")])
+@pytest.mark.parametrize(
+    ("addresses", "down"),
+    [("kept", "ip link set dev eth0 down"), ("gone", "ip link set dev eth0 down; ip addr flush dev eth0")],
+)
 def test_interface_is_taken_down_and_brought_up(cluster, addresses, down):
     fault = make_fault("interface-down", node=NODE, networks="heartbeat", addresses=addresses)
     cluster.fabric.arp = set()
@@ -44,9 +46,14 @@ def test_interface_that_stays_down_is_not_healed(cluster):
         make_fault("interface-down", node=NODE, networks="heartbeat").confirm_healed(cluster)
 
 
-@pytest.mark.parametrize(("parameters", "message"), [
-    ({"networks": "management"}, "needs the management network"), ({"networks": "moon"}, "no network 'moon' in web-iscsi"),
-    ({"networks": "heartbeat", "addresses": "lost"}, "not one of kept, gone")])
+@pytest.mark.parametrize(
+    ("parameters", "message"),
+    [
+        ({"networks": "management"}, "needs the management network"),
+        ({"networks": "moon"}, "no network 'moon' in web-iscsi"),
+        ({"networks": "heartbeat", "addresses": "lost"}, "not one of kept, gone"),
+    ],
+)
 def test_refused_parameters(cluster, parameters, message):
     with pytest.raises(FaultError, match=message):
         cluster.faults.inject(make_fault("interface-down", node=NODE, **parameters))
@@ -60,6 +67,7 @@ PING = "{0} packets transmitted, {1} received, 0% packet loss\nrtt min/avg/max/m
 def test_big_packets_are_lost_and_small_ones_are_not(cluster, small, big, is_seen):
     def answer(command):
         return 0, PING.format(5, small if command[-1] == "56" else big)
+
     cluster.sessions[NODE].answer = answer
     fault = make_fault("packet-size-drop", network="storage", size=1000)
     if is_seen:
@@ -79,8 +87,9 @@ def test_size_drop_needs_a_second_machine(cluster):
 
 def test_impact_of_an_mtu_black_hole(web):
     assert make_fault("packet-size-drop", network="service").impact(web) == Impact()
-    assert make_fault("packet-size-drop", network="heartbeat").impact(web).unheard == frozenset({
-        ("heartbeat", "rs-01", "rs-02"), ("heartbeat", "rs-02", "rs-01")})
+    assert make_fault("packet-size-drop", network="heartbeat").impact(web).unheard == frozenset(
+        {("heartbeat", "rs-01", "rs-02"), ("heartbeat", "rs-02", "rs-01")}
+    )
     assert make_fault("packet-size-drop", network="storage").impact(web).unfit == frozenset({"san-01"})
     # an NFS client is blocked from its first packet on
     files = load_topology("ha-nfs")

@@ -21,7 +21,9 @@ def test_ping_request_passes_through_netem(tmp_path, at_port, asks, asked):
         fault = make_fault("packet-corrupt", node="rs-01", network="heartbeat", percent=5)
         assert fault.confirm(cluster, 0)["lost_percent"] == 5
         (pinged,) = cluster.sessions[asks].commands
-        assert asked in pinged and not [session for name, session in cluster.sessions.items() if name != asks and session.commands]
+        assert asked in pinged and not [
+            session for name, session in cluster.sessions.items() if name != asks and session.commands
+        ]
         for session in cluster.sessions.values():
             session.answer = lambda command: (0, LOST.replace("190", "200"))
         with pytest.raises(FaultError, match=f"not confirmed: {asks} pinged rs-0"):

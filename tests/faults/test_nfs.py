@@ -28,17 +28,25 @@ STALE = "touch: setting times of '/var/www/html/.fenceline-1': Stale file handle
 @pytest.fixture
 def cluster(monkeypatch):
     """Return an NFS cluster with scripted guests, in which node1 has the export mounted."""
+
     def poll(condition, within, what, error):
         if not condition():
             raise error(f"waited {within:g} s for {what}")
         return 0.0
+
     guests = {node: Guest(None, node) for node in TOPOLOGY.nodes}
     monkeypatch.setattr(nfs, "answers_null_call", lambda cluster, address: cluster.is_answering)
     return SimpleNamespace(
-        topology=TOPOLOGY, clock=HostClock(), guests=guests, session=guests.__getitem__, poll=poll,
-        is_running=lambda node: True, boot_deadline=1.0,
+        topology=TOPOLOGY,
+        clock=HostClock(),
+        guests=guests,
+        session=guests.__getitem__,
+        poll=poll,
+        is_running=lambda node: True,
+        boot_deadline=1.0,
         agents=SimpleNamespace(holdings_of=lambda node: ["mount /var/www/html"] if node == "node1" else []),
-        is_answering=True)
+        is_answering=True,
+    )
 
 
 def test_a_restart_is_confirmed_by_the_age_of_the_threads(cluster):
@@ -104,10 +112,12 @@ def test_cluster_without_nfs_refuses_nfs_faults(name):
 
 
 def test_hang_drops_only_nfs_traffic(net):  # noqa: F811 - the fixture
-    storage = net.cluster.topology.storage.model_copy(update={
-        "iscsi": None, "nfs": Nfs(server="san-01", exports=[{"name": "www"}])})
-    cluster = SimpleNamespace(topology=net.cluster.topology.model_copy(update={"storage": storage}),
-                              fabric=net.cluster.fabric)
+    storage = net.cluster.topology.storage.model_copy(
+        update={"iscsi": None, "nfs": Nfs(server="san-01", exports=[{"name": "www"}])}
+    )
+    cluster = SimpleNamespace(
+        topology=net.cluster.topology.model_copy(update={"storage": storage}), fabric=net.cluster.fabric
+    )
     fault = make_fault("nfs-hang")
     fault.inject(cluster)
     try:
@@ -128,10 +138,15 @@ def test_hang_is_unconfirmed_if_the_server_answers_or_is_down(cluster):
         make_fault("nfs-hang").confirm(cluster, 0)
 
 
-@pytest.mark.parametrize(("answer", "wanted"), [
-    # reply of Debian 12's server to xid 0xFE9CE: accepted, success
-    (bytes.fromhex("80000018000fe9ce0000000100000000000000000000000000000000"), True),
-    (b"HTTP/1.0 400 Bad Request\r\n\r\n", False), (b"", False)])
+@pytest.mark.parametrize(
+    ("answer", "wanted"),
+    [
+        # reply of Debian 12's server to xid 0xFE9CE: accepted, success
+        (bytes.fromhex("80000018000fe9ce0000000100000000000000000000000000000000"), True),
+        (b"HTTP/1.0 400 Bad Request\r\n\r\n", False),
+        (b"", False),
+    ],
+)
 def test_reply_to_a_null_call_is_recognized(monkeypatch, answer, wanted):
     server = socket.create_server(("127.0.0.1", 0))
     monkeypatch.setattr("fenceline.storage.nfs.server.PORT", server.getsockname()[1])
@@ -142,6 +157,7 @@ def test_reply_to_a_null_call_is_recognized(monkeypatch, answer, wanted):
             asked = peer.recv(64)
             assert len(asked) == 44
             peer.sendall(answer)
+
     thread = threading.Thread(target=serve, daemon=True)
     thread.start()
     cluster = SimpleNamespace(clock=HostClock(), fabric=SimpleNamespace(tcp_socket=socket.socket))
@@ -154,6 +170,7 @@ def test_reply_to_a_null_call_is_recognized(monkeypatch, answer, wanted):
 def test_nfs_port_is_consistent():
     from fenceline.faults.network.traffic import KINDS
     from fenceline.storage.nfs.server import export_options, fsids
+
     assert KINDS["nfs"].ports == ((PORT, PORT),)
     topology = parse_topology(TOPOLOGY.model_dump(mode="json"), "a test")
     assert fsids(topology.storage.nfs) == {1: "htdoc"}

@@ -107,18 +107,21 @@ def test_two_partitions_at_once_are_healed_one_by_one(net):
         two.heal(net.cluster)
 
 
-@pytest.mark.parametrize(("name", "parameters", "message"), [
-    ("partition", {"groups": "node1", "networks": "heartbeat-a"}, "two groups"),
-    ("partition", {"groups": "node1|node1", "networks": "heartbeat-a"}, "twice"),
-    ("partition", {"groups": "node1|node2", "networks": ""}, "at least one"),
-    ("one-way", {"sender": "node1", "receiver": "node1", "networks": "heartbeat-a"}, "itself"),
-    ("link-flap", {"node": "node1", "networks": "heartbeat-a", "down": 0}, "from 0.1"),
-    ("rate-limit", {"node": "node1", "network": "heartbeat-a", "kbit": 5}, "above 10"),
-    ("packet-kind-drop", {"network": "heartbeat-a", "kind": "smtp"}, "not one of"),
-    ("packet-delay", {"node": "node1", "network": "heartbeat-a", "delay": "100ms", "jitter": "200ms"}, "jitter"),
-    ("packet-corrupt", {"node": "node1", "network": "heartbeat-a", "percent": 101}, "at most 100"),
-    ("packet-reorder", {"node": "node1", "network": "heartbeat-a", "percent": 100}, "at most 99"),
-])
+@pytest.mark.parametrize(
+    ("name", "parameters", "message"),
+    [
+        ("partition", {"groups": "node1", "networks": "heartbeat-a"}, "two groups"),
+        ("partition", {"groups": "node1|node1", "networks": "heartbeat-a"}, "twice"),
+        ("partition", {"groups": "node1|node2", "networks": ""}, "at least one"),
+        ("one-way", {"sender": "node1", "receiver": "node1", "networks": "heartbeat-a"}, "itself"),
+        ("link-flap", {"node": "node1", "networks": "heartbeat-a", "down": 0}, "from 0.1"),
+        ("rate-limit", {"node": "node1", "network": "heartbeat-a", "kbit": 5}, "above 10"),
+        ("packet-kind-drop", {"network": "heartbeat-a", "kind": "smtp"}, "not one of"),
+        ("packet-delay", {"node": "node1", "network": "heartbeat-a", "delay": "100ms", "jitter": "200ms"}, "jitter"),
+        ("packet-corrupt", {"node": "node1", "network": "heartbeat-a", "percent": 101}, "at most 100"),
+        ("packet-reorder", {"node": "node1", "network": "heartbeat-a", "percent": 100}, "at most 99"),
+    ],
+)
 def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, **parameters)
@@ -130,14 +133,17 @@ def test_groups_are_parsed_from_the_command_line():
     assert fault.targets == ("node3",)
 
 
-@pytest.mark.parametrize(("name", "parameters", "message"), [
-    ("partition", {"groups": "node1|nowhere", "networks": "heartbeat-a"}, "no node 'nowhere'"),
-    ("partition", {"groups": "node1|node2", "networks": "nothing"}, "no network 'nothing'"),
-    ("partition", {"groups": "node1|san-01", "networks": "heartbeat-a"}, "not connected"),
-    ("partition-ring", {"networks": "heartbeat-a"}, "four nodes"),
-    ("rate-limit", {"node": "san-01", "network": "heartbeat-a"}, "not connected"),
-    ("packet-delay", {"node": "san-01", "network": "heartbeat-a"}, "not connected"),
-])
+@pytest.mark.parametrize(
+    ("name", "parameters", "message"),
+    [
+        ("partition", {"groups": "node1|nowhere", "networks": "heartbeat-a"}, "no node 'nowhere'"),
+        ("partition", {"groups": "node1|node2", "networks": "nothing"}, "no network 'nothing'"),
+        ("partition", {"groups": "node1|san-01", "networks": "heartbeat-a"}, "not connected"),
+        ("partition-ring", {"networks": "heartbeat-a"}, "four nodes"),
+        ("rate-limit", {"node": "san-01", "network": "heartbeat-a"}, "not connected"),
+        ("packet-delay", {"node": "san-01", "network": "heartbeat-a"}, "not connected"),
+    ],
+)
 def test_names_outside_the_cluster_are_refused(net, name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, **parameters).inject(net.cluster)
@@ -155,8 +161,11 @@ def test_link_flaps_until_healed(net, monkeypatch):
             fault.inject(net.cluster)
         evidence = fault.confirm(net.cluster, begun)
         assert evidence["arp"] == "comes and goes"
-        timestamps = [event.t_ns for event in net.cluster.log.events()
-                if event.t_ns >= begun and event.kind in ("link.down", "link.up")][:3]
+        timestamps = [
+            event.t_ns
+            for event in net.cluster.log.events()
+            if event.t_ns >= begun and event.kind in ("link.down", "link.up")
+        ][:3]
         assert evidence["down_s"] == round((timestamps[1] - timestamps[0]) / 1e9, 3)
         assert evidence["up_s"] == round((timestamps[2] - timestamps[1]) / 1e9, 3)
     finally:
@@ -239,9 +248,12 @@ def test_drops_of_different_kinds_are_independent(net):
 
 def test_every_frame_counted_as_sent_is_counted_as_received(net):
     fabric = net.cluster.fabric
-    watches = [Watch(fabric.tap("node2", "heartbeat-a"), fabric.mac("node1", "heartbeat-a")),
-               Watch(fabric.tap("node1", "heartbeat-a"), fabric.mac("node1", "heartbeat-a"),
-                     fabric.mac("node2", "heartbeat-a"))]
+    watches = [
+        Watch(fabric.tap("node2", "heartbeat-a"), fabric.mac("node1", "heartbeat-a")),
+        Watch(
+            fabric.tap("node1", "heartbeat-a"), fabric.mac("node1", "heartbeat-a"), fabric.mac("node2", "heartbeat-a")
+        ),
+    ]
     counts = [fabric.count_frames(watches, 0.05) for _ in range(20)]
     assert all(sent <= heard for heard, sent in counts) and any(sent for _, sent in counts), counts
 
@@ -268,8 +280,15 @@ def test_link_loss_affects_one_direction(net, percent):
 
 def test_impact_of_link_loss(net):
     def cost(percent, networks="heartbeat-a", name="link-loss", **more):
-        return make_fault(name, sender="node1", receiver="node2", networks=networks, **more,
-                          **({"percent": percent} if percent else {})).impact(net.cluster.topology)
+        return make_fault(
+            name,
+            sender="node1",
+            receiver="node2",
+            networks=networks,
+            **more,
+            **({"percent": percent} if percent else {}),
+        ).impact(net.cluster.topology)
+
     assert cost(1) == cost(40, "service") == Impact()
     assert cost(40).unsteady == {("heartbeat-a", "node1", "node2")}
     assert cost(40).apart_a_minute > cost(5).apart_a_minute > 0

@@ -37,15 +37,18 @@ def test_parse_without_replies():
 QUIET = Ping(200, 200, 0, 0, 0.3, 0.1)
 
 
-@pytest.mark.parametrize(("name", "parameters", "shown"), [
-    ("packet-delay", {"delay": "50ms"}, Ping(200, 200, 0, 0, 51.0, 0.4)),
-    ("packet-delay", {"delay": "50ms", "jitter": "10ms"}, Ping(200, 200, 0, 30, 50.0, 9.0)),
-    ("packet-duplicate", {"percent": 20}, Ping(200, 200, 44, 0, 0.3, 0.1)),
-    ("packet-reorder", {"percent": 30}, Ping(200, 200, 0, 51, 14.0, 9.0)),
-    ("packet-corrupt", {"percent": 10}, Ping(200, 183, 0, 0, 0.3, 0.1)),
-    ("packet-loss-bursts", {"percent": 20, "burst": 4}, Ping(1000, 790, 0, 0, 0.3, 0.1, gaps=51)),
-    ("packet-hold", {"period": "400ms"}, Ping(100, 100, 0, 0, 210.0, 118.0)),
-])
+@pytest.mark.parametrize(
+    ("name", "parameters", "shown"),
+    [
+        ("packet-delay", {"delay": "50ms"}, Ping(200, 200, 0, 0, 51.0, 0.4)),
+        ("packet-delay", {"delay": "50ms", "jitter": "10ms"}, Ping(200, 200, 0, 30, 50.0, 9.0)),
+        ("packet-duplicate", {"percent": 20}, Ping(200, 200, 44, 0, 0.3, 0.1)),
+        ("packet-reorder", {"percent": 30}, Ping(200, 200, 0, 51, 14.0, 9.0)),
+        ("packet-corrupt", {"percent": 10}, Ping(200, 183, 0, 0, 0.3, 0.1)),
+        ("packet-loss-bursts", {"percent": 20, "burst": 4}, Ping(1000, 790, 0, 0, 0.3, 0.1, gaps=51)),
+        ("packet-hold", {"period": "400ms"}, Ping(100, 100, 0, 0, 210.0, 118.0)),
+    ],
+)
 def test_effect_and_its_absence_are_detected(name, parameters, shown):
     fault = make_fault(name, node="rs-01", network="heartbeat", **parameters)
     assert fault._evidence_in(shown)
@@ -62,12 +65,19 @@ def test_wrong_percentage_is_unconfirmed():
     assert fault._evidence_in(Ping(200, 150, 0, 0, 0.3, 0.1)) is None
 
 
-@pytest.mark.parametrize("ping", [
-    Ping(1000, 800, 0, 0, 0.3, 0.1, gaps=165),  # the same loss rate, but no bursts
-    Ping(1000, 950, 0, 0, 0.3, 0.1, gaps=12),  # bursts, but too little loss
-    Ping(1000, 300, 0, 0, 0.3, 0.1, gaps=150)])
+@pytest.mark.parametrize(
+    "ping",
+    [
+        Ping(1000, 800, 0, 0, 0.3, 0.1, gaps=165),  # the same loss rate, but no bursts
+        Ping(1000, 950, 0, 0, 0.3, 0.1, gaps=12),  # bursts, but too little loss
+        Ping(1000, 300, 0, 0, 0.3, 0.1, gaps=150),
+    ],
+)
 def test_wrong_loss_pattern_is_unconfirmed(ping):
-    assert make_fault("packet-loss-bursts", node="rs-01", network="heartbeat", percent=20, burst=4)._evidence_in(ping) is None
+    assert (
+        make_fault("packet-loss-bursts", node="rs-01", network="heartbeat", percent=20, burst=4)._evidence_in(ping)
+        is None
+    )
 
 
 def test_gilbert_transition_probabilities():
@@ -78,8 +88,12 @@ def test_gilbert_transition_probabilities():
 
 
 def test_constant_delay_does_not_confirm_a_hold():
-    assert make_fault("packet-hold", node="rs-01", network="heartbeat", period="400ms")._evidence_in(
-        Ping(100, 100, 0, 0, 210.0, 3.0)) is None
+    assert (
+        make_fault("packet-hold", node="rs-01", network="heartbeat", period="400ms")._evidence_in(
+            Ping(100, 100, 0, 0, 210.0, 3.0)
+        )
+        is None
+    )
 
 
 @pytest.mark.parametrize(("lost", "gaps"), [((), 0), ((1,), 1), ((1, 2, 3), 1), ((2, 4), 2), ((5,), 1)])

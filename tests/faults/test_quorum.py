@@ -36,8 +36,9 @@ Membership information
          2          1    A,V,NMW rs-02
          0          1            Qdevice
 """  # noqa: W291
-WITHOUT = WITH_DEVICE.replace("         0          1            Qdevice\n",
-                              "         0          0            Qdevice (votes 1)\n")
+WITHOUT = WITH_DEVICE.replace(
+    "         0          1            Qdevice\n", "         0          0            Qdevice (votes 1)\n"
+)
 PING = "4 packets transmitted, {} received, 0% packet loss, time 609ms\n"
 
 
@@ -125,7 +126,7 @@ def pinged(tmp_path):
 def test_lost_ping_node_is_confirmed(pinged):
     fault = make_fault("ping-lost", pinged="client")
     fault.inject(pinged)
-    (_, rules), = pinged.fabric.commands
+    ((_, rules),) = pinged.fabric.commands
     assert "ip daddr 192.168.60.9 icmp type echo-request counter name dropped drop" in rules
     script_output(pinged, PING.format(0))
     assert fault.confirm(pinged, 0) == {"answers_to_4_pings": {"node1": 0, "node2": 0}}

@@ -31,21 +31,41 @@ class Host:
 def test_complete_host_lacks_only_simulated_hardware():
     assert unmet_requirements(FAULTS, Environment("uml", Host(), ALL)) == [
         f"the fault {name} can't be injected: it needs the simulated hardware of virtual time, which the "
-        "driver uml does not have: try another --driver" for name in ("bad-sectors", "cpu-slow", "power-off-torn")]
+        "driver uml does not have: try another --driver"
+        for name in ("bad-sectors", "cpu-slow", "power-off-torn")
+    ]
 
 
-@pytest.mark.parametrize(("fault", "where", "said"), [
-    ("fence-device-dead", Environment("uml", Host(programs=()), ALL), "this host has no ipmitool: apt-get install ipmitool"),
-    ("panic", Environment("uml", Host(programs=()), ALL), "this host has no uml_mconsole: apt-get install uml-utilities"),
-    ("packet-delay", Environment("uml", Host(), frozenset()), "neither this host's kernel nor the guests' has netem"),
-    ("packet-hold", Environment("uml", Host(programs=()), ALL), "this host has no tc"),
-    ("disk-delay", Environment("libvirt", Host(), ALL - {"dm-delay"}),
-     "the guest kernel of the driver libvirt has no module dm-delay: try another --driver"),
-    ("write-cache-lies", Environment("uml", Host(), ALL - {"brd"}), "no module brd"),
-    ("fence-watchdog-dead", Environment("uml", Host(), frozenset()), "no module softdog"),
-])
+@pytest.mark.parametrize(
+    ("fault", "where", "said"),
+    [
+        (
+            "fence-device-dead",
+            Environment("uml", Host(programs=()), ALL),
+            "this host has no ipmitool: apt-get install ipmitool",
+        ),
+        (
+            "panic",
+            Environment("uml", Host(programs=()), ALL),
+            "this host has no uml_mconsole: apt-get install uml-utilities",
+        ),
+        (
+            "packet-delay",
+            Environment("uml", Host(), frozenset()),
+            "neither this host's kernel nor the guests' has netem",
+        ),
+        ("packet-hold", Environment("uml", Host(programs=()), ALL), "this host has no tc"),
+        (
+            "disk-delay",
+            Environment("libvirt", Host(), ALL - {"dm-delay"}),
+            "the guest kernel of the driver libvirt has no module dm-delay: try another --driver",
+        ),
+        ("write-cache-lies", Environment("uml", Host(), ALL - {"brd"}), "no module brd"),
+        ("fence-watchdog-dead", Environment("uml", Host(), frozenset()), "no module softdog"),
+    ],
+)
 def test_message_names_the_missing_requirement_and_the_fix(fault, where, said):
-    line, = unmet_requirements([fault, fault], where)
+    (line,) = unmet_requirements([fault, fault], where)
     assert line.startswith(f"the fault {fault} can't be injected: ") and said in line
 
 
@@ -59,7 +79,7 @@ def test_requirements_depend_on_the_driver():
 
 def test_virtual_driver_needs_nothing_of_the_host():
     assert unmet_requirements(FAULTS, Environment("virtual", Host(programs=()), None)) == []
-    line, = unmet_requirements(["disk-delay"], Environment("virtual", Host(), frozenset()))
+    (line,) = unmet_requirements(["disk-delay"], Environment("virtual", Host(), frozenset()))
     assert "the guest kernel of the driver virtual has no module dm-delay" in line
 
 

@@ -13,8 +13,10 @@ NO_KEYS = HEAD + "  PR generation=0x4, there are NO registered reservation keys\
 TWO_KEYS = HEAD + "  PR generation=0x2, 2 registered reservation keys follow:\n    0x1\n    0x2\n"
 ONE_KEY = HEAD + "  PR generation=0x1, 1 registered reservation key follows:\n    0x1\n"
 FREE = HEAD + "  PR generation=0x4, there is NO reservation held\n"
-HELD = HEAD + ("  PR generation=0x2, Reservation follows:\n    Key=0x1\n"
-               "    scope: LU_SCOPE,  type: Write Exclusive, registrants only\n")
+HELD = HEAD + (
+    "  PR generation=0x2, Reservation follows:\n    Key=0x1\n"
+    "    scope: LU_SCOPE,  type: Write Exclusive, registrants only\n"
+)
 
 
 def test_sg_persist_output_is_parsed():
@@ -65,8 +67,10 @@ def test_reservation_is_made_lost_restored_and_cleared(cluster, target):
     assert target.holder == HELD
     cluster.faults.heal(injected)
     assert target.keys == NO_KEYS
-    assert any("rs-01 sg_persist --out --reserve --param-rk=0x1 --prout-type=5 /dev/fenceline/www" in line
-               for line in target.asked)
+    assert any(
+        "rs-01 sg_persist --out --reserve --param-rk=0x1 --prout-type=5 /dev/fenceline/www" in line
+        for line in target.asked
+    )
 
 
 @pytest.mark.parametrize(("keys", "holder"), [(ONE_KEY, HELD), (TWO_KEYS, FREE), (NO_KEYS, FREE)])
@@ -98,9 +102,12 @@ def test_unknown_lun_is_refused(cluster, target):
 
 
 # answers of LIO after a change by another node, and after registering a key
-ATTENTION = (6, HEAD + "Persistent reservation in:\nFixed format, current; Sense key: Unit Attention\n"
-             "Additional sense: Reservations preempted\nPR in (Read reservation): Unit attention\n"
-             "sg_persist failed: Unit attention\n")
+ATTENTION = (
+    6,
+    HEAD + "Persistent reservation in:\nFixed format, current; Sense key: Unit Attention\n"
+    "Additional sense: Reservations preempted\nPR in (Read reservation): Unit attention\n"
+    "sg_persist failed: Unit attention\n",
+)
 NOT_READY = (2, HEAD + "PR out (Register): Device not ready\nsg_persist failed: Device not ready\n")
 
 

@@ -24,18 +24,26 @@ SLOW = ("agent-slow", {"service": "web", "seconds": 10})
 
 
 def probe(cluster, status, seconds):
-    cluster.sessions[NODE].answer = lambda command: (0, f"{status} {int(seconds * 1e9)}\n") if "fenceline" in str(
-        command) and "timeout" in str(command) else 0
+    cluster.sessions[NODE].answer = lambda command: (
+        (0, f"{status} {int(seconds * 1e9)}\n") if "fenceline" in str(command) and "timeout" in str(command) else 0
+    )
 
 
-@pytest.mark.parametrize(("name", "parameters", "seen"), [
-    (*FAILS, (42, 0.1)), (*SLOW, (124, 2.0)), ("agent-slow", {"service": "web", "seconds": 0.5}, (42, 0.6)),
-    ("agent-fails", {"service": "web", "action": "start"}, (42, 0.1))])
+@pytest.mark.parametrize(
+    ("name", "parameters", "seen"),
+    [
+        (*FAILS, (42, 0.1)),
+        (*SLOW, (124, 2.0)),
+        ("agent-slow", {"service": "web", "seconds": 0.5}, (42, 0.6)),
+        ("agent-fails", {"service": "web", "action": "start"}, (42, 0.1)),
+    ],
+)
 def test_agent_is_replaced_until_healed(cluster, name, parameters, seen):
     probe(cluster, *seen)
     active = cluster.faults.inject(make_fault(name, node=NODE, **parameters))
     assert "mount --bind /run/fenceline-agent-web/program /usr/lib/ocf/resource.d/heartbeat/nginx" in str(
-        cluster.sessions[NODE].commands[0])
+        cluster.sessions[NODE].commands[0]
+    )
     with pytest.raises(FaultError, match="still replaced"):
         active.fault._confirm_undone(cluster)
     probe(cluster, 3, 0.05)
@@ -45,9 +53,17 @@ def test_agent_is_replaced_until_healed(cluster, name, parameters, seen):
     assert "cleanup" in cluster.stack.calls
 
 
-@pytest.mark.parametrize(("name", "parameters", "seen"), [
-    (*FAILS, (3, 0.1)), (*FAILS, (1, 0.1)), (*FAILS, (124, 2.0)), (*SLOW, (3, 0.1)), (*SLOW, (42, 0.1)),
-    (*SLOW, (3, 2.5))])
+@pytest.mark.parametrize(
+    ("name", "parameters", "seen"),
+    [
+        (*FAILS, (3, 0.1)),
+        (*FAILS, (1, 0.1)),
+        (*FAILS, (124, 2.0)),
+        (*SLOW, (3, 0.1)),
+        (*SLOW, (42, 0.1)),
+        (*SLOW, (3, 2.5)),
+    ],
+)
 def test_original_agent_does_not_confirm_the_fault(cluster, name, parameters, seen):
     probe(cluster, *seen)
     with pytest.raises(FaultError, match="not confirmed"):
@@ -64,7 +80,7 @@ def test_agent_that_cannot_be_replaced_is_an_error(cluster, status, words):
 def wrapped_agent(tmp_path, fault, topology=None):
     """Put the fault's wrapper in front of an agent that prints its arguments."""
     agent = tmp_path / "nginx"
-    agent.write_text("#!/bin/sh\necho \"the real one: $1\"\n[ $1 != fenceline ] || exit 3\n")
+    agent.write_text('#!/bin/sh\necho "the real one: $1"\n[ $1 != fenceline ] || exit 3\n')
     agent.chmod(0o755)
     program = tmp_path / "program"
     text = fault._wrapper_script("/x/nginx", topology or load_topology("web-iscsi"))
@@ -74,14 +90,20 @@ def wrapped_agent(tmp_path, fault, topology=None):
     # a fake sleep that prints its duration
     sleep = tmp_path / "bin" / "sleep"
     sleep.parent.mkdir(exist_ok=True)
-    sleep.write_text("#!/bin/sh\necho \"slept $*\"\n")
+    sleep.write_text('#!/bin/sh\necho "slept $*"\n')
     sleep.chmod(0o755)
 
     def run(action, instance="web-daemon"):
-        done = subprocess.run([program, action], env={"PATH": f"{sleep.parent}:/usr/bin:/bin"} | (
-                              {"OCF_RESOURCE_INSTANCE": instance} if instance else {}),
-                              capture_output=True, text=True, check=False, timeout=WAIT_TIMEOUT_S)
+        done = subprocess.run(
+            [program, action],
+            env={"PATH": f"{sleep.parent}:/usr/bin:/bin"} | ({"OCF_RESOURCE_INSTANCE": instance} if instance else {}),
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=WAIT_TIMEOUT_S,
+        )
         return done.returncode, done.stdout.strip()
+
     return run
 
 
@@ -121,6 +143,7 @@ def test_service_without_an_agent_is_refused(cluster, topology, service):
 def test_impact_of_agent_faults(web):
     def cost(name, **parameters):
         return make_fault(name, node=NODE, service="web", **parameters).impact(web)
+
     fenced = {"victims": frozenset({NODE}), "disturbed": frozenset({"web"})}
     assert cost("agent-fails") == Impact(**fenced)
     unable = frozenset({("web", NODE)})
@@ -132,9 +155,15 @@ def test_impact_of_agent_faults(web):
     assert cost("mount-busy", by="kernel") == Impact(slower_s=40, **fenced)
 
 
-@pytest.mark.parametrize(("name", "parameters", "message"), [
-    ("agent-fails", {"action": "monitor"}, "not one of start, stop"), ("agent-slow", {"seconds": 0.1}, "from 0.5"),
-    ("mount-busy", {"by": "magic"}, "not one of process, kernel"), ("component-stop", {"how": "burn"}, "stop, kill")])
+@pytest.mark.parametrize(
+    ("name", "parameters", "message"),
+    [
+        ("agent-fails", {"action": "monitor"}, "not one of start, stop"),
+        ("agent-slow", {"seconds": 0.1}, "from 0.5"),
+        ("mount-busy", {"by": "magic"}, "not one of process, kernel"),
+        ("component-stop", {"how": "burn"}, "stop, kill"),
+    ],
+)
 def test_out_of_range_parameters_are_refused(name, parameters, message):
     service = {} if name == "component-stop" else {"service": "web"}
     with pytest.raises(FaultError, match=message):
@@ -144,10 +173,20 @@ def test_out_of_range_parameters_are_refused(name, parameters, message):
 # -- busy mounts ---------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("by", "out", "is_seen"), [
-    ("process", "16\n 123  77\n77\n", True), ("kernel", "16\n 123\n77\n", True), ("kernel", "16\n\n77\n", True),
-    ("process", "16\n 123\n77\n", False), ("kernel", "16\n 77\n77\n", False), ("kernel", "11\n\n77\n", False),
-    ("process", "16\n\n", False), ("kernel", "16\n\n", False), ("kernel", "", False)])
+@pytest.mark.parametrize(
+    ("by", "out", "is_seen"),
+    [
+        ("process", "16\n 123  77\n77\n", True),
+        ("kernel", "16\n 123\n77\n", True),
+        ("kernel", "16\n\n77\n", True),
+        ("process", "16\n 123\n77\n", False),
+        ("kernel", "16\n 77\n77\n", False),
+        ("kernel", "11\n\n77\n", False),
+        ("process", "16\n\n", False),
+        ("kernel", "16\n\n", False),
+        ("kernel", "", False),
+    ],
+)
 def test_busy_mount_is_confirmed_by_ebusy(cluster, by, out, is_seen):
     cluster.sessions[NODE].answer = lambda command: (0, out) if "fuser" in str(command) else 0
     fault = make_fault("mount-busy", node=NODE, service="web", by=by)
@@ -180,11 +219,17 @@ def test_healing_kills_the_holder(cluster):
 def test_hidden_holder_has_no_visible_descriptor(tmp_path):
     """The kernel holds the file, so /proc shows no holder."""
     pid_file = tmp_path / "pid"
-    holder = subprocess.Popen(["python3", "-S", "-c", resource_agent._HIDDEN_HOLDER_SCRIPT, str(tmp_path), str(pid_file)])
+    holder = subprocess.Popen(
+        ["python3", "-S", "-c", resource_agent._HIDDEN_HOLDER_SCRIPT, str(tmp_path), str(pid_file)]
+    )
     try:
         eventually(lambda: pid_file.exists() and pid_file.read_text())
-        links = subprocess.run(["sh", "-c", f"ls -l /proc/{holder.pid}/fd /proc/{holder.pid}/cwd"], capture_output=True,
-                               text=True, check=False).stdout
+        links = subprocess.run(
+            ["sh", "-c", f"ls -l /proc/{holder.pid}/fd /proc/{holder.pid}/cwd"],
+            capture_output=True,
+            text=True,
+            check=False,
+        ).stdout
         assert pid_file.read_text() == str(holder.pid) and str(tmp_path) not in links
     finally:
         holder.kill()
@@ -193,8 +238,12 @@ def test_hidden_holder_has_no_visible_descriptor(tmp_path):
 
 def test_busy_check_script_runs():
     compile(resource_agent._IS_BUSY_SCRIPT, "busy", "exec")
-    done = subprocess.run(["python3", "-S", "-c", resource_agent._IS_BUSY_SCRIPT, "/nonexistent"], capture_output=True, text=True,
-                          check=True)
+    done = subprocess.run(
+        ["python3", "-S", "-c", resource_agent._IS_BUSY_SCRIPT, "/nonexistent"],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
     assert done.stdout.strip() in ("1", "2")  # EPERM or ENOENT shows that it made the call
     assert shlex.quote(resource_agent._IS_BUSY_SCRIPT)
 
@@ -202,11 +251,18 @@ def test_busy_check_script_runs():
 # -- components of the cluster software ----------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("component", "how", "line"), [
-    ("pacemaker", "stop", "systemctl --no-block stop pacemaker"),
-    ("corosync", "stop", "systemctl kill --kill-who=main --signal=TERM corosync"),
-    ("pacemaker", "kill", "systemctl mask --runtime --quiet pacemaker.service; systemctl kill --kill-who=all "
-                          "--signal=KILL pacemaker")])
+@pytest.mark.parametrize(
+    ("component", "how", "line"),
+    [
+        ("pacemaker", "stop", "systemctl --no-block stop pacemaker"),
+        ("corosync", "stop", "systemctl kill --kill-who=main --signal=TERM corosync"),
+        (
+            "pacemaker",
+            "kill",
+            "systemctl mask --runtime --quiet pacemaker.service; systemctl kill --kill-who=all --signal=KILL pacemaker",
+        ),
+    ],
+)
 def test_component_is_stopped_and_restarted(cluster, component, how, line):
     cluster.sessions[NODE].answer = lambda command: 1 if "pgrep" in str(command) else 0
     active = cluster.faults.inject(make_fault("component-stop", node=NODE, component=component, how=how))
@@ -226,9 +282,13 @@ def test_component_that_keeps_running_is_unconfirmed(cluster):
     assert cluster.machines[NODE].power() is Power.ON
 
 
-@pytest.mark.parametrize(("topology", "component", "words"), [
-    ("web-iscsi", "heartbeat", "there are corosync, pacemaker"),
-    ("web-nfs-heartbeat", "heartbeat", "there is only one")])
+@pytest.mark.parametrize(
+    ("topology", "component", "words"),
+    [
+        ("web-iscsi", "heartbeat", "there are corosync, pacemaker"),
+        ("web-nfs-heartbeat", "heartbeat", "there is only one"),
+    ],
+)
 def test_unknown_component_is_refused(cluster, topology, component, words):
     cluster.topology = load_topology(topology)
     with pytest.raises(FaultError, match=words):
@@ -238,6 +298,7 @@ def test_unknown_component_is_refused(cluster, topology, component, words):
 def test_impact_of_a_stopped_component(web):
     def cost(component, how):
         return make_fault("component-stop", node=NODE, component=component, how=how).impact(web)
+
     # if the node is then lost, it is known to be down and is not fenced
     assert cost("pacemaker", "stop") == Impact(unfit=frozenset({NODE}), said_off=frozenset({NODE}))
     assert cost("pacemaker", "kill") == cost("corosync", "stop") == Impact(lost=frozenset({NODE}))
@@ -271,5 +332,6 @@ def test_maintenance_refuses_unknown_services(cluster):
 def test_impact_of_node_maintenance(web):
     def cost(**parameters):
         return make_fault("node-maintenance", node=NODE, **parameters).impact(web)
+
     assert cost() == cost(services="web") == Impact(unfit=frozenset({NODE}), unmanaged_on=frozenset({("web", NODE)}))
     assert cost(services=()) == Impact(unfit=frozenset({NODE}))

@@ -16,6 +16,7 @@ from tests.faults.test_faults import NODE, inject, ticking
 @contextlib.contextmanager
 def booting(cluster, node=NODE, takes=0.0):
     """Make the node's agent start ``takes`` seconds after its machine is switched on or resumed."""
+
     def boots():
         if cluster.machines[node].power() is Power.ON:
             cluster.log.record("guest", node, "agent.start", {})
@@ -23,6 +24,7 @@ def booting(cluster, node=NODE, takes=0.0):
     def hear(event):
         if event.kind in ("power.on", "power.resumed") and event.node == node:
             cluster.clock.soon(takes, boots)
+
     cluster.log.listeners.append(hear)
     try:
         yield
@@ -38,6 +40,7 @@ def resettable(cluster):
     def reset(why="reset"):
         machine.power_off(why)
         machine.start()
+
     machine.reset = reset
     return cluster
 
@@ -45,10 +48,12 @@ def resettable(cluster):
 @pytest.fixture
 def polite(cluster):
     """Make a node power off when it gets the command."""
+
     def answer(command):
         if "poweroff" in str(command):
             cluster.machines[NODE].power_off("crash")
         return 0
+
     cluster.sessions[NODE].answer = answer
     return cluster
 
@@ -86,6 +91,7 @@ def test_shutdown_is_unconfirmed_if_the_node_keeps_running(cluster):
 def test_shutdown_tolerates_a_closed_connection(cluster):
     def answer(command):
         raise MachineError("connection lost")
+
     cluster.sessions[NODE].answer = answer
     make_fault("shutdown", node=NODE).inject(cluster)
 

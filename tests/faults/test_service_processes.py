@@ -51,8 +51,9 @@ time.sleep(3600)
 @contextlib.contextmanager
 def daemon(port, who="master", name="fl-web"):
     """Start the daemon, and return the pids of its master, worker and helper."""
-    process = subprocess.Popen([sys.executable, "-S", "-c", _DAEMON, name, str(port), who], stdout=subprocess.PIPE,
-                               text=True)
+    process = subprocess.Popen(
+        [sys.executable, "-S", "-c", _DAEMON, name, str(port), who], stdout=subprocess.PIPE, text=True
+    )
     pids = [int(word) for word in process.stdout.readline().split()]
     try:
         yield pids
@@ -76,6 +77,7 @@ def alive(pid: int) -> bool:
 @pytest.fixture
 def hit(cluster):
     """Inject and return a fault of the service "web" on this machine, with a unique process name and the given port."""
+
     def run(command, within=30.0, check=True, text=None):
         done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
         return Result(" ".join(command), done.returncode, done.stdout, done.stderr, 0.0)
@@ -85,11 +87,13 @@ def hit(cluster):
         target = AgentResource(kind="resource", agent="systemd:fl-web", port=port)
         group = tuple(target if part.kind == "daemon" else part for part in web.group)
         cluster.topology = cluster.topology.model_copy(
-            update={"services": {"web": web.model_copy(update={"group": group})}})
+            update={"services": {"web": web.model_copy(update={"group": group})}}
+        )
         cluster.sessions["rs-01"].run = run
         fault = make_fault(name, node="rs-01", service="web")
         fault.inject(cluster)
         return fault
+
     return do
 
 
@@ -129,8 +133,11 @@ def test_a_daemon_is_killed_from_its_youngest_process_to_its_oldest(cluster, tmp
 
     def run(command, within=30.0, check=True, text=None):
         told_too = f'kill() {{ echo "$@" >> {kill_log}; command kill "$@"; }}; {command}'
-        done = subprocess.run(["sh", "-c", told_too], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
+        done = subprocess.run(
+            ["sh", "-c", told_too], capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False
+        )
         return Result(command, done.returncode, done.stdout, done.stderr, 0.0)
+
     cluster.stack.daemons = {"fl-members": "fl-members"}
     cluster.sessions["rs-01"].run = run
     with daemon(free_port(), name="fl-members") as (master, worker, helper):

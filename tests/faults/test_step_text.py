@@ -35,10 +35,15 @@ class Coffee(OnNode):
     kind: Annotated[str, Choice(("black", "WHITE", "COLD"))] = "black"
     name: ClassVar[str] = "coffee"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("coffee is spilled over <node> for <seconds>", given="coffee was spilled over <node>, for <seconds:s>"),
+        StepText(
+            "coffee is spilled over <node> for <seconds>", given="coffee was spilled over <node>, for <seconds:s>"
+        ),
         StepText("<kind:black|milky=WHITE> coffee makes <daemon> of <node> wet in the <network>"),
-        StepText("coffee that is <how:cold|white> is spilled over who serves <service:quoted>", node=serving_node,
-             kind=_what_it_does),
+        StepText(
+            "coffee that is <how:cold|white> is spilled over who serves <service:quoted>",
+            node=serving_node,
+            kind=_what_it_does,
+        ),
     )
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is dry again"),)
     needs: ClassVar[tuple[str, ...]] = ("daemon {daemon}",)
@@ -104,7 +109,7 @@ def stage(monkeypatch):
 def run_step(stage: Stage, sentence: str, kind: str = "when") -> list[Any]:
     """Run the step with the given text, and return what it did."""
     taken = [(parsers.re(pattern), function) for of, pattern, function in fault_steps() if of == kind]
-    (parser, function), = [entry for entry in taken if entry[0].is_matching(sentence)]
+    ((parser, function),) = [entry for entry in taken if entry[0].is_matching(sentence)]
     stage.done.clear()
     function(stage, **(parser.parse_arguments(sentence) or {}))
     return stage.done
@@ -112,21 +117,25 @@ def run_step(stage: Stage, sentence: str, kind: str = "when") -> list[Any]:
 
 def test_step_injects_the_fault_with_its_arguments(stage):
     assert run_step(stage, "coffee is spilled over the active node for 2.5 seconds") == [
-        ("coffee", {"node": "rs-01", "seconds": 2.5})]
+        ("coffee", {"node": "rs-01", "seconds": 2.5})
+    ]
     assert run_step(stage, "coffee was spilled over the standby, for 1 second", "given") == [
-        ("coffee", {"node": "rs-02", "seconds": 1.0})]
+        ("coffee", {"node": "rs-02", "seconds": 1.0})
+    ]
 
 
 def test_network_role_injects_once_per_network_and_choices_are_mapped(stage):
     assert run_step(stage, 'milky coffee makes "corosync" of node rs-02 wet in the heartbeat network') == [
-        ("coffee", {"kind": "WHITE", "daemon": "corosync", "node": "rs-02", "network": "heartbeat"})]
+        ("coffee", {"kind": "WHITE", "daemon": "corosync", "node": "rs-02", "network": "heartbeat"})
+    ]
     with pytest.raises(FaultError, match='has no network "backbone"'):
         run_step(stage, 'black coffee makes "corosync" of node rs-02 wet in the network "backbone"')
 
 
 def test_computed_values_use_the_context_and_arguments(stage):
     assert run_step(stage, 'coffee that is cold is spilled over who serves "web"') == [
-        ("coffee", {"node": "server of web", "kind": "COLD"})]
+        ("coffee", {"node": "server of web", "kind": "COLD"})
+    ]
 
 
 def test_shared_heal_step_heals_whichever_fault_is_active(stage):
@@ -138,10 +147,13 @@ def test_derived_fault_does_not_inherit_steps(stage):
 
 
 def test_requirements_follow_from_the_step_text(stage):
-    needed = {function.display: function.needs_of for of, _, function in fault_steps() if function.faults == ("coffee",)}
+    needed = {
+        function.display: function.needs_of for of, _, function in fault_steps() if function.faults == ("coffee",)
+    }
     known = needed['KIND coffee makes "DAEMON" of NODE wet in the NETWORK']
     assert known({"kind": "black", "daemon": "sbd", "node": "the standby", "network": "heartbeat network"}) == {
-        "daemon sbd"}
+        "daemon sbd"
+    }
     assert needed["coffee is spilled over NODE for N seconds"]({"node": "the standby", "seconds": "2"}) == set()
 
 
@@ -150,8 +162,9 @@ def test_fault_appears_in_the_reference_and_cli_and_is_validated(stage):
     assert any("drying time" in line for line in describe(Coffee))
     with pytest.raises(FaultError, match="99 s is not from 1 to 60"):
         make_fault("coffee", node="rs-01", seconds="99s")
-    assert "no daemon 'java'" in incompatibility(make_fault("coffee", node="rs-01", network="heartbeat", daemon="java"),
-                                        stage.topology)
+    assert "no daemon 'java'" in incompatibility(
+        make_fault("coffee", node="rs-01", network="heartbeat", daemon="java"), stage.topology
+    )
 
 
 def test_unknown_placeholder_is_refused(stage):
@@ -162,6 +175,7 @@ def test_unknown_placeholder_is_refused(stage):
 
         inject_steps: ClassVar = (wrong,)
         name: ClassVar[str] = "spilled"
+
     fault(dataclass(frozen=True)(Spilled))
     with pytest.raises(TypeError, match="in a step text of the fault 'spilled', <cup> is not a parameter"):
         list(fault_steps())
@@ -169,6 +183,7 @@ def test_unknown_placeholder_is_refused(stage):
 
 def test_healing_without_an_active_fault_is_an_error(tmp_path):
     from tests.fakes import make_cluster, make_context
+
     with make_cluster(load_topology("web-iscsi"), tmp_path) as cluster:
         context = make_context(cluster, tmp_path, "web")
         with pytest.raises(ClusterError, match="no fault power-off or hang is active, so there is nothing to heal"):

@@ -33,8 +33,10 @@ def test_node_pauses_and_resumes_by_itself(cluster, seconds):
     assert duration_of(active.fault) == seconds
 
 
-@pytest.mark.parametrize(("name", "parameters"), [
-    ("stun", {"seconds": 0.5}), ("stun", {"seconds": 60}), ("stun-again", {"seconds": 0.5, "up": 0.5})])
+@pytest.mark.parametrize(
+    ("name", "parameters"),
+    [("stun", {"seconds": 0.5}), ("stun", {"seconds": 60}), ("stun-again", {"seconds": 0.5, "up": 0.5})],
+)
 def test_unconfirmed_while_the_agent_ticks(cluster, name, parameters):
     with ticking(cluster, while_off=True):
         fault, since = inject(cluster, name, node=NODE, **parameters)
@@ -80,17 +82,24 @@ def test_early_heal_resumes_at_once(cluster):
     assert (wait_for(cluster, "power.resumed", since).t_ns - since) / 1e9 < 5
 
 
-@pytest.mark.parametrize(("name", "parameters", "message"), [
-    ("stun", {"seconds": 0.4}, "from 0.5 to 600"), ("stun", {"seconds": "11min"}, "from 0.5 to 600"),
-    ("stun-again", {"seconds": 61}, "from 0.5 to 60"), ("stun-again", {"up": 0.1}, "from 0.5 to 600")])
+@pytest.mark.parametrize(
+    ("name", "parameters", "message"),
+    [
+        ("stun", {"seconds": 0.4}, "from 0.5 to 600"),
+        ("stun", {"seconds": "11min"}, "from 0.5 to 600"),
+        ("stun-again", {"seconds": 61}, "from 0.5 to 60"),
+        ("stun-again", {"up": 0.1}, "from 0.5 to 600"),
+    ],
+)
 def test_out_of_range_parameters_are_refused(name, parameters, message):
     with pytest.raises(FaultError, match=message):
         make_fault(name, node=NODE, **parameters)
 
 
 @pytest.mark.parametrize("name", ["stun", "stun-again"])
-@pytest.mark.parametrize(("node", "seconds", "victims"), [
-    (NODE, 1, {NODE}), (NODE, 60, {NODE}), (NODE, 0.5, set()), ("san-01", 60, set())])
+@pytest.mark.parametrize(
+    ("node", "seconds", "victims"), [(NODE, 1, {NODE}), (NODE, 60, {NODE}), (NODE, 0.5, set()), ("san-01", 60, set())]
+)
 def test_impact_depends_on_the_duration(web, name, node, seconds, victims):
     """The token timeout of web-iscsi is 1 s. Power events record the pause itself."""
     assert make_fault(name, node=node, seconds=seconds).impact(web) == Impact(victims=frozenset(victims))

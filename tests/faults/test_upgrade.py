@@ -28,11 +28,13 @@ def upgradable(cluster, monkeypatch):
         if "poweroff" in str(command):
             cluster.machines[NODE].power_off("poweroff")
         return (0, cluster.runs) if "dpkg-query" in str(command) else 0
+
     cluster.sessions[NODE].answer = answer
 
     def renew(node):
         cluster.machines[node].reinstall(upgrade_to)
         return NEWER
+
     cluster.upgrade = renew
     return cluster
 
@@ -47,7 +49,10 @@ def test_system_is_replaced_while_the_node_is_off(upgradable):
 
 def test_unconfirmed_if_the_node_runs_the_old_versions(upgradable):
     upgradable.runs = "pacemaker=2.1.5-1\n7.2.7\n"
-    with booting(upgradable), pytest.raises(FaultError, match=r"does not run the upgraded versions: pacemaker 2\.1\.5-1"):
+    with (
+        booting(upgradable),
+        pytest.raises(FaultError, match=r"does not run the upgraded versions: pacemaker 2\.1\.5-1"),
+    ):
         upgradable.faults.inject(make_fault("upgrade", node=NODE))
 
 
@@ -57,6 +62,7 @@ def test_unconfirmed_if_the_node_does_not_rejoin(upgradable):
 
     def gone(*args):
         raise ClusterError("nobody tells") if upgradable.machines[NODE].calls else state(*args)
+
     upgradable.stack.state = gone
     with booting(upgradable), pytest.raises(FaultError, match="rs-01 to be online again"):
         upgradable.faults.inject(make_fault("upgrade", node=NODE))
@@ -88,8 +94,10 @@ def test_invalid_package_name_is_refused(cluster, package):
 
 
 def test_only_cluster_packages_have_an_impact(cluster):
-    costs = {name: make_fault("package-upgrade", node=NODE, package=name).impact(cluster.topology)
-             for name in ("corosync", "pacemaker", "resource-agents")}
+    costs = {
+        name: make_fault("package-upgrade", node=NODE, package=name).impact(cluster.topology)
+        for name in ("corosync", "pacemaker", "resource-agents")
+    }
     assert costs["corosync"].left == costs["pacemaker"].left == {NODE}
     assert costs["resource-agents"] == upgrade.Impact()
 
@@ -99,12 +107,18 @@ def test_package_is_repacked_with_its_scripts_and_a_higher_version(tmp_path):
     dpkg = tmp_path / "dpkg"
     dpkg.write_text(f'#!/bin/sh\n[ "$1 $2" = "-i --force-confold" ] && cp "$3" {tmp_path}/new.deb\n')
     dpkg.chmod(0o755)
-    result = subprocess.run(["sh", "-s", "netbase"], input=_REINSTALL_SCRIPT, capture_output=True, text=True,
-                          env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "TMPDIR": str(tmp_path)})
+    result = subprocess.run(
+        ["sh", "-s", "netbase"],
+        input=_REINSTALL_SCRIPT,
+        capture_output=True,
+        text=True,
+        env={**os.environ, "PATH": f"{tmp_path}:{os.environ['PATH']}", "TMPDIR": str(tmp_path)},
+    )
     assert result.returncode == 0, result.stderr
 
     def ask(*words):
         return subprocess.run(words, capture_output=True, text=True, check=True).stdout
+
     present = ask("dpkg-query", "-W", "-f", "${Version}", "netbase")
     deb = str(tmp_path / "new.deb")
     assert ask("dpkg-deb", "-f", deb, "Version").strip() == f"{present}+fenceline"

@@ -91,8 +91,9 @@ def test_dropped_announcements_confirm_the_fault(announced):
 def test_delivered_announcements_do_not_confirm_it(announced):
     """A rule for another address drops nothing."""
     fault = make_fault("garp-drop", service="webservice")
-    announced.fabric.run(["nft", "-f", "-"], f"table bridge {fault._table} {{\n counter seen {{ }}\n"
-                                               " counter dropped { }\n}\n")
+    announced.fabric.run(
+        ["nft", "-f", "-"], f"table bridge {fault._table} {{\n counter seen {{ }}\n counter dropped {{ }}\n}}\n"
+    )
     try:
         with pytest.raises(FaultError, match=r"not confirmed: 0 announcements of \S+ dropped, [1-9]\d* heard"):
             fault.confirm(announced, now_ns())

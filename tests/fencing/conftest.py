@@ -63,10 +63,29 @@ class Bench:
     def client(self, node: str, *arguments: str, password: str = "", tries: int = MAX_RETRIES) -> tuple[int, str]:
         """Return ipmitool's exit status and output."""
         result = subprocess.run(
-            self.fabric.command(["ipmitool", "-I", "lanplus", "-H", str(bmc_address(self.topology, node)),
-                                 "-U", "fenceline", "-E", "-N", "1", "-R", str(tries), *arguments]),
-            env={"IPMI_PASSWORD": password or "secret", "PATH": os.environ["PATH"]}, capture_output=True,
-            text=True, timeout=WAIT_TIMEOUT_S, check=False)
+            self.fabric.command(
+                [
+                    "ipmitool",
+                    "-I",
+                    "lanplus",
+                    "-H",
+                    str(bmc_address(self.topology, node)),
+                    "-U",
+                    "fenceline",
+                    "-E",
+                    "-N",
+                    "1",
+                    "-R",
+                    str(tries),
+                    *arguments,
+                ]
+            ),
+            env={"IPMI_PASSWORD": password or "secret", "PATH": os.environ["PATH"]},
+            capture_output=True,
+            text=True,
+            timeout=WAIT_TIMEOUT_S,
+            check=False,
+        )
         return result.returncode, result.stdout + result.stderr
 
     def power(self, node: str, action: str, **options) -> tuple[int, str]:

@@ -46,6 +46,7 @@ def later(bench, monkeypatch):
 
         def expect_next_event(self) -> None:
             loop.call_soon(due.pop(0)[1])
+
     return Later()
 
 
@@ -65,7 +66,9 @@ def test_off_cuts_the_power_of_this_node_only_and_is_logged(bench):
     assert bench.power(ONE, "off")[0] == 0
     assert bench.machines[ONE].calls == ["power_off fence"]
     assert bench.machines[OTHER].calls == []
-    assert bench.reported("bmc.request") == [(ONE, {"action": "off", "from": bench.reported("bmc.request")[0][1]["from"]})]
+    assert bench.reported("bmc.request") == [
+        (ONE, {"action": "off", "from": bench.reported("bmc.request")[0][1]["from"]})
+    ]
     assert bench.reported("bmc.done") == [(ONE, {"action": "off", "ok": True, "error": None})]
 
 
@@ -77,8 +80,7 @@ def test_a_slow_start_delays_neither_the_answer_nor_the_other_bmc(bench):
     assert bench.power(ONE, "status")[1].strip() == "Chassis Power is off"
     bench.machines[ONE].may_start.set()
     assert bench.machines[ONE].started.wait(WAIT_TIMEOUT_S)
-    bench.log.wait_for(lambda e: e.kind == "bmc.done" and e.data["action"] == "on", WAIT_TIMEOUT_S,
-                       "the start")
+    bench.log.wait_for(lambda e: e.kind == "bmc.done" and e.data["action"] == "on", WAIT_TIMEOUT_S, "the start")
 
 
 def test_reset_is_a_cut_and_a_start(bench):
@@ -95,8 +97,11 @@ def test_a_server_keeps_running_briefly_after_its_bmc_acknowledges(bench, monkey
     assert "is on" in bench.power(ONE, "status")[1] and bench.machines[ONE].calls == []
     bench.log.clock.go_on.set()
     for node in (ONE, OTHER):
-        bench.log.wait_for(lambda e, node=node: e.kind == "bmc.done" and (e.node, e.data["action"]) == (node, "off"),
-                           WAIT_TIMEOUT_S, "the cut")
+        bench.log.wait_for(
+            lambda e, node=node: e.kind == "bmc.done" and (e.node, e.data["action"]) == (node, "off"),
+            WAIT_TIMEOUT_S,
+            "the cut",
+        )
         assert bench.machines[node].calls == ["power_off fence"]
 
 
@@ -118,8 +123,7 @@ def test_a_driver_failure_is_reported_to_the_client(bench):
 def test_a_start_that_fails_after_the_reply_breaks_the_run(bench):
     bench.machines[ONE].state, bench.machines[ONE].broken = Power.OFF, True
     assert bench.power(ONE, "on")[0] == 0
-    bench.log.wait_for(lambda e: e.kind == "bmc.done" and not e.data["ok"], WAIT_TIMEOUT_S,
-                       "the end of the start")
+    bench.log.wait_for(lambda e: e.kind == "bmc.done" and not e.data["ok"], WAIT_TIMEOUT_S, "the end of the start")
     (broken,) = bench.reported("broken")
     assert f"could not switch {ONE} (on)" in broken[1]["reason"]
 
@@ -186,6 +190,7 @@ def buttons(bench):
         pressed.append((node, bench.rack.has_pressed(node)))
         if node in obeys:
             bench.machines[node].state = Power.OFF
+
     bench.rack._press = press
     yield SimpleNamespace(pressed=pressed, obeys=obeys)
     bench.rack._press = lambda node: None
@@ -241,9 +246,28 @@ def test_slow_mode_acts_once_and_does_not_delay_other_bmcs(bench, later, monkeyp
     receive = endpoint.receive
     monkeypatch.setattr(endpoint, "receive", lambda: (heard.append(1), receive()))
     asked = subprocess.Popen(
-        bench.fabric.command(["ipmitool", "-I", "lanplus", "-H", str(bmc_address(bench.topology, ONE)), "-U",
-                              "fenceline", "-E", "-N", "1", "-R", str(MAX_RETRIES), "chassis", "power", "off"]),
-        env={"IPMI_PASSWORD": "secret", "PATH": os.environ["PATH"]}, stdout=subprocess.PIPE)
+        bench.fabric.command(
+            [
+                "ipmitool",
+                "-I",
+                "lanplus",
+                "-H",
+                str(bmc_address(bench.topology, ONE)),
+                "-U",
+                "fenceline",
+                "-E",
+                "-N",
+                "1",
+                "-R",
+                str(MAX_RETRIES),
+                "chassis",
+                "power",
+                "off",
+            ]
+        ),
+        env={"IPMI_PASSWORD": "secret", "PATH": os.environ["PATH"]},
+        stdout=subprocess.PIPE,
+    )
     eventually(lambda: later.seconds == [3], "the request")
     before = len(heard)
     assert bench.power(OTHER, "status")[0] == 0 and bench.machines[ONE].calls == []
@@ -274,8 +298,14 @@ def test_malformed_packets_are_ignored(bench):
         sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
     address = (str(bmc_address(bench.topology, ONE)), 623)
     with sock:
-        for noise in (b"", b"x", b"\x06\x00\xff\x07" + b"\x06" * 20, b"\x06\x00\xff\x07\x06\x10" + bytes(12),
-                      b"\x06\x00\xff\x07\x06\x12" + bytes(40), b"\x06\x00\xff\x06\x00\x00\x11\xbe\x80\x00\x00\x00"):
+        for noise in (
+            b"",
+            b"x",
+            b"\x06\x00\xff\x07" + b"\x06" * 20,
+            b"\x06\x00\xff\x07\x06\x10" + bytes(12),
+            b"\x06\x00\xff\x07\x06\x12" + bytes(40),
+            b"\x06\x00\xff\x06\x00\x00\x11\xbe\x80\x00\x00\x00",
+        ):
             sock.sendto(noise, address)
     assert bench.power(ONE, "status")[0] == 0
     assert not bench.reported("broken")
@@ -318,11 +348,33 @@ def test_one_source_port_for_two_bmcs_does_not_mix_them_up(bench):
         for node, action in ((ONE, "status"), (OTHER, "off"), (ONE, "status"), (OTHER, "status")):
             relay.bmc = (str(bmc_address(bench.topology, node)), 623)
             done = subprocess.run(
-                bench.fabric.command(["ipmitool", "-I", "lanplus", "-H", "127.0.0.1", "-p", str(relay.port),
-                                      "-U", "fenceline", "-E", "-N", "1", "-R", str(MAX_RETRIES), "chassis", "power",
-                                      action]),
-                env={"IPMI_PASSWORD": "secret", "PATH": os.environ["PATH"]}, capture_output=True, text=True,
-                timeout=WAIT_TIMEOUT_S, check=False)
+                bench.fabric.command(
+                    [
+                        "ipmitool",
+                        "-I",
+                        "lanplus",
+                        "-H",
+                        "127.0.0.1",
+                        "-p",
+                        str(relay.port),
+                        "-U",
+                        "fenceline",
+                        "-E",
+                        "-N",
+                        "1",
+                        "-R",
+                        str(MAX_RETRIES),
+                        "chassis",
+                        "power",
+                        action,
+                    ]
+                ),
+                env={"IPMI_PASSWORD": "secret", "PATH": os.environ["PATH"]},
+                capture_output=True,
+                text=True,
+                timeout=WAIT_TIMEOUT_S,
+                check=False,
+            )
             assert done.returncode == 0, done.stderr
     assert bench.machines[ONE].calls == []
     assert bench.machines[OTHER].calls == ["power_off fence"]
@@ -333,9 +385,32 @@ def test_fence_ipmilan_reboots(bench):
     if shutil.which("fence_ipmilan") is None:
         pytest.skip("fence_ipmilan is not installed")
     done = subprocess.run(
-        bench.fabric.command(["fence_ipmilan", "--lanplus", "-a", str(bmc_address(bench.topology, ONE)), "-l",
-                              "fenceline", "-p", "secret", "-o", "reboot", "--power-wait", "0", "--power-timeout", "60",
-                              "--shell-timeout", "60", "--login-timeout", "60"]),
-        capture_output=True, text=True, timeout=WAIT_TIMEOUT_S, check=False)
+        bench.fabric.command(
+            [
+                "fence_ipmilan",
+                "--lanplus",
+                "-a",
+                str(bmc_address(bench.topology, ONE)),
+                "-l",
+                "fenceline",
+                "-p",
+                "secret",
+                "-o",
+                "reboot",
+                "--power-wait",
+                "0",
+                "--power-timeout",
+                "60",
+                "--shell-timeout",
+                "60",
+                "--login-timeout",
+                "60",
+            ]
+        ),
+        capture_output=True,
+        text=True,
+        timeout=WAIT_TIMEOUT_S,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     assert bench.machines[ONE].calls == ["power_off fence", "start"]

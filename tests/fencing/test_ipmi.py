@@ -10,8 +10,18 @@ from pyghmi.ipmi.private import serversession
 from fenceline.fencing.ipmi import Endpoint
 from fenceline.machines.virtual.clock import VirtualClock
 
-_OPEN_SESSION = bytes.fromhex("0600ff07" "0610" "00000000" "00000000" "2000"  # RMCP+, open session
-                     "00000000" "a4a3a2a0" "0000000801000000" "0100000801000000" "0200000801000000")
+_OPEN_SESSION = bytes.fromhex(
+    "0600ff07"
+    "0610"
+    "00000000"
+    "00000000"
+    "2000"  # RMCP+, open session
+    "00000000"
+    "a4a3a2a0"
+    "0000000801000000"
+    "0100000801000000"
+    "0200000801000000"
+)
 
 
 def answers(seed: int) -> list[bytes]:

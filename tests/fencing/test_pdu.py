@@ -29,8 +29,14 @@ class Units(Bench):
 
     units: PduRack
 
-    def send(self, unit: str, outlet: int, value: int | None = None, community: str = "secret",
-             within: float = WAIT_TIMEOUT_S) -> object:
+    def send(
+        self,
+        unit: str,
+        outlet: int,
+        value: int | None = None,
+        community: str = "secret",
+        within: float = WAIT_TIMEOUT_S,
+    ) -> object:
         """Get or set an outlet's state. Return the reply's value, or None if none arrives in ``within`` seconds."""
         with self.fabric.entered():
             sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -76,7 +82,7 @@ def test_a_node_with_two_supplies_is_off_when_both_outlets_are(bench):
     assert bench.machines[NODE].calls == [] and not bench.reported("bmc.request") and bench.units.has_supply(NODE)
     bench.cut()
     assert bench.machines[NODE].calls == ["power_off fence"] and not bench.units.has_supply(NODE)
-    (_, asked), = bench.reported("bmc.request")
+    ((_, asked),) = bench.reported("bmc.request")
     assert (asked["action"], asked["device"]) == ("off", "pdu-b") and bench.reported("bmc.done")[0][1]["ok"]
     assert [data["on"] for _, data in bench.reported("outlet")] == [False, False]
     bench.send("pdu-a", 1, 1)
@@ -103,6 +109,7 @@ def test_a_wrong_community_gets_no_reply(bench):
 def test_a_dead_pdu_is_confirmed_and_keeps_its_outlets_on(bench, monkeypatch):
     class Site:
         topology, fabric, pdus, bmc_password = bench.topology, bench.fabric, bench.units, "secret"
+
     fault = make_fault("pdu-dead", unit="pdu-a")
     monkeypatch.setattr("fenceline.faults.fencing.pdu._SNMP_TIMEOUT_S", WAIT_TIMEOUT_S)  # long enough for a live PDU
     with pytest.raises(FaultError, match="still answers"):
@@ -122,9 +129,28 @@ def test_net_snmp_clients_understand_the_replies(bench, tool):
     if shutil.which(tool) is None:
         pytest.skip(f"{tool} is not installed")
     name = ".".join(map(str, STATE if tool == "snmpwalk" else (*STATE, 1)))
-    done = subprocess.run(bench.fabric.command([tool, "-t", "60", "-m", "", "-Oeqn", "-v", "1", "-c", "secret", str(
-        pdu_address(bench.topology, "pdu-a")), "." + name]), capture_output=True, text=True, check=False,
-                          timeout=WAIT_TIMEOUT_S)
+    done = subprocess.run(
+        bench.fabric.command(
+            [
+                tool,
+                "-t",
+                "60",
+                "-m",
+                "",
+                "-Oeqn",
+                "-v",
+                "1",
+                "-c",
+                "secret",
+                str(pdu_address(bench.topology, "pdu-a")),
+                "." + name,
+            ]
+        ),
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=WAIT_TIMEOUT_S,
+    )
     assert done.returncode == 0 and f".{'.'.join(map(str, STATE))}.1 1" in done.stdout, done.stderr
 
 

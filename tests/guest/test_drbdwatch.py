@@ -46,16 +46,22 @@ def test_the_initial_state():
         ("drbd.role", {"resource": "r0", "role": "Secondary"}),
         ("drbd.connection", {"resource": "r0", "connection": "Connected", "peer_role": "Secondary"}),
         ("drbd.disk", {"resource": "r0", "disk": "UpToDate", "peer_disk": "DUnknown", "replication": "Off"}),
-        ("drbd.disk", {"resource": "r0", "disk": "UpToDate", "peer_disk": "UpToDate", "replication": "Established"})]
+        ("drbd.disk", {"resource": "r0", "disk": "UpToDate", "peer_disk": "UpToDate", "replication": "Established"}),
+    ]
 
 
 def test_a_change_is_reported_once():
     state = DrbdState({"r0": 0})
     feed_lines(FIRST, state)
-    assert feed_lines("change resource name:r0 role:Primary", state) == [("drbd.role", {"resource": "r0", "role": "Primary"})]
+    assert feed_lines("change resource name:r0 role:Primary", state) == [
+        ("drbd.role", {"resource": "r0", "role": "Primary"})
+    ]
     assert feed_lines("change resource name:r0 role:Primary", state) == []
     assert [data.get("connection") or data["peer_disk"] for _, data in feed_lines(LOST, state)] == [
-        "TearDown", "DUnknown", "Connecting"]
+        "TearDown",
+        "DUnknown",
+        "Connecting",
+    ]
 
 
 def test_a_resource_that_is_taken_down():
@@ -71,7 +77,8 @@ def test_helpers_are_reported_when_called_and_when_they_end():
     assert feed_lines(HELPER.replace("call", "response") + " status:0") == [("drbd.helper", {**expected, "status": 0})]
     # crm-fence-peer.sh returned 4: the cluster keeps the peer from being promoted
     assert feed_lines("response helper name:r0 peer-node-id:0 conn-name:peer helper:fence-peer status:1024") == [
-        ("drbd.helper", {"resource": "r0", "helper": "fence-peer", "status": 4})]
+        ("drbd.helper", {"resource": "r0", "helper": "fence-peer", "status": 4})
+    ]
 
 
 def test_other_resources_are_ignored():
@@ -102,12 +109,14 @@ def test_blocks_out_of_sync():
 
 def test_the_stream_is_followed_and_its_end_is_reported():
     import threading
+
     reported, ended = [], threading.Event()
 
     def tell(line):
         reported.append(line)
         if line is None:
             ended.set()
+
     DrbdWatch(tell, (sys.executable, "-c", "print('exists -')")).start()
     assert ended.wait(WAIT_TIMEOUT_S)
     assert reported[:2] == ["exists -\n", None]

@@ -11,8 +11,10 @@ import pytest
 
 from fenceline.guest import fence
 
-BMCS = {node: {"address": f"10.71.4.11{number}", "port": 623, "user": "fenceline", "password": "x y"}
-        for number, node in enumerate(("rs-01", "rs-02"), 1)}
+BMCS = {
+    node: {"address": f"10.71.4.11{number}", "port": 623, "user": "fenceline", "password": "x y"}
+    for number, node in enumerate(("rs-01", "rs-02"), 1)
+}
 
 
 @pytest.fixture
@@ -26,8 +28,10 @@ def asked(tmp_path, monkeypatch):
     return lambda: (tmp_path / "told").read_text().splitlines()
 
 
-@pytest.mark.parametrize("lines", [["action=off\n", "plug=rs-02\n"], ["# c\n", "option=off\n", "port=rs-02\n"],
-                                   ["action=off\n", "nodename=rs-02\n"]])
+@pytest.mark.parametrize(
+    "lines",
+    [["action=off\n", "plug=rs-02\n"], ["# c\n", "option=off\n", "port=rs-02\n"], ["action=off\n", "nodename=rs-02\n"]],
+)
 def test_a_plug_selects_the_bmc_of_a_node(asked, lines):
     assert fence.main([], lines) == 0
     assert {"ip=10.71.4.112", "action=off", "password=x y", "lanplus=1"} <= set(asked())
@@ -49,8 +53,9 @@ def test_metadata_and_list(asked, capsys):
     assert fence.main([], ["action=monitor\n"]) == 0
 
 
-@pytest.mark.parametrize("lines", [["action=off\n"], ["action=off\n", "plug=rs-09\n"],
-                                   ["action=lift\n", "plug=rs-01\n"]])
+@pytest.mark.parametrize(
+    "lines", [["action=off\n"], ["action=off\n", "plug=rs-09\n"], ["action=lift\n", "plug=rs-01\n"]]
+)
 def test_unsupported_requests_are_refused(asked, capsys, lines):
     assert fence.main([], lines) == 1
     assert "the actions are on, off, reboot, status; the nodes are rs-01, rs-02" in capsys.readouterr().err

@@ -74,7 +74,9 @@ def test_a_shared_file_gets_a_temporary_file_per_record_and_cleans_up(tmp_path, 
     ledger = Ledger(str(tmp_path / "ledger.txt"), True, True)
     assert not left.exists() and other.exists()
     assert handle_request(ledger, b"POST", b"/append", b"7")[0] == 200
-    opened_paths = [path for path in opened_paths if path.startswith(str(tmp_path))]  # another test's thread may open something, too
+    opened_paths = [
+        path for path in opened_paths if path.startswith(str(tmp_path))
+    ]  # another test's thread may open something, too
     assert opened_paths[-1] == str(tmp_path / f"ledger.txt.{socket.gethostname()}.1")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["ledger.txt", other.name]
 
@@ -114,28 +116,41 @@ def test_no_record_is_written_without_the_lock_and_a_failure_releases_it(tmp_pat
 
     def refuse(*_):
         raise OSError("no locks available")
+
     monkeypatch.setattr(fcntl, "flock", refuse)
     assert handle_request(ledger, b"POST", b"/append", b"8") == (500, b"no locks available")
     assert path.read_bytes() == b""
 
 
 def test_records_are_acknowledged_and_read_back(tmp_path, port):
-    daemon = subprocess.Popen([sys.executable, "-S", str(DAEMON), str(tmp_path / "ledger.txt"), str(port),
-                               str(tmp_path / "pid"), "1", "0"])
+    daemon = subprocess.Popen(
+        [sys.executable, "-S", str(DAEMON), str(tmp_path / "ledger.txt"), str(port), str(tmp_path / "pid"), "1", "0"]
+    )
     log = EventLog()
     loop = ObserverLoop(log)
     assert AppendClient(_Host(), logs.topology(), log, loop).services == ()  # nginx is not an append workload
     daemon_settings = Thing(port=port, supports_appends=True)
-    service = Thing(vip=Thing(address="127.0.0.1"), daemon=daemon_settings, protocol="http", question=None,
-                    asked_every=None, port=port,
-                    active="one", client=None, supports_appends=True)
+    service = Thing(
+        vip=Thing(address="127.0.0.1"),
+        daemon=daemon_settings,
+        protocol="http",
+        question=None,
+        asked_every=None,
+        port=port,
+        active="one",
+        client=None,
+        supports_appends=True,
+    )
     client = AppendClient(_Host(), Thing(services={"web": service}, nodes={"rs-01": 1}), log, loop)
     try:
         eventually((tmp_path / "pid").exists, "the daemon to begin")
         assert Path(f"/proc/{daemon.pid}/comm").read_text() == "ledger\n"  # the name by which a fault finds it
         client.start()
-        log.wait_for(lambda event: event.kind == "append" and event.data["ok"] and event.data["id"] >= 3, WAIT_TIMEOUT_S,
-                     "records")
+        log.wait_for(
+            lambda event: event.kind == "append" and event.data["ok"] and event.data["id"] >= 3,
+            WAIT_TIMEOUT_S,
+            "records",
+        )
         assert client.read_back("web")
         read = next(event for event in log.events() if event.kind == "ledger.read")
         assert [record[0] for record in read.data["records"]][:3] == [1, 2, 3]

@@ -37,12 +37,20 @@ nodelist {
 """
 
 
-@pytest.mark.parametrize(("line", "found"), [
-    (START, ("", "init")), (UP, ("", "up")), (ACTIVE, ("", "active")), (PEER_ACTIVE, ("node2", "active")),
-    (PING, ("192.168.60.9", "ping")), (DEAD, ("node2", "dead")), (END, ("", "gone")),
-    ("Nov 21 05:28:04 node1 ipfail: [2123]: info: Status update: Node node2 now has status dead", None),
-    ("Nov 21 05:28:04 node1 heartbeat: [2090]: info: Link node2:eth0 dead.", None),
-])
+@pytest.mark.parametrize(
+    ("line", "found"),
+    [
+        (START, ("", "init")),
+        (UP, ("", "up")),
+        (ACTIVE, ("", "active")),
+        (PEER_ACTIVE, ("node2", "active")),
+        (PING, ("192.168.60.9", "ping")),
+        (DEAD, ("node2", "dead")),
+        (END, ("", "gone")),
+        ("Nov 21 05:28:04 node1 ipfail: [2123]: info: Status update: Node node2 now has status dead", None),
+        ("Nov 21 05:28:04 node1 heartbeat: [2090]: info: Link node2:eth0 dead.", None),
+    ],
+)
 def test_lines_of_ha_log(line, found):
     assert heartbeat_line(line) == found
 
@@ -52,14 +60,16 @@ def follow(tmp_path):
     reported = []
     log, pid = tmp_path / "ha-log", tmp_path / "pid"
     pid.write_text(f"      {os.getpid()}\n")
-    watcher = HeartbeatWatch({"self": "node1", "nodes": ["node1", "node2"]}, lambda state, _: reported.append(state),
-                         str(log), str(pid))
+    watcher = HeartbeatWatch(
+        {"self": "node1", "nodes": ["node1", "node2"]}, lambda state, _: reported.append(state), str(log), str(pid)
+    )
 
     def write(*lines, end="\n"):
         with log.open("a") as file:
             file.write("\n".join(lines) + end)
         watcher.look()
         return reported[-1]
+
     write.pid, write.log, write.watch, write.reported = pid, log, watcher, reported
     return write
 
@@ -94,8 +104,12 @@ def test_a_new_log_is_read_from_its_start(follow):
 def test_keepalived_is_a_member_once_every_instance_has_a_state(tmp_path):
     reported = []
     pid = tmp_path / "pid"
-    watcher = KeepalivedWatch({"self": "lb1", "nodes": ["lb1", "lb2"], "instances": ["web"]},
-                          lambda state, _: reported.append(state), str(tmp_path), str(pid))
+    watcher = KeepalivedWatch(
+        {"self": "lb1", "nodes": ["lb1", "lb2"], "instances": ["web"]},
+        lambda state, _: reported.append(state),
+        str(tmp_path),
+        str(pid),
+    )
     watcher.look()
     (tmp_path / "vrrp-web").write_text("MASTER\n")
     watcher.look()  # left by an earlier keepalived

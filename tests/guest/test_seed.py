@@ -28,8 +28,10 @@ def unpacked(path, inner=False) -> dict[str, tuple[str, int]]:
 
 def unpacked_of(data: bytes) -> dict[str, tuple[str, int]]:
     with tarfile.open(fileobj=io.BytesIO(data)) as tar:
-        return {member.name: (tar.extractfile(member).read().decode(errors="replace"), member.mode)
-                for member in tar.getmembers()}
+        return {
+            member.name: (tar.extractfile(member).read().decode(errors="replace"), member.mode)
+            for member in tar.getmembers()
+        }
 
 
 def test_files_scripts_and_units(tmp_path):
@@ -60,8 +62,12 @@ def test_only_the_first_boot_writes_files_other_than_fencelines(tmp_path):
     def boot():
         subprocess.run(["tar", "-xf", tmp_path / "seed", "-C", root], check=True)
         subprocess.run(["sh", "-e", "etc/fenceline/up.sh"], cwd=root, check=True)
-        return {path.name: path.read_text() for path in root.rglob("*") if path.name in (
-            "corosync.conf", "agent.json", "agent.py")}
+        return {
+            path.name: path.read_text()
+            for path in root.rglob("*")
+            if path.name in ("corosync.conf", "agent.json", "agent.py")
+        }
+
     assert set(boot().values()) == {"as seeded"}
     for path in (root / "etc/corosync.conf", root / "etc/fenceline/agent.json"):
         path.write_text("by hand")
@@ -107,17 +113,28 @@ def test_addresses_go_to_the_card_with_the_right_mac(keys):
     topology = load_topology("web-iscsi")
     lines = base_seed(topology, "san-01", *keys).setup
     for name, network, address in (("eth0", "storage", "10.71.3.41/24"), ("eth1", "management", "10.71.4.41/24")):
-        assert any(mac(topology, "san-01", network) in line and f'= {name} ]' in line for line in lines)
+        assert any(mac(topology, "san-01", network) in line and f"= {name} ]" in line for line in lines)
         assert f"ip addr add {address} brd + dev {name}" in lines
     assert not any("10.71.1." in line for line in lines)
     assert_shell("\n".join(lines))
 
 
-@pytest.mark.parametrize(("node", "wanted"), [
-    ("rs-01", {"mountpoints": ["/srv/www"], "addresses": ["192.168.98.244"], "ports": [80],
-               "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"], "instances": ["web"]},
-               "logs": ["/var/log/corosync/corosync.log"]}),
-    ("san-01", {"mountpoints": [], "addresses": [], "ports": [], "membership": None, "logs": []})])
+@pytest.mark.parametrize(
+    ("node", "wanted"),
+    [
+        (
+            "rs-01",
+            {
+                "mountpoints": ["/srv/www"],
+                "addresses": ["192.168.98.244"],
+                "ports": [80],
+                "membership": {"kind": "pacemaker", "self": "rs-01", "nodes": ["rs-01", "rs-02"], "instances": ["web"]},
+                "logs": ["/var/log/corosync/corosync.log"],
+            },
+        ),
+        ("san-01", {"mountpoints": [], "addresses": [], "ports": [], "membership": None, "logs": []}),
+    ],
+)
 def test_the_agent_configuration_lists_the_watched_resources(keys, node, wanted):
     seed = base_seed(load_topology("web-iscsi"), node, *keys)
     settings = json.loads(seed.files["/etc/fenceline/agent.json"][0])
@@ -128,15 +145,32 @@ def test_a_failing_line_of_rc_local_is_reported(monkeypatch, tmp_path):
     failed = tmp_path / "failed"
     monkeypatch.setattr(base, "_RC_LOCAL_HEADER", base._RC_LOCAL_HEADER.replace(base._RC_FAILED, str(failed)))
     seed = Seed()
-    base.seed_rc_local(seed, ["no-such-program -x", "(sleep 0.01", "  (exit 3); true) >/dev/null 2>&1 &",
-                              "true || false", "[ ! -e / ] || if false; then false; fi", "until true; do false; done",
-                              "sleep 9 & kill $!", "false || true", "(exit 108)", "wait", "i=0; ((i++))",
-                              "for i in 1 2; do pgrep no-such-process; [ -e /no-such-file ]; done",
-                              "grep x /no-such-file", "true"])
+    base.seed_rc_local(
+        seed,
+        [
+            "no-such-program -x",
+            "(sleep 0.01",
+            "  (exit 3); true) >/dev/null 2>&1 &",
+            "true || false",
+            "[ ! -e / ] || if false; then false; fi",
+            "until true; do false; done",
+            "sleep 9 & kill $!",
+            "false || true",
+            "(exit 108)",
+            "wait",
+            "i=0; ((i++))",
+            "for i in 1 2; do pgrep no-such-process; [ -e /no-such-file ]; done",
+            "grep x /no-such-file",
+            "true",
+        ],
+    )
     script, _ = seed.files["/etc/fenceline/rc.local"]
     subprocess.run(["bash", "-c", script], check=True, capture_output=True, timeout=20)
-    assert failed.read_text().splitlines() == ["no-such-program -x: exit status 127", "( exit 3 ): exit status 3",
-                                               "grep x /no-such-file: exit status 2"]
+    assert failed.read_text().splitlines() == [
+        "no-such-program -x: exit status 127",
+        "( exit 3 ): exit status 3",
+        "grep x /no-such-file: exit status 2",
+    ]
 
 
 def test_a_persistent_journal_survives_reboots(keys):

@@ -126,6 +126,7 @@ def make(server, keys):
         session = Session("rs-01", lambda within: socket.create_connection(server.address, within), key, host_key)
         sessions.append(session)
         return session
+
     yield go
     for session in sessions:
         session.close()
@@ -263,6 +264,7 @@ def test_closing_does_not_wait_for_a_connect(keys, server):
         trying.set()
         assert go_on.wait(WAIT_TIMEOUT_S)
         return socket.create_connection(server.address, within)
+
     session = Session("rs-01", connect, *keys)
     results = []
     thread = threading.Thread(target=lambda: results.append(session.run("true", within=WAIT_TIMEOUT_S)))
@@ -291,6 +293,7 @@ def test_waiting_for_another_threads_connect_respects_the_timeout(keys):
         trying.set()
         go_on.wait(WAIT_TIMEOUT_S)
         raise ConnectionRefusedError(111, "Connection refused")
+
     session = Session("rs-01", connect, *keys)
     thread = threading.Thread(target=lambda: pytest.raises(MachineError, session.run, "true"))
     thread.start()
@@ -310,6 +313,7 @@ def test_waiting_for_a_guest(keys, server):
         if time.monotonic() < late:
             raise ConnectionRefusedError(111, "Connection refused")
         return socket.create_connection(server.address, within)
+
     session = Session("rs-01", connect, *keys)
     assert 0.3 < session.wait(WAIT_TIMEOUT_S) < WAIT_TIMEOUT_S
     session.close()

@@ -27,6 +27,7 @@ def start():
     def go(*command, **options):
         made.append(subprocess.Popen(command, start_new_session=True, **options))
         return made[-1]
+
     yield go
     for child in made:
         with contextlib.suppress(ProcessLookupError):
@@ -105,8 +106,11 @@ def test_stop_group_returns_when_no_thread_executes(start):
     assert busy.stdout.readline() == b"ready\n"
 
     def used():
-        return [path.read_text().rpartition(")")[2].split()[11:13] for path in sorted(
-            Path(f"/proc/{busy.pid}/task").glob("*/stat"))]
+        return [
+            path.read_text().rpartition(")")[2].split()[11:13]
+            for path in sorted(Path(f"/proc/{busy.pid}/task").glob("*/stat"))
+        ]
+
     process.stop_group(busy.pid)
     stopped = used()
     assert len(stopped) == 4
@@ -166,6 +170,7 @@ def test_children_of_a_high_priority_thread_get_normal_priority(start):
         with process.ordinary_priority():
             seen.append(os.getpriority(os.PRIO_PROCESS, start("sleep", "100").pid))
         seen.append(os.getpriority(os.PRIO_PROCESS, own))
+
     thread = threading.Thread(target=hurried)
     thread.start()
     thread.join()
@@ -231,8 +236,9 @@ assert other.wait() == 1, "what runs something else is left to who started it"
 
 
 def test_orphans_of_a_child_can_be_reaped():
-    done = subprocess.run([sys.executable, "-c", ORPHAN], capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S,
-                          check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", ORPHAN], capture_output=True, text=True, timeout=2 * WAIT_TIMEOUT_S, check=False
+    )
     assert (done.stdout, done.stderr) == ("reaped\n", "")
 
 
@@ -256,7 +262,9 @@ def test_the_group_of_a_child_gets_a_signal(family):
 def test_send_checks_the_identity(start):
     child = start("sleep", "100")
     assert process.send(child.pid, signal.SIGTERM, lambda: False) is False and child.poll() is None
-    assert process.send(child.pid, signal.SIGTERM, lambda: True) is True and child.wait(WAIT_TIMEOUT_S) == -signal.SIGTERM
+    assert (
+        process.send(child.pid, signal.SIGTERM, lambda: True) is True and child.wait(WAIT_TIMEOUT_S) == -signal.SIGTERM
+    )
     assert process.send(child.pid, signal.SIGTERM, lambda: True) is False
 
 
@@ -266,12 +274,24 @@ _SIGNALS = re.compile(r"\bos\.(kill|killpg|waitpid|waitid)\(|\.(terminate|kill)\
 def test_no_other_module_sends_signals_on_the_host():
     found = [name for name, path in MODULES.items() if _SIGNALS.search(path.read_text())]
     # Code that runs inside a guest or its image has a separate process table.
-    assert set(found) == {"fenceline.config.source.tool_readers", "fenceline.guest.service_processes",
-                          "fenceline.host.process"}
+    assert set(found) == {
+        "fenceline.config.source.tool_readers",
+        "fenceline.guest.service_processes",
+        "fenceline.host.process",
+    }
 
 
-@pytest.mark.parametrize("line", ["os.killpg(1, 9)", "os.waitpid(1, 0)", "child.terminate()", "child.send_signal(9)",
-                                  "child.kill()", "signal.pidfd_send_signal(fd, 9)"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "os.killpg(1, 9)",
+        "os.waitpid(1, 0)",
+        "child.terminate()",
+        "child.send_signal(9)",
+        "child.kill()",
+        "signal.pidfd_send_signal(fd, 9)",
+    ],
+)
 def test_a_module_that_sends_signals_is_detected(line):
     assert _SIGNALS.search(line)
 

@@ -29,8 +29,15 @@ ls /run/netns
 
 
 def as_user(*words: str, **more: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([*ORDINARY, *words], capture_output=True, text=True, timeout=300, check=False, cwd="/",
-                          env={"PATH": os.environ["PATH"] + ":/usr/sbin:/sbin", "TMPDIR": "/tmp", **more})
+    return subprocess.run(
+        [*ORDINARY, *words],
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+        cwd="/",
+        env={"PATH": os.environ["PATH"] + ":/usr/sbin:/sbin", "TMPDIR": "/tmp", **more},
+    )
 
 
 @pytest.fixture(scope="module")
@@ -38,7 +45,9 @@ def allowed():
     """Skip, with the reason, if the host does not support rootless mode."""
     lacking = [name for name in ("unshare", "ip", "nft") if shutil.which(name) is None]
     if not lacking:
-        tried = as_user(*rootless.in_user_namespace(["sh", "-c", "ip netns add x && ip -n x tuntap add dev t0 mode tap"]))
+        tried = as_user(
+            *rootless.in_user_namespace(["sh", "-c", "ip netns add x && ip -n x tuntap add dev t0 mode tap"])
+        )
         lacking = [tried.stderr.strip()] if tried.returncode else []
     if lacking:
         pytest.skip(f"this host lets no ordinary user make a fabric: {'; '.join(lacking)}")
@@ -53,6 +62,7 @@ def test_the_host_sees_none_of_the_changes(allowed):
     def mounts() -> str:
         with open("/proc/self/mounts") as text:
             return text.read()
+
     before = mounts()
     as_user(*rootless.in_user_namespace(["sh", "-c", _FABRIC]))
     assert mounts() == before and not os.path.exists("/run/netns/x")
@@ -65,13 +75,23 @@ def test_the_contents_of_run_stay_visible(allowed):
 
 
 def test_the_enter_script_works_from_outside(allowed):
-    with subprocess.Popen([*ORDINARY, *rootless.in_user_namespace(["sh", "-c", "ip netns add y; echo in; exec sleep 30"])],
-                          stdout=subprocess.PIPE, text=True, cwd="/") as holder:
+    with subprocess.Popen(
+        [*ORDINARY, *rootless.in_user_namespace(["sh", "-c", "ip netns add y; echo in; exec sleep 30"])],
+        stdout=subprocess.PIPE,
+        text=True,
+        cwd="/",
+    ) as holder:
         try:
             assert holder.stdout.readline() == "in\n"
             text = rootless._ENTER_FROM_OUTSIDE.format(pid=holder.pid, words="ip netns exec y")
-            done = subprocess.run(["sh", "-c", text, "enter", "sh", "-c", "id -u; ip -o link | wc -l; pwd"], cwd="/",
-                                  capture_output=True, text=True, timeout=60, check=False)
+            done = subprocess.run(
+                ["sh", "-c", text, "enter", "sh", "-c", "id -u; ip -o link | wc -l; pwd"],
+                cwd="/",
+                capture_output=True,
+                text=True,
+                timeout=60,
+                check=False,
+            )
             assert done.stdout.split() == ["0", "1", "/"], done.stderr
         finally:
             holder.kill()
@@ -96,7 +116,9 @@ def test_an_ordinary_user_is_reexecuted_with_the_same_arguments(monkeypatch):
     monkeypatch.setattr(rootless, "is_root", lambda: False)
     monkeypatch.setattr(rootless, "obstacles", list)
     monkeypatch.setattr(rootless.os, "execvpe", lambda file, words, env: became.append((words, env)))
-    rootless.reexec_if_unprivileged([sys.executable, "-m", "pytest", "features/"], environment={"PATH": "/bin", "A": "b"})
+    rootless.reexec_if_unprivileged(
+        [sys.executable, "-m", "pytest", "features/"], environment={"PATH": "/bin", "A": "b"}
+    )
     words, told = became[0]
     assert words[0] == "unshare" and "--net" in words and words[-4:] == [sys.executable, "-m", "pytest", "features/"]
     assert told["A"] == "b" and told[rootless.INSIDE_VARIABLE] == "1"

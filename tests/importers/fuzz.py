@@ -17,14 +17,25 @@ from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA
 
-_TOGETHER = [("r2-ha.cf", "r2-haresources"), ("r5-ha.cf", "r5-haresources", "r5-authkeys"), ("lvs.conf",),
-             ("haproxy-lb1.conf", "haproxy-lb2.conf"), ("cluster.conf",), ("r6-cluster.conf",),
-             ("cib.xml", "corosync.conf"), ("r5-drbd.conf", "r5-ha.cf", "r5-haresources"), ("dual-primary.res",),
-             ("crm.txt", "corosync.conf"), ("crm.txt",), ("pcs.sh",)]
+_TOGETHER = [
+    ("r2-ha.cf", "r2-haresources"),
+    ("r5-ha.cf", "r5-haresources", "r5-authkeys"),
+    ("lvs.conf",),
+    ("haproxy-lb1.conf", "haproxy-lb2.conf"),
+    ("cluster.conf",),
+    ("r6-cluster.conf",),
+    ("cib.xml", "corosync.conf"),
+    ("r5-drbd.conf", "r5-ha.cf", "r5-haresources"),
+    ("dual-primary.res",),
+    ("crm.txt", "corosync.conf"),
+    ("crm.txt",),
+    ("pcs.sh",),
+]
 #: The files of each example: sets of test data, and the regression cases.
 EXAMPLES = [tuple(DATA / name for name in names) for names in _TOGETHER] + [
     tuple(path for path in sorted(case.iterdir()) if path.name != "expected.yaml")
-    for case in sorted((DATA.parent / "cases").iterdir())]
+    for case in sorted((DATA.parent / "cases").iterdir())
+]
 _INSERTED = ("{", "}", '"', "'", ";", "::", "\n", "<", ">", "/", "0", "\0", "é", "$", "(", "[", "=", ":", "-", "\\\n")
 
 
@@ -33,20 +44,22 @@ def corrupt(rng: random.Random, text: str) -> str:
     at = rng.randrange(len(text) or 1)
     lines, words = text.splitlines(), re.findall(r"[\w#.-]+", text) or [""]
     line = rng.randrange(len(lines) or 1)
-    return rng.choice((
-        lambda: text[:at],
-        lambda: text[:at] + text[at + rng.randrange(1, 40):],
-        lambda: text[:at] + rng.choice(_INSERTED) + text[at:],
-        lambda: re.sub(r"\d+", lambda match: rng.choice([match[0], "", "x", "99999999999"]), text),
-        lambda: "\n".join(rng.sample(lines, len(lines))),
-        lambda: "\n".join((*lines[:line], *lines[line + 1:])),
-        lambda: "\n".join((*lines[:line + 1], *lines[line:])),
-        lambda: text.replace(rng.choice(words), rng.choice(words))))()
+    return rng.choice(
+        (
+            lambda: text[:at],
+            lambda: text[:at] + text[at + rng.randrange(1, 40) :],
+            lambda: text[:at] + rng.choice(_INSERTED) + text[at:],
+            lambda: re.sub(r"\d+", lambda match: rng.choice([match[0], "", "x", "99999999999"]), text),
+            lambda: "\n".join(rng.sample(lines, len(lines))),
+            lambda: "\n".join((*lines[:line], *lines[line + 1 :])),
+            lambda: "\n".join((*lines[: line + 1], *lines[line:])),
+            lambda: text.replace(rng.choice(words), rng.choice(words)),
+        )
+    )()
 
 
 def failures(files: Sequence[Path], times: int, seed: int | None = None) -> Iterator[str]:
-    """Corrupt one of ``files`` ``times`` times, and yield each result that is neither a topology nor an error message.
-    """
+    """Corrupt one of ``files`` ``times`` times, and yield each result that is neither a topology nor an error message."""
     rng = random.Random(str(files[0]) if seed is None else seed)
     texts = {path.name: path.read_bytes().decode(errors="replace") for path in files}
     for _ in range(times):
@@ -63,8 +76,9 @@ def failures(files: Sequence[Path], times: int, seed: int | None = None) -> Iter
             yield f"{files[0]}: {name}:\n{text}\n{traceback.format_exc()}"
 
 
-def main(arguments: Sequence[str], examples: Sequence[Any], failures: Callable[[Any, int, int], Iterator[str]],
-         what: str) -> int:
+def main(
+    arguments: Sequence[str], examples: Sequence[Any], failures: Callable[[Any, int, int], Iterator[str]], what: str
+) -> int:
     """Fuzz all examples in turn, as often as requested. Return 1 if anything failed."""
     times, seed = int(arguments[0]), int(arguments[1]) if len(arguments) > 1 else 0
     each = -(-times // len(examples))

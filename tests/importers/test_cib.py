@@ -20,7 +20,10 @@ def test_colocated_primitives_are_one_service_in_their_order():
     assert service.filesystem.monitor_depth == 20
     # A score of 50 for pcmk-1 is less than three resources with stickiness 100 each.
     assert (service.domain.nodes, service.domain.ordered, service.domain.failback) == (
-        ("pcmk-1", "pcmk-2"), True, False)
+        ("pcmk-1", "pcmk-2"),
+        True,
+        False,
+    )
     tools = topology.services["tools"]
     assert (tools.daemon.agent, tools.vip.monitor) == ("systemd:nginx", 0)
     assert (tools.domain.nodes, tools.domain.restricted) == (("pcmk-2",), True)
@@ -28,10 +31,25 @@ def test_colocated_primitives_are_one_service_in_their_order():
     assert topology.stack.migration_threshold == 5
     assert topology.stack.quorum.without_quorum == "freeze"
     assert (topology.fencing.method, topology.fencing.timeout, topology.fencing.delay) == (
-        "ipmi", 120.0, {"pcmk-1": 15.0})
+        "ipmi",
+        120.0,
+        {"pcmk-1": 15.0},
+    )
     assert not any("standby" in note for note in draft.notes)  # standby=off needs no note
-    for word in ("batch-limit", "ping-clone", '"apc"', "cli-ban", 'id="l2"', 'id="ClusterIP"',
-                 'id="WebSite"', "on-fail", 'id="tools-ip"', "target-role", "failure-timeout", "<fencing-topology"):
+    for word in (
+        "batch-limit",
+        "ping-clone",
+        '"apc"',
+        "cli-ban",
+        'id="l2"',
+        'id="ClusterIP"',
+        'id="WebSite"',
+        "on-fail",
+        'id="tools-ip"',
+        "target-role",
+        "failure-timeout",
+        "<fencing-topology",
+    ):
         place = line_of("cib.xml", word)
         assert any(note.startswith(f"{place}: ") for note in draft.notes), place
 
@@ -57,42 +75,56 @@ def test_a_preference_stronger_than_stickiness_fails_back():
 
 
 def test_without_stonith():
-    topology, draft = imported(source("c", TEXT.replace(
-        'name="stonith-enabled" value="true"', 'name="stonith-enabled" value="false"')))
+    topology, draft = imported(
+        source("c", TEXT.replace('name="stonith-enabled" value="true"', 'name="stonith-enabled" value="false"'))
+    )
     assert topology.fencing.method == "none"
     assert any("no node is fenced" in note for note in draft.notes)
 
 
-@pytest.mark.parametrize(("text", "words"), [
-    ("<cib/>", "has no <configuration>"),
-    ("<cib><configuration/></cib>", "names no node"),
-    ('<cib><configuration><nodes><node uname="a"/></nodes></configuration></cib>', "no primitive and no group"),
-    ("<pacemaker-result/>", "the output of crm_mon"),
-    ("<domain/>", "neither a CIB"),
-    (TEXT[:2000], r"c:\d+: .*incomplete"),
-    (TEXT.replace('score="50"', 'score="high"'), r"c:\d+: 'high' is not a number")])
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("<cib/>", "has no <configuration>"),
+        ("<cib><configuration/></cib>", "names no node"),
+        ('<cib><configuration><nodes><node uname="a"/></nodes></configuration></cib>', "no primitive and no group"),
+        ("<pacemaker-result/>", "the output of crm_mon"),
+        ("<domain/>", "neither a CIB"),
+        (TEXT[:2000], r"c:\d+: .*incomplete"),
+        (TEXT.replace('score="50"', 'score="high"'), r"c:\d+: 'high' is not a number"),
+    ],
+)
 def test_invalid_files_give_one_error_with_a_location(text, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("c", text))
 
 
 def test_more_addresses_than_are_available():
-    more = "".join(f'<primitive id="v{number}" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes '
-                   f'id="i"><nvpair id="n" name="ip" value="10.0.0.{number}"/></instance_attributes></primitive>'
-                   for number in range(1, 140))
+    more = "".join(
+        f'<primitive id="v{number}" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes '
+        f'id="i"><nvpair id="n" name="ip" value="10.0.0.{number}"/></instance_attributes></primitive>'
+        for number in range(1, 140)
+    )
     topology, draft = imported(source("c", TEXT.replace("<resources>", f"<resources>{more}")))
     assert sum(len(item.vips) for item in topology.services.values()) == 127
     assert any("no more are free; left out" in note for note in draft.notes)
 
 
 def test_heartbeat_2_cib_converts_like_a_current_one():
-    root = upgrade_cib(parse_xml(Source("cib.xml", """<cib><configuration><crm_config/><resources>
+    root = upgrade_cib(
+        parse_xml(
+            Source(
+                "cib.xml",
+                """<cib><configuration><crm_config/><resources>
 <master_slave id="ms" notify="true"><primitive id="d" class="ocf" type="drbd"><instance_attributes id="1"><attributes>
 <nvpair id="2" name="target_role" value="stopped"/><nvpair id="p" name="drbd_resource" value="r0"/>
 </attributes></instance_attributes></primitive></master_slave></resources><constraints>
 <rsc_order id="o" from="g" to="ms" action="start" to_action="promote"/>
 <rsc_order id="b" from="ms" to="g" type="before"/>
-<rsc_colocation id="c" from="g" to="ms" to_role="master" score="INFINITY"/></constraints></configuration></cib>""")))
+<rsc_colocation id="c" from="g" to="ms" to_role="master" score="INFINITY"/></constraints></configuration></cib>""",
+            )
+        )
+    )
     found = {item.get("id"): item for item in root.walk()}
     assert found["ms"].tag == "master" and found["ms"].first("meta_attributes/nvpair").get("name") == "notify"
     assert found["d"].first("meta_attributes/nvpair").get("name") == "target-role"

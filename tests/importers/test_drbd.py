@@ -10,7 +10,7 @@ TEXT = (DATA / "dual-primary.res").read_text()
 
 def test_complete_r5_example():
     topology, draft = imported("r5-ha.cf", "r5-haresources", "r5-authkeys", "r5-drbd.conf")
-    mirror, = topology.storage.drbd
+    (mirror,) = topology.storage.drbd
     assert (mirror.name, mirror.protocol, mirror.filesystem, mirror.shared_secret) == ("r", "C", "ext3", True)
     assert (mirror.resync_rate, mirror.dual_primary, mirror.fencing) == (10 * 2**20, False, "dont-care")
     service = topology.services["service"]
@@ -27,9 +27,12 @@ def test_complete_r5_example():
 def test_a_resource_alone():
     topology, draft = imported("single-primary.res")
     assert topology.cluster_nodes == ("guest1", "guest2")
-    mirror, = topology.storage.drbd
+    (mirror,) = topology.storage.drbd
     assert (mirror.after_sb_0pri, mirror.after_sb_1pri, mirror.after_sb_2pri) == (
-        "discard-zero-changes", "discard-secondary", "disconnect")
+        "discard-zero-changes",
+        "discard-secondary",
+        "disconnect",
+    )
     assert (mirror.resync_rate, mirror.shared_secret) == (33 * 2**20, False)
     assert topology.services["webdata"].filesystem.drbd == "webdata"
     for word in ("rr-conflict", "verify-alg", "handlers"):
@@ -38,7 +41,7 @@ def test_a_resource_alone():
 
 def test_two_primaries_and_fencing():
     topology, draft = imported("dual-primary.res")
-    mirror, = topology.storage.drbd
+    (mirror,) = topology.storage.drbd
     assert (mirror.dual_primary, mirror.fencing, mirror.resync_rate) == (True, "resource-and-stonith", 40 * 2**20)
     notes = "\n".join(draft.notes)
     assert "crm-fence-peer" not in notes  # Fenceline configures this handler
@@ -53,21 +56,23 @@ def test_fencing_policy_that_the_cluster_cannot_support():
 
 
 def test_common_is_overridden_and_volumes_become_resources():
-    text = '''common { protocol A; }
+    text = """common { protocol A; }
 resource x { net { protocol B; timeout 5; ping-int 300; }
   on a { volume 0 { device /dev/drbd_x0 minor 5; } volume 1 { device minor 6; } address 10.0.0.1:1; }
   on b { address 10.0.0.2:1; }
   volume 0 { disk /dev/sda; } volume 1 { disk /dev/sdb; } }
-'''
+"""
     topology, draft = imported(source("x.res", text))
     assert [(item.name, item.protocol, item.timeout, item.ping_int) for item in topology.storage.drbd] == [
-        ("x-0", "B", 0.5, 120.0), ("x-1", "B", 0.5, 120.0)]
+        ("x-0", "B", 0.5, 120.0),
+        ("x-1", "B", 0.5, 120.0),
+    ]
     assert any("x has 2 volumes" in note for note in draft.notes)
     assert draft.drbd_devices["/dev/drbd5"] == draft.drbd_devices["/dev/drbd_x0"] == "x-0"
     assert draft.drbd_devices["/dev/drbd6"] == "x-1"
 
 
-CIB = '''<cib><configuration><crm_config/><nodes><node uname="guest1"/><node uname="guest2"/></nodes><resources>
+CIB = """<cib><configuration><crm_config/><nodes><node uname="guest1"/><node uname="guest2"/></nodes><resources>
 <master id="ms"><primitive id="d" class="ocf" provider="linbit" type="drbd"><instance_attributes id="i">
 <nvpair id="n" name="drbd_resource" value="webdata"/></instance_attributes></primitive></master>
 <group id="g"><primitive id="f" class="ocf" provider="heartbeat" type="Filesystem"><instance_attributes id="j">
@@ -75,7 +80,7 @@ CIB = '''<cib><configuration><crm_config/><nodes><node uname="guest1"/><node una
 <nvpair id="n3" name="fstype" value="ext4"/></instance_attributes></primitive></group></resources>
 <constraints><rsc_colocation id="c" rsc="g" with-rsc="ms" with-rsc-role="Master" score="INFINITY"/>
 <rsc_order id="o" first="ms" first-action="promote" then="g" then-action="start"/></constraints></configuration></cib>
-'''
+"""
 
 
 @pytest.mark.parametrize("more", [(), ("single-primary.res",)])
@@ -86,13 +91,17 @@ def test_cib_with_a_promoted_drbd_clone(more):
     assert any("give drbd.conf" in note for note in draft.notes) is not bool(more)
 
 
-@pytest.mark.parametrize(("text", "words"), [
-    ("global { usage-count no; }\n", r"x\.res defines no resource"),
-    ("resource r {\n  protocol D;\n}\n", r"x\.res:2: protocol D"),
-    ("resource r {\n  net { timeout soon; }\n}\n", r"x\.res:2: 'soon' is not a number"),
-    ("resource r {\n  syncer { rate fast; }\n}\n", r"x\.res:2: rate fast"),
-    ("resource r {\n  protocol C\n}\n", r"x\.res:2: `protocol C` has no semicolon"),
-    (TEXT[:300], r"x\.res:\d+: ")])
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        ("global { usage-count no; }\n", r"x\.res defines no resource"),
+        ("resource r {\n  protocol D;\n}\n", r"x\.res:2: protocol D"),
+        ("resource r {\n  net { timeout soon; }\n}\n", r"x\.res:2: 'soon' is not a number"),
+        ("resource r {\n  syncer { rate fast; }\n}\n", r"x\.res:2: rate fast"),
+        ("resource r {\n  protocol C\n}\n", r"x\.res:2: `protocol C` has no semicolon"),
+        (TEXT[:300], r"x\.res:\d+: "),
+    ],
+)
 def test_invalid_files_give_one_error_with_a_location(text, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("x.res", text))
@@ -113,7 +122,10 @@ NINE = """resource vm {
 def test_volumes_per_host_and_diskless_hosts():
     _, draft = imported(source("x.res", NINE))
     assert [draft.drbd_devices[name] for name in ("/dev/drbd10", "/dev/drbd11", "/dev/drbd/by-res/vm/1")] == [
-        "vm-0", "vm-1", "vm-1"]
+        "vm-0",
+        "vm-1",
+        "vm-1",
+    ]
     assert any(note.startswith("x.res:8: c has no disk for vm") for note in draft.notes)
 
 
@@ -121,16 +133,19 @@ def test_volumes_per_host_and_diskless_hosts():
 def test_third_node_turns_drbd_into_a_lun(more):
     text = CIB.replace("</nodes>", '<node uname="guest3"/></nodes>').replace("/dev/drbd0", "/dev/drbd10")
     topology, draft = imported(source("cib", text), *more)
-    lun, = topology.storage.iscsi.luns
+    (lun,) = topology.storage.iscsi.luns
     assert (topology.services["g"].filesystem.lun, lun.filesystem, topology.storage.drbd) == (lun.name, "ext4", ())
     assert any("supports DRBD only on two nodes, and there are 3" in note for note in draft.notes)
 
 
 def test_include_is_read_if_the_file_is_given():
-    _, draft = imported(source("drbd.conf", 'include "drbd.d/*.res";\ninclude "/etc/drbd.d/global.conf";\n'),
-                        source("drbd.d/x.res", TEXT))
+    _, draft = imported(
+        source("drbd.conf", 'include "drbd.d/*.res";\ninclude "/etc/drbd.d/global.conf";\n'),
+        source("drbd.d/x.res", TEXT),
+    )
     assert [note for note in draft.notes if "include" in note] == [
-        "drbd.conf:2: include /etc/drbd.d/global.conf: not read: give those files as well"]
+        "drbd.conf:2: include /etc/drbd.d/global.conf: not read: give those files as well"
+    ]
 
 
 def test_drbd_conf_with_only_includes_does_not_block_conversion():
@@ -144,8 +159,10 @@ def test_drbd_conf_with_only_includes_does_not_block_conversion():
 
 
 def test_diskless_tie_breaker_is_not_a_cluster_node():
-    hosts = "".join(f" on w{number} {{\n  address 10.0.0.{number}:7000;\n{more} }}\n" for number, more in (
-        (1, ""), (2, ""), (3, "  disk none;\n")))
+    hosts = "".join(
+        f" on w{number} {{\n  address 10.0.0.{number}:7000;\n{more} }}\n"
+        for number, more in ((1, ""), (2, ""), (3, "  disk none;\n"))
+    )
     topology, draft = imported(source("r.res", f"resource web {{\n device minor 1;\n disk /dev/vg/web;\n{hosts}}}\n"))
     assert (topology.cluster_nodes, topology.services["web"].filesystem.drbd) == (("w1", "w2"), "web")
     assert any("w3 has no disk for web" in note for note in draft.notes)
@@ -158,10 +175,14 @@ def test_resources_without_hosts_are_refused():
 
 @pytest.mark.parametrize(("most", "both"), [("", False), (" master-max=1", False), (" master-max=2", True)])
 def test_pacemaker_determines_dual_primary(most, both):
-    text = ("resource r0 {\n net { allow-two-primaries; }\n device /dev/drbd0;\n disk /dev/sdb1;\n"
-            " meta-disk internal;\n on a { address 10.0.0.1:7788; }\n on b { address 10.0.0.2:7788; }\n}\n")
-    crm = (f"node a\nnode b\nprimitive d ocf:linbit:drbd params drbd_resource=r0\nms m d meta notify=true{most}\n"
-           "primitive f Filesystem params device=/dev/drbd0 directory=/srv fstype=ext4\ncolocation c inf: f m:Master\n")
+    text = (
+        "resource r0 {\n net { allow-two-primaries; }\n device /dev/drbd0;\n disk /dev/sdb1;\n"
+        " meta-disk internal;\n on a { address 10.0.0.1:7788; }\n on b { address 10.0.0.2:7788; }\n}\n"
+    )
+    crm = (
+        f"node a\nnode b\nprimitive d ocf:linbit:drbd params drbd_resource=r0\nms m d meta notify=true{most}\n"
+        "primitive f Filesystem params device=/dev/drbd0 directory=/srv fstype=ext4\ncolocation c inf: f m:Master\n"
+    )
     topology, draft = imported(source("r0.res", text), source("crm", crm))
     assert topology.storage.drbd[0].dual_primary is both
     assert any("though DRBD would allow two" in note for note in draft.notes) is not both
@@ -176,9 +197,15 @@ def test_unmounted_resource_on_three_nodes_is_noted():
 
 def test_redefinition_with_other_volumes_is_refused():
     volume = "  volume {0} {{\n    device /dev/drbd{0};\n    disk /dev/sd{0};\n  }}\n"
-    files = [source(f"{count}.res", "resource r0 {\n" + "".join(map(volume.format, range(count))) +
-                    "  on a {\n    address 10.0.0.1:7789;\n  }\n  on b {\n    address 10.0.0.2:7789;\n  }\n}\n")
-             for count in (1, 2)]
+    files = [
+        source(
+            f"{count}.res",
+            "resource r0 {\n"
+            + "".join(map(volume.format, range(count)))
+            + "  on a {\n    address 10.0.0.1:7789;\n  }\n  on b {\n    address 10.0.0.2:7789;\n  }\n}\n",
+        )
+        for count in (1, 2)
+    ]
     for ordered_files in (files, files[::-1]):
         with pytest.raises(FencelineError, match=f"{ordered_files[1].name}:1: the resource r0 is defined twice"):
             imported(*ordered_files)

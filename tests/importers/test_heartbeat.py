@@ -32,7 +32,11 @@ def test_r2():
     assert (service.filesystem.export, service.filesystem.mountpoint) == ("htdoc", "/var/www/html")
     assert topology.fencing.method == "none"
     assert [note.partition(": ")[0] for note in draft.notes] == [
-        "r2-ha.cf", line_of("r2-ha.cf", "mcast "), line_of("r2-ha.cf", "ping "), *["r2-haresources:2"] * 3]
+        "r2-ha.cf",
+        line_of("r2-ha.cf", "mcast "),
+        line_of("r2-ha.cf", "ping "),
+        *["r2-haresources:2"] * 3,
+    ]
 
 
 def test_r5_notes_what_it_cannot_express():
@@ -41,8 +45,12 @@ def test_r5_notes_what_it_cannot_express():
     assert topology.stack.ping_group == {"gateways": ("client",)}
     assert not topology.services["service"].domain.failback
     notes = "\n".join(draft.notes)
-    for words in (f"{line_of('r5-ha.cf', 'watchdog')}: watchdog /dev/watchdog: not expressed",
-                  "10.0.0.20 becomes 10.0.0.148", "10.0.0.1 10.0.0.2", "r uses DRBD's defaults"):
+    for words in (
+        f"{line_of('r5-ha.cf', 'watchdog')}: watchdog /dev/watchdog: not expressed",
+        "10.0.0.20 becomes 10.0.0.148",
+        "10.0.0.1 10.0.0.2",
+        "r uses DRBD's defaults",
+    ):
         assert words in notes
     assert topology.services["service"].filesystem.drbd == "r"
 
@@ -69,12 +77,16 @@ def test_line_for_an_unknown_node_is_left_out():
     assert any("node3 is not a node" in note for note in draft.notes)
 
 
-@pytest.mark.parametrize(("ha_cf", "resources", "words"), [
-    ("keepalive 1\n", R2_RESOURCES, "names no node"),
-    (R2_CF, "node1 10.0.0.1.2 MailTo::x\n", "none of its services"),
-    (R2_CF + "deadtime soon\n", R2_RESOURCES, r"ha\.cf:14: 'soon' is not a duration"),
-    (R2_CF + "udpport high\n", R2_RESOURCES, r"ha\.cf:14: 'high' is not a number"),
-    ("mcast eth0\n" + R2_CF.replace("mcast eth0", "#"), R2_RESOURCES, r"ha\.cf:1: mcast has no group")])
+@pytest.mark.parametrize(
+    ("ha_cf", "resources", "words"),
+    [
+        ("keepalive 1\n", R2_RESOURCES, "names no node"),
+        (R2_CF, "node1 10.0.0.1.2 MailTo::x\n", "none of its services"),
+        (R2_CF + "deadtime soon\n", R2_RESOURCES, r"ha\.cf:14: 'soon' is not a duration"),
+        (R2_CF + "udpport high\n", R2_RESOURCES, r"ha\.cf:14: 'high' is not a number"),
+        ("mcast eth0\n" + R2_CF.replace("mcast eth0", "#"), R2_RESOURCES, r"ha\.cf:1: mcast has no group"),
+    ],
+)
 def test_incomplete_cluster_is_refused(ha_cf, resources, words):
     with pytest.raises(FencelineError, match=words):
         imported(source("ha.cf", ha_cf), source("haresources", resources))
@@ -92,9 +104,13 @@ def test_known_mistake_is_kept_and_noted():
     assert topology.mistakes == ("initdead-below-deadtime",) and "initdead-below-deadtime" in notes[0]
 
 
-@pytest.mark.parametrize(("line", "words"), [
-    ("node more", r"ha\.cf:\d+: haresources are for two nodes, and there are 3"),
-    ("mcast eth1 everybody 694 1 0", r"ha\.cf:\d+: mcast: everybody is not a group address")])
+@pytest.mark.parametrize(
+    ("line", "words"),
+    [
+        ("node more", r"ha\.cf:\d+: haresources are for two nodes, and there are 3"),
+        ("mcast eth1 everybody 694 1 0", r"ha\.cf:\d+: mcast: everybody is not a group address"),
+    ],
+)
 def test_invalid_directive_is_refused_with_its_line(line, words):
     text = re.sub(r"(?m)^(ucast|bcast|mcast).*\n", "", R2_CF)
     with pytest.raises(FencelineError, match=words):
@@ -111,8 +127,9 @@ def test_ipfail_without_a_ping_node_does_nothing():
 def test_script_arguments_and_two_drbd_resources_in_one_line():
     line = "node1 drbddisk::a drbddisk::b Filesystem::/dev/drbd0::/srv/x::ext4 192.168.50.200 nginx::-x\n"
     text = (DATA / "r2-ha.cf").read_text().replace("keepalive 1500ms", "keepalive 1500000us") + "ping 10.0.0.1\n"
-    topology, draft = imported(source("ha.cf", text + "respawn hacluster /usr/lib/heartbeat/ipfail -v\n"),
-                               source("haresources", line))
+    topology, draft = imported(
+        source("ha.cf", text + "respawn hacluster /usr/lib/heartbeat/ipfail -v\n"), source("haresources", line)
+    )
     assert (topology.services["service"].filesystem.drbd, topology.stack.ipfail) == ("a", True)
     for words in ("which DRBD resource /dev/drbd0 is, of a, b", "nginx::-x: its arguments are not expressed: -x"):
         assert any(words in note for note in draft.notes), draft.notes

@@ -161,14 +161,18 @@ def test_defect_is_reported_at_its_line(text):
 def test_default_may_be_followed_by_its_id():
     """With --full."""
     text = NEW.replace("resource-stickiness=10", "resource-stickiness=10 (id: build-resource-stickiness)")
-    assert read_source_config(classify_sources([source("config.txt", text)])).cib.defaults["resource-stickiness"][0] == "10"
+    assert (
+        read_source_config(classify_sources([source("config.txt", text)])).cib.defaults["resource-stickiness"][0]
+        == "10"
+    )
 
 
 def test_unknown_line_gets_a_note():
     draft = NoteCollector()
     parse_pcs_config(draft, source("c", NEW.replace("resource 'g' prefers node 'b' with score 50", "'g' likes 'b'")))
     assert [note.partition(":")[2].partition(":")[2] for note in draft.notes] == [
-        " 'g' likes 'b' (id: location-g-b): not read"]
+        " 'g' likes 'b' (id: location-g-b): not read"
+    ]
 
 
 @pytest.mark.parametrize("lost", ["        monitor: v-m\n", "    Resource: d (class=ocf provider=linbit type=drbd)\n"])
@@ -181,10 +185,13 @@ def test_constraints_without_roles():
     """pcs 0.11.5 and later print a role or action only if one was given."""
     text = NEW
     for place, more in (
-            ("Colocation Constraints:\n", "  resource 'y' with resource 'g' (id: kk)\n    score=INFINITY\n"),
-            ("Order Constraints:\n", "  resource 'g' then resource 'y' (id: oo)\n    kind=Mandatory\n"),
-            ("Resources:\n", "  Resource: y (class=ocf provider=heartbeat type=IPaddr2)\n    Attributes: y-i\n"
-                             "      ip=10.0.0.222\n")):
+        ("Colocation Constraints:\n", "  resource 'y' with resource 'g' (id: kk)\n    score=INFINITY\n"),
+        ("Order Constraints:\n", "  resource 'g' then resource 'y' (id: oo)\n    kind=Mandatory\n"),
+        (
+            "Resources:\n",
+            "  Resource: y (class=ocf provider=heartbeat type=IPaddr2)\n    Attributes: y-i\n      ip=10.0.0.222\n",
+        ),
+    ):
         assert place in text
         text = text.replace(place, place + more)
     _, draft = imported(source("c", text))

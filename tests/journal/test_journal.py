@@ -38,7 +38,9 @@ def test_open_entries_are_on_disk_at_once_newest_first(journal, path):
     second = journal.begin("netns", name="fl-1", extra=[1, None])
     assert first != second
     assert [(e.id, e.kind, e.undo) for e in open_entries(path)] == [
-        (second, "netns", {"name": "fl-1", "extra": [1, None]}), (first, "folder", {"path": "/x"})]
+        (second, "netns", {"name": "fl-1", "extra": [1, None]}),
+        (first, "folder", {"path": "/x"}),
+    ]
     assert path.stat().st_mode & 0o077 == 0
 
 
@@ -59,6 +61,7 @@ def test_an_entry_is_flushed_before_begin_returns(journal, monkeypatch):
         if fd == journal._fd:  # ignore other tests' threads
             order.append("write")
         return write(fd, raw)
+
     monkeypatch.setattr(module.os, "write", written)
     monkeypatch.setattr(module.os, "fdatasync", lambda fd: (order.append("sync"), sync(fd))[1])
     journal.begin("a")
@@ -108,8 +111,14 @@ print([entry.kind for entry in open_entries(path)])
 path.unlink()
 path.parent.rmdir()
 """
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=300, check=False,
-                          cwd=Path(__file__).parents[2])
+    done = subprocess.run(
+        [sys.executable, "-c", code],
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+        cwd=Path(__file__).parents[2],
+    )
     first, second, entries = done.stdout.splitlines() or [done.stderr] * 3
     assert first.startswith("can't write the journal: No space left")
     assert second.startswith("can't write the journal: File too large")
@@ -136,10 +145,17 @@ def test_the_lock_is_held_while_the_owner_lives(path):
 
 
 def test_the_lock_is_released_when_the_owner_dies(path):
-    code = ("import sys; from fenceline.journal.journal import Journal; from pathlib import Path; "
-            f"j = Journal(Path({str(path)!r})); j.begin('a'); print('ready', flush=True); sys.stdin.read()")
-    child = subprocess.Popen([sys.executable, "-c", code], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                             cwd=Path(__file__).parents[2])
+    code = (
+        "import sys; from fenceline.journal.journal import Journal; from pathlib import Path; "
+        f"j = Journal(Path({str(path)!r})); j.begin('a'); print('ready', flush=True); sys.stdin.read()"
+    )
+    child = subprocess.Popen(
+        [sys.executable, "-c", code],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+        cwd=Path(__file__).parents[2],
+    )
     try:
         assert child.stdout.readline() == "ready\n"
         assert is_locked(path)
@@ -186,6 +202,7 @@ def test_the_journal_survives_a_reaper_between_open_and_lock(path, monkeypatch):
             path.unlink()
         calls.append(fd)
         return real(fd, how)
+
     monkeypatch.setattr(module.fcntl, "flock", flock)
     journal = Journal(path)
     journal.begin("a")
@@ -206,8 +223,9 @@ def test_a_reaper_that_briefly_holds_the_lock(path):
 
 
 def test_threads_do_not_share_lines_or_numbers(journal, path):
-    threads = [threading.Thread(target=lambda: [journal.begin("a", text="x" * 100) for _ in range(10)])
-               for _ in range(5)]
+    threads = [
+        threading.Thread(target=lambda: [journal.begin("a", text="x" * 100) for _ in range(10)]) for _ in range(5)
+    ]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -215,9 +233,14 @@ def test_threads_do_not_share_lines_or_numbers(journal, path):
     assert sorted(entry.id for entry in open_entries(path)) == list(range(1, 51))
 
 
-@pytest.mark.parametrize(("variables", "wanted"), [
-    ({"FENCELINE_STATE": "/a", "XDG_STATE_HOME": "/b"}, "/a"), ({"XDG_STATE_HOME": "/b"}, "/b/fenceline"),
-    ({"HOME": "/h"}, "/h/.local/state/fenceline")])
+@pytest.mark.parametrize(
+    ("variables", "wanted"),
+    [
+        ({"FENCELINE_STATE": "/a", "XDG_STATE_HOME": "/b"}, "/a"),
+        ({"XDG_STATE_HOME": "/b"}, "/b/fenceline"),
+        ({"HOME": "/h"}, "/h/.local/state/fenceline"),
+    ],
+)
 def test_the_state_folder(monkeypatch, variables, wanted):
     for name in ("FENCELINE_STATE", "XDG_STATE_HOME"):
         monkeypatch.delenv(name, raising=False)

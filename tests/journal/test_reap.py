@@ -25,8 +25,9 @@ from fenceline.model.load import load_topology
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 
 NETNS = Path("/var/run/netns")
-needs_netns = pytest.mark.skipif(os.geteuid() != 0 or shutil.which("ip") is None or shutil.which("nft") is None,
-                                 reason="needs root, ip and nft")
+needs_netns = pytest.mark.skipif(
+    os.geteuid() != 0 or shutil.which("ip") is None or shutil.which("nft") is None, reason="needs root, ip and nft"
+)
 
 
 @pytest.fixture
@@ -85,11 +86,11 @@ def test_a_live_run_is_left_alone(folder, tmp_path, child):
     journal = Journal(folder / "a.jsonl")
     journal.begin("folder", path=str(mine))
     journal.begin("process", pid=child.pid, start_time=process.start_time(child.pid), group=True)
-    result, = reap(folder)
+    (result,) = reap(folder)
     assert result.alive and result.undone == () == result.problems
     assert mine.exists() and child.poll() is None and (folder / "a.jsonl").exists()
     journal.close(remove=False)
-    result, = reap(folder)
+    (result,) = reap(folder)
     assert not result.alive and len(result.undone) == 2
     assert not mine.exists() and child.wait(WAIT_TIMEOUT_S) == -signal.SIGKILL and not (folder / "a.jsonl").exists()
 
@@ -119,13 +120,17 @@ def test_done_entries_are_not_undone_again(folder, monkeypatch):
 
 def test_reaping_twice_is_harmless(folder, tmp_path, child):
     mine = run_folder(tmp_path)
-    path = dead_journal(folder, ("folder", {"path": str(mine)}), ("fault", {"name": "hang", "parameters": {}}), (
-        "process", {"pid": child.pid, "start_time": process.start_time(child.pid), "group": True}))
+    path = dead_journal(
+        folder,
+        ("folder", {"path": str(mine)}),
+        ("fault", {"name": "hang", "parameters": {}}),
+        ("process", {"pid": child.pid, "start_time": process.start_time(child.pid), "group": True}),
+    )
     text = path.read_bytes()
     assert reap(folder)[0].undone == (f"process {child.pid}", "fault hang (with its machines)", f"folder {mine}")
     child.wait()
     path.write_bytes(text)
-    result, = reap(folder)
+    (result,) = reap(folder)
     assert result.problems == () and result.undone == ("fault hang (with its machines)",) and not path.exists()
 
 
@@ -136,8 +141,9 @@ def test_another_reaper_was_faster(folder):
 # Refusals
 
 
-@pytest.mark.parametrize("name", ["", "fl-", "fl-0123abc", "fl-0123ABCD", "fl-0123abcde", "eth0", "../fl-0123abcd",
-                                  "fl-0123abcd\n", "-all"])
+@pytest.mark.parametrize(
+    "name", ["", "fl-", "fl-0123abc", "fl-0123ABCD", "fl-0123abcde", "eth0", "../fl-0123abcd", "fl-0123abcd\n", "-all"]
+)
 def test_a_foreign_namespace_is_refused(folder, monkeypatch, name):
     monkeypatch.setattr(module, "remove_namespace", lambda name: pytest.fail(f"removed {name!r}"))
     monkeypatch.setattr(module, "namespace_pids", lambda name: pytest.fail(f"looked into {name!r}"))
@@ -190,6 +196,7 @@ def test_a_problem_in_one_journal_does_not_stop_the_next(folder, tmp_path):
 def test_a_failed_removal_is_reported(folder, monkeypatch, error):
     def fail(entry):
         raise error
+
     monkeypatch.setitem(module._UNDO, "test", fail)
     path = dead_journal(folder, ("test", {}))
     result = reap_journal(path)
@@ -214,8 +221,9 @@ def test_a_single_process_is_killed(folder, child):
 
 
 def test_a_group_without_its_leader_is_killed(folder):
-    leader = subprocess.Popen(["sh", "-c", "sleep 1000 & echo $!"], stdout=subprocess.PIPE, text=True,
-                              start_new_session=True)
+    leader = subprocess.Popen(
+        ["sh", "-c", "sleep 1000 & echo $!"], stdout=subprocess.PIPE, text=True, start_new_session=True
+    )
     started = process.start_time(leader.pid) or 1
     member = int(leader.stdout.readline())
     leader.wait()
@@ -257,6 +265,7 @@ def _run_until_killed(folder: str, base: str, identity: str, kill_at: int, with_
         done = run(*arguments, **options)
         point()
         return done
+
     journal_module.os.write = slow_write
     subprocess.run = counted_run
 
@@ -290,8 +299,12 @@ def processes_in(identity: str) -> list[int]:
     name = f"fl-{identity}"
     if not (NETNS / name).exists():
         return []
-    return [int(pid) for pid in subprocess.run(["ip", "netns", "pids", name], capture_output=True, text=True,
-                                               check=True).stdout.split()]
+    return [
+        int(pid)
+        for pid in subprocess.run(
+            ["ip", "netns", "pids", name], capture_output=True, text=True, check=True
+        ).stdout.split()
+    ]
 
 
 def sleep_of(identity: str) -> list[str]:
@@ -304,8 +317,10 @@ def sleepers_of(identity: str) -> list[int]:
     wanted, matches = "\0".join(sleep_of(identity)).encode() + b"\0", []
     for entry in filter(str.isdigit, os.listdir("/proc")):
         with contextlib.suppress(OSError):
-            if (Path(f"/proc/{entry}/cmdline").read_bytes().endswith(wanted)
-                    and process.start_time(int(entry)) is not None):
+            if (
+                Path(f"/proc/{entry}/cmdline").read_bytes().endswith(wanted)
+                and process.start_time(int(entry)) is not None
+            ):
                 matches.append(int(entry))
     return matches
 
@@ -319,13 +334,17 @@ def test_a_run_killed_at_any_step_leaves_nothing(folder, tmp_path):
     for kill_at in range(1, POINTS + 1):
         identity = secrets.token_hex(4)
         try:
-            child = context.Process(target=_run_until_killed,
-                                    args=(str(folder), str(tmp_path), identity, kill_at, True))
+            child = context.Process(
+                target=_run_until_killed, args=(str(folder), str(tmp_path), identity, kill_at, True)
+            )
             child.start()
             child.join(WAIT_TIMEOUT_S)
             assert child.exitcode == -signal.SIGKILL, f"point {kill_at}: {child.exitcode}"
-            created = [(NETNS / f"fl-{identity}").exists(), bool(sleepers_of(identity)),
-                    (tmp_path / f"fl-{identity}").exists()]
+            created = [
+                (NETNS / f"fl-{identity}").exists(),
+                bool(sleepers_of(identity)),
+                (tmp_path / f"fl-{identity}").exists(),
+            ]
             survived += any(created)
             for result in reap(folder):
                 assert not result.problems, f"point {kill_at}: {result.problems}"

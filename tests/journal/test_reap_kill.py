@@ -67,9 +67,15 @@ def miniature_run(journal: Journal, identity: str, with_fabric: bool) -> None:
         # fabric the reaper finds an unrecorded machine. Outside it, the machine waits for a go-ahead that a dead run
         # never sends.
         command = ["sh", "-c", "read go || exit 0; sleep 600 & exec sleep 600"]
-        started = subprocess.Popen(fabric.command(command) if fabric else command, start_new_session=True, cwd=folder,
-                                   stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                                   env={"FENCELINE_TEST": identity, "PATH": os.environ["PATH"]})
+        started = subprocess.Popen(
+            fabric.command(command) if fabric else command,
+            start_new_session=True,
+            cwd=folder,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+            env={"FENCELINE_TEST": identity, "PATH": os.environ["PATH"]},
+        )
         if fabric:
             started.stdin.write(b"go\n")
             started.stdin.flush()
@@ -107,8 +113,9 @@ class Moments:
         return in_life
 
 
-def killed(make: Callable[[Path], Journal], state: Path, identity: str, with_fabric: bool,
-           after: float | None = None) -> bool:
+def killed(
+    make: Callable[[Path], Journal], state: Path, identity: str, with_fabric: bool, after: float | None = None
+) -> bool:
     """Do a run in a forked process that kills itself or is killed ``after`` seconds. Return whether it was killed."""
     pid = os.fork()
     if pid == 0:
@@ -180,8 +187,10 @@ def test_a_namespace_created_after_its_run_was_killed_is_removed(tmp_path, monke
     begun, over = tmp_path / "begun", tmp_path / "over"
     slow = tmp_path / "bin" / "ip"
     slow.parent.mkdir()
-    slow.write_text(f'#!/bin/sh\n[ "$2" = add ] || exec {shutil.which("ip")} "$@"\n'
-                    f'touch {begun}; sleep 0.5; {shutil.which("ip")} "$@"; touch {over}\n')
+    slow.write_text(
+        f'#!/bin/sh\n[ "$2" = add ] || exec {shutil.which("ip")} "$@"\n'
+        f'touch {begun}; sleep 0.5; {shutil.which("ip")} "$@"; touch {over}\n'
+    )
     slow.chmod(0o755)
     monkeypatch.setenv("PATH", f"{slow.parent}:{os.environ['PATH']}")
     identity, state = secrets.token_hex(4), tmp_path / "state"

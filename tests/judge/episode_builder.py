@@ -26,11 +26,18 @@ class Episode(Log):
     def __init__(self, about: Topology, **owners: str) -> None:
         super().__init__(about)
         self.stints: dict[str, list[tuple[float, str | None]]] = {
-            name: [(0.0, owners.get(name, about.cluster_nodes[0]))] for name in about.services}
+            name: [(0.0, owners.get(name, about.cluster_nodes[0]))] for name in about.services
+        }
         self.runs = {node: [(0.0, True)] for node in about.service_nodes}
         self.faults = 0
         self.add(0, "scenario", None, "scenario.begin", name="a test", feature="x", tags=[], seed=1)
-        self.add(0.005, "wire", None, "wire.watch", addresses=[str(service.vip.address) for service in about.services.values()])
+        self.add(
+            0.005,
+            "wire",
+            None,
+            "wire.watch",
+            addresses=[str(service.vip.address) for service in about.services.values()],
+        )
         for node in about.nodes:
             self.power(0, node, "on", baseline=True)
         self.sees(0.01, *about.cluster_nodes)
@@ -43,8 +50,15 @@ class Episode(Log):
         """Add a real fault, with its declared impact and ending."""
         self.faults += 1
         fault = make_fault(name, **params)
-        return self.fault(t, name, *fault.targets, id=self.faults, healed=healed, cost=fault.impact(self.topology),
-                          ending=ending_fields(fault, self.topology))
+        return self.fault(
+            t,
+            name,
+            *fault.targets,
+            id=self.faults,
+            healed=healed,
+            cost=fault.impact(self.topology),
+            ending=ending_fields(fault, self.topology),
+        )
 
     def sees(self, t: float, *members: str, quorate: bool = True) -> Episode:
         """Let ``members`` see each other and nobody else."""
@@ -57,13 +71,29 @@ class Episode(Log):
         group = self.topology.services[service].group
         for part in group if there else reversed(group):
             if part.kind == "filesystem":
-                self.add(t, "guest", node, "mount", 0.02, source="x", fstype="ext4", mountpoint=part.mountpoint,
-                         mounted=there)
+                self.add(
+                    t,
+                    "guest",
+                    node,
+                    "mount",
+                    0.02,
+                    source="x",
+                    fstype="ext4",
+                    mountpoint=part.mountpoint,
+                    mounted=there,
+                )
             elif part.kind == "vip":
                 self.add(t, "guest", node, "address", 0.02, ip=str(part.address), device="eth1", present=there)
                 if there and step:
-                    self.add(t + 0.01, "wire", node, "arp.sent", 0.001, ip=str(part.address),
-                             mac=mac(self.topology, node, "service"))
+                    self.add(
+                        t + 0.01,
+                        "wire",
+                        node,
+                        "arp.sent",
+                        0.001,
+                        ip=str(part.address),
+                        mac=mac(self.topology, node, "service"),
+                    )
             elif part.port:
                 self.add(t, "guest", node, "listen", 0.12, port=part.port, present=there)
             t += step
@@ -129,9 +159,21 @@ class Episode(Log):
         for kind, every in (("reply", 0.1), ("reply.routed", 0.25)):
             for step in range(round((until - begin) / every)):
                 sent = begin + step * every
-                self.add(sent + (0.004 if node else 1.0), "client", node, kind, 0.001, service=service,
-                         ok=node is not None, sent_ns=ns(sent), error=None if node else "no answer", **{"from": node})
+                self.add(
+                    sent + (0.004 if node else 1.0),
+                    "client",
+                    node,
+                    kind,
+                    0.001,
+                    service=service,
+                    ok=node is not None,
+                    sent_ns=ns(sent),
+                    error=None if node else "no answer",
+                    **{"from": node},
+                )
 
     def broken(self) -> set[str]:
         """Return the names of all checks that did not pass."""
-        return {result.check for result in judge(self.events, self.topology).results if result.verdict is not Verdict.PASS}
+        return {
+            result.check for result in judge(self.events, self.topology).results if result.verdict is not Verdict.PASS
+        }

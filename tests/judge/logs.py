@@ -27,20 +27,33 @@ def topology(nodes: int = 2, budget: float = 10.0, fencing: str = "ipmi", **quor
     if quorum["policy"] == "qdevice":
         machines["qd-01"] = {"role": "quorum-device"}
         quorum["device"] = "qd-01"
-    return parse_topology({
-        "name": "web-iscsi", "nodes": machines,
-        "networks": {
-            "heartbeat": {"role": "heartbeat", "subnet": "10.71.1.0/24"},
-            "service": {"role": "service", "subnet": "192.168.98.0/24"},
-            "storage": {"role": "storage", "subnet": "10.71.3.0/24"},
-            "management": {"role": "management", "subnet": "10.71.4.0/24"}},
-        "storage": {"iscsi": {"target": SAN, "luns": [{"name": "www"}]}},
-        "stack": {"kind": "pacemaker", "quorum": quorum},
-        "fencing": {"method": fencing},
-        "services": {"web": {
-            "group": [{"kind": "filesystem", "lun": "www", "mountpoint": MOUNT},
-                      {"kind": "vip", "address": VIP}, {"kind": "daemon", "name": "nginx", "port": PORT}],
-            "domain": {"nodes": names}, "failover_budget": budget}}}, "a test")
+    return parse_topology(
+        {
+            "name": "web-iscsi",
+            "nodes": machines,
+            "networks": {
+                "heartbeat": {"role": "heartbeat", "subnet": "10.71.1.0/24"},
+                "service": {"role": "service", "subnet": "192.168.98.0/24"},
+                "storage": {"role": "storage", "subnet": "10.71.3.0/24"},
+                "management": {"role": "management", "subnet": "10.71.4.0/24"},
+            },
+            "storage": {"iscsi": {"target": SAN, "luns": [{"name": "www"}]}},
+            "stack": {"kind": "pacemaker", "quorum": quorum},
+            "fencing": {"method": fencing},
+            "services": {
+                "web": {
+                    "group": [
+                        {"kind": "filesystem", "lun": "www", "mountpoint": MOUNT},
+                        {"kind": "vip", "address": VIP},
+                        {"kind": "daemon", "name": "nginx", "port": PORT},
+                    ],
+                    "domain": {"nodes": names},
+                    "failover_budget": budget,
+                }
+            },
+        },
+        "a test",
+    )
 
 
 def farm(nodes: int = 2, budget: float = 10.0, fencing: str = "ipmi") -> Topology:
@@ -48,9 +61,13 @@ def farm(nodes: int = 2, budget: float = 10.0, fencing: str = "ipmi") -> Topolog
     raw = topology(nodes, budget, fencing).model_dump(mode="json", exclude_unset=True)
     raw["storage"]["iscsi"]["luns"] = [{"name": "www", "size": "128M", "filesystem": "gfs2"}]
     raw["stack"]["quorum"]["without_quorum"] = "freeze"
-    raw["services"]["web"] |= {"active": "all", "group": [
-        {"kind": "filesystem", "lun": "www", "mountpoint": MOUNT, "monitor_depth": 0},
-        {"kind": "daemon", "name": "ledger", "agent": "ocf:fenceline:ledger", "port": PORT}]}
+    raw["services"]["web"] |= {
+        "active": "all",
+        "group": [
+            {"kind": "filesystem", "lun": "www", "mountpoint": MOUNT, "monitor_depth": 0},
+            {"kind": "daemon", "name": "ledger", "agent": "ocf:fenceline:ledger", "port": PORT},
+        ],
+    }
     return parse_topology(raw, "a test")
 
 
@@ -77,22 +94,43 @@ class Log:
         return self.power(t, node, "off", why=why)
 
     def mount(self, t: float, node: str, mounted: bool = True, late: float = 0.02, fstype: str = "ext4") -> Log:
-        return self.add(t, "guest", node, "mount", late, source="/dev/sda", mountpoint=MOUNT, fstype=fstype,
-                        mounted=mounted)
+        return self.add(
+            t, "guest", node, "mount", late, source="/dev/sda", mountpoint=MOUNT, fstype=fstype, mounted=mounted
+        )
 
     def write(self, t: float, node: str, count: int = 1, late: float = 0.001, lun: str = "www") -> Log:
         return self.add(t, "storage", node, "write", late, lun=lun, count=count)
 
-    def append(self, sent: float, number: int, node: str | None, ok: bool = True, took: float = 0.01,
-               to: str | None = None) -> Log:
+    def append(
+        self, sent: float, number: int, node: str | None, ok: bool = True, took: float = 0.01, to: str | None = None
+    ) -> Log:
         node = node if ok else None
         asked = {"to": to} if to else {}
-        return self.add(sent + took, "client", node, "append", service="web", id=number, ok=ok, sent_ns=ns(sent),
-                        error=None if ok else "no answer within 2 s", **{"from": node}, **asked)
+        return self.add(
+            sent + took,
+            "client",
+            node,
+            "append",
+            service="web",
+            id=number,
+            ok=ok,
+            sent_ns=ns(sent),
+            error=None if ok else "no answer within 2 s",
+            **{"from": node},
+            **asked,
+        )
 
     def read_back(self, t: float, *records: list, node: str | None = None) -> Log:
-        return self.add(t, "client", node, "ledger.read", service="web", sent_ns=ns(t - 0.01), records=list(records),
-                        **{"from": node})
+        return self.add(
+            t,
+            "client",
+            node,
+            "ledger.read",
+            service="web",
+            sent_ns=ns(t - 0.01),
+            records=list(records),
+            **{"from": node},
+        )
 
     def vip(self, t: float, node: str, present: bool = True, late: float = 0.02) -> Log:
         return self.add(t, "guest", node, "address", late, ip=VIP, device="eth1", present=present)
@@ -137,14 +175,25 @@ class Log:
         self.add(t, "bmc", node, "bmc.request", action=action, **{"from": "10.71.4.12"})
         return self.add(t + took, "bmc", node, "bmc.done", action=action, ok=ok, error=None if ok else "no")
 
-    def fault(self, t: float, name: str, *targets: str, id: int = 1, confirmed: bool = True,
-              healed: float | None = None, cost: Impact | None = None, ending: Mapping[str, Any] | None = None,
-              **params: Any) -> Log:
+    def fault(
+        self,
+        t: float,
+        name: str,
+        *targets: str,
+        id: int = 1,
+        confirmed: bool = True,
+        healed: float | None = None,
+        cost: Impact | None = None,
+        ending: Mapping[str, Any] | None = None,
+        **params: Any,
+    ) -> Log:
         """Without ``cost``, the impact is that of the real fault (see ``impact_of``). ``ending`` holds the event data
         that says how the fault ends if it is not healed."""
         impact = impact_of(self.topology, name, targets, params) if cost is None else cost
         ending_data = dict(ending or {}) | {"cost": impact.as_dict()}
-        self.add(t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params=params, **ending_data)
+        self.add(
+            t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params=params, **ending_data
+        )
         self.add(t + 0.02, "fault", None, "fault.injected", id=id)
         if confirmed:
             self.add(t + 0.4, "fault", None, "fault.confirmed", id=id, evidence={})
@@ -167,9 +216,19 @@ class Log:
         return self
 
     def request(self, sent: float, took: float, ok: bool, node: str | None = None) -> Log:
-        return self.add(sent + took, "client", node, "reply", 0.001, service="web", ok=ok, sent_ns=ns(sent),
-                        status=200 if ok else None, error=None if ok else "no connection within 1 s",
-                        **{"from": node})
+        return self.add(
+            sent + took,
+            "client",
+            node,
+            "reply",
+            0.001,
+            service="web",
+            ok=ok,
+            sent_ns=ns(sent),
+            status=200 if ok else None,
+            error=None if ok else "no connection within 1 s",
+            **{"from": node},
+        )
 
     def routed_replies(self, begin: float, end: float, node: str | None, took: float | None = None) -> Log:
         """Add four requests a second from the client behind a router. ``node`` answers them, or they fail if it is
@@ -178,9 +237,19 @@ class Log:
         took = took or (0.01 if node else 1.0)
         for step in range(round((end - begin) * 4)):
             sent = begin + step / 4
-            self.add(sent + took, "client", node, "reply.routed", 0.001, service="web", ok=node is not None,
-                     sent_ns=ns(sent), status=200 if node else None,
-                     error=None if node else "no connection within 1 s", **{"from": node})
+            self.add(
+                sent + took,
+                "client",
+                node,
+                "reply.routed",
+                0.001,
+                service="web",
+                ok=node is not None,
+                sent_ns=ns(sent),
+                status=200 if node else None,
+                error=None if node else "no connection within 1 s",
+                **{"from": node},
+            )
         return self
 
     def ready(self, t: float = 0.5) -> Log:

@@ -20,33 +20,49 @@ def base() -> Log:
     return log.ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("at once", lambda log: log.sent(10.02, B), PASS),
-    ("before the kernel told the agent", lambda log: log.sent(9.95, B), PASS),
-    ("seen on the cable, lost in the switch", lambda log: log.sent(10.3, B), PASS),
-    ("as IPaddr2 at its slowest", lambda log: log.sent(11.3, B), PASS),
-    ("never", lambda log: log, FAIL),
-    ("only when somebody asks", lambda log: log.arp(10.1, B), FAIL),
-    ("too late", lambda log: log.sent(14, B), FAIL),
-    ("by the old owner", lambda log: log.sent(10.1, A), FAIL),
-    ("long before", lambda log: log.sent(9, B), FAIL),
-    ("of another address", lambda log: log.add(10.1, "wire", B, "arp.sent", ip="192.168.98.245", mac="x"), FAIL),
-    ("given up before it was due", lambda log: log.vip(11, B, False), PASS),
-    ("fenced before it was due", lambda log: log.off(11, B), PASS),
-    ("frozen before it was due", lambda log: log.power(11, B, "paused"), PASS),
-    ("fenced afterwards", lambda log: log.off(13, B), FAIL),
-    ("its cable is out", lambda log: log.add(8, "fabric", B, "link.down", network="service"), PASS),
-    ("another cable is out", lambda log: log.add(8, "fabric", B, "link.down", network="storage"), FAIL),
-    ("the old owner's cable is out", lambda log: log.add(8, "fabric", A, "link.down", network="service"), FAIL),
-    ("its cable was out before", lambda log: log.add(6, "fabric", B, "link.down", network="service")
-        .add(7, "fabric", B, "link.up", network="service"), FAIL),
-    ("too late, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, cost=SLOW).sent(14, B), PASS),
-    ("too late, and the other one is slower", lambda log: log.fault(3, "cpu-slow", A, cost=SLOW).sent(14, B), FAIL),
-    ("never, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, cost=SLOW), FAIL),
-    ("the observer was stalled", lambda log: log.add(11.5, "client", None, "observer.stall", seconds=0.9), UNKNOWN),
-    ("the observer was stalled before", lambda log: log.add(9, "client", None, "observer.stall", seconds=0.9), FAIL),
-    ("a stalled BMC sees no wire anyway", lambda log: log.add(11.5, "bmc", None, "observer.stall", seconds=0.9), FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("at once", lambda log: log.sent(10.02, B), PASS),
+        ("before the kernel told the agent", lambda log: log.sent(9.95, B), PASS),
+        ("seen on the cable, lost in the switch", lambda log: log.sent(10.3, B), PASS),
+        ("as IPaddr2 at its slowest", lambda log: log.sent(11.3, B), PASS),
+        ("never", lambda log: log, FAIL),
+        ("only when somebody asks", lambda log: log.arp(10.1, B), FAIL),
+        ("too late", lambda log: log.sent(14, B), FAIL),
+        ("by the old owner", lambda log: log.sent(10.1, A), FAIL),
+        ("long before", lambda log: log.sent(9, B), FAIL),
+        ("of another address", lambda log: log.add(10.1, "wire", B, "arp.sent", ip="192.168.98.245", mac="x"), FAIL),
+        ("given up before it was due", lambda log: log.vip(11, B, False), PASS),
+        ("fenced before it was due", lambda log: log.off(11, B), PASS),
+        ("frozen before it was due", lambda log: log.power(11, B, "paused"), PASS),
+        ("fenced afterwards", lambda log: log.off(13, B), FAIL),
+        ("its cable is out", lambda log: log.add(8, "fabric", B, "link.down", network="service"), PASS),
+        ("another cable is out", lambda log: log.add(8, "fabric", B, "link.down", network="storage"), FAIL),
+        ("the old owner's cable is out", lambda log: log.add(8, "fabric", A, "link.down", network="service"), FAIL),
+        (
+            "its cable was out before",
+            lambda log: log.add(6, "fabric", B, "link.down", network="service").add(
+                7, "fabric", B, "link.up", network="service"
+            ),
+            FAIL,
+        ),
+        ("too late, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, cost=SLOW).sent(14, B), PASS),
+        ("too late, and the other one is slower", lambda log: log.fault(3, "cpu-slow", A, cost=SLOW).sent(14, B), FAIL),
+        ("never, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, cost=SLOW), FAIL),
+        ("the observer was stalled", lambda log: log.add(11.5, "client", None, "observer.stall", seconds=0.9), UNKNOWN),
+        (
+            "the observer was stalled before",
+            lambda log: log.add(9, "client", None, "observer.stall", seconds=0.9),
+            FAIL,
+        ),
+        (
+            "a stalled BMC sees no wire anyway",
+            lambda log: log.add(11.5, "bmc", None, "observer.stall", seconds=0.9),
+            FAIL,
+        ),
+    ],
+)
 def test_a_takeover_requires_an_announcement(what, build, verdict):
     result = build(base()).end(40).check(CHECK)
     assert result.verdict is verdict, result.reason
@@ -62,6 +78,7 @@ def test_the_reason_names_the_address_and_both_owners():
 def test_a_missing_announcement_is_unknown_if_the_link_was_not_observed():
     def log():
         return Log().baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
+
     assert log().end(40).check(CHECK).verdict is UNKNOWN
     assert log().arp(10.2, B, "gratuitous").end(40).check(CHECK).verdict is PASS
     assert log().watched(10.5).end(40).check(CHECK).verdict is UNKNOWN
@@ -74,8 +91,17 @@ def test_a_log_that_ends_before_the_deadline_is_unknown():
 
 def test_a_starved_guest_gets_exactly_the_time_that_it_lost():
     def log():
-        return (Log().watched(0.05).baseline().ready(2).ticks(0.1, 10, A, B).ticks(12, 40, A, B)
-                .vip(9.5, A, False).vip(10, B))
+        return (
+            Log()
+            .watched(0.05)
+            .baseline()
+            .ready(2)
+            .ticks(0.1, 10, A, B)
+            .ticks(12, 40, A, B)
+            .vip(9.5, A, False)
+            .vip(10, B)
+        )
+
     assert log().sent(13, B).end(40).check(CHECK).verdict is PASS
     assert log().sent(15, B).end(40).check(CHECK).verdict is FAIL
     assert log().end(40).check(CHECK).verdict is FAIL
@@ -110,6 +136,7 @@ def test_a_good_run_passes():
 def test_host_delay_makes_a_late_announcement_unknown_only_if_it_explains_it():
     def waited(log, seconds):
         return log.add(13, "host", None, "host.waited", over=3.0, seconds={B: seconds})
+
     assert waited(base().sent(13.5, B), 2.5).end(40).check(CHECK).verdict is UNKNOWN
     assert waited(base().sent(13.5, B), 0.5).end(40).check(CHECK).verdict is FAIL
     assert waited(base(), 2.5).end(40).check(CHECK).verdict is FAIL  # no announcement in 30 s

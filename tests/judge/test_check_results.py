@@ -13,17 +13,20 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 GAP, LATE = CLEAN_GAP_NS, TRUSTED_LATE_NS
 
 
-@pytest.mark.parametrize(("end", "start", "expected"), [
-    ((5, 5), (5, 5), True),
-    ((5, 5), (4, 4), False),
-    ((3, 5), (2, 4), None),
-    ((3, 5), (3, 3), None),              # it may have been the same instant
-    ((3, 5), (5, 9), True),
-    ((0, 0), (-1, GAP), True),  # no overlap, and the error bounds are small enough
-    ((0, 0), (-1, GAP - 1), None),       # too close
-    ((0, 0), (GAP - LATE, GAP), True),
-    ((0, 0), (GAP - LATE - 1, GAP), None),  # too uncertain
-])
+@pytest.mark.parametrize(
+    ("end", "start", "expected"),
+    [
+        ((5, 5), (5, 5), True),
+        ((5, 5), (4, 4), False),
+        ((3, 5), (2, 4), None),
+        ((3, 5), (3, 3), None),  # it may have been the same instant
+        ((3, 5), (5, 9), True),
+        ((0, 0), (-1, GAP), True),  # no overlap, and the error bounds are small enough
+        ((0, 0), (-1, GAP - 1), None),  # too close
+        ((0, 0), (GAP - LATE, GAP), True),
+        ((0, 0), (GAP - LATE - 1, GAP), None),  # too uncertain
+    ],
+)
 def test_order_respects_error_bounds(end, start, expected):
     assert is_after(Edge(*end), Edge(*start)) is expected
 
@@ -34,22 +37,35 @@ def mount_interval(start: tuple[int, int], end: tuple[int, int] | None = None) -
     return Interval("n", ("mount", "/"), Edge(*start), Edge(*end), Ended.RELEASED)
 
 
-@pytest.mark.parametrize(("one", "other", "expected", "at"), [
-    (mount_interval((0, 0)), mount_interval((7, 9)), FAIL, 9),  # both last until the end of the log
-    (mount_interval((0, 0), (10, 10)), mount_interval((5, 6), (20, 20)), FAIL, 6),
-    (mount_interval((0, 0), (10, 10)), mount_interval((9, 10), (20, 20)), UNKNOWN, 10),
-    # the interval may have zero length
-    (mount_interval((0, 0), (8, 10)), mount_interval((7, 8), (20, 20)), UNKNOWN, 8),
-    (mount_interval((0, 0), (10, 10)), mount_interval((10, 12), (20, 20)), PASS, 12),
-    (mount_interval((0, 0), (10, 10)), mount_interval((10, 10)), PASS, 10),
-    (mount_interval((0, 0), (4, 4)), mount_interval((1, 5)), UNKNOWN, 5),
-    (mount_interval((1, 5)), mount_interval((0, 0), (4, 4)), UNKNOWN, 5),  # the order of the arguments does not matter
-    (mount_interval((0, 0), (4, 5)), mount_interval((10, 10), (20, 20)), PASS, 10),
-    (mount_interval((0, 0), (4, 20)), mount_interval((10, 10), (15, 15)), UNKNOWN, 10),
-    (mount_interval((0, 0), (GAP, GAP)), mount_interval((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), PASS, 2 * GAP),
-    (mount_interval((0, 0), (GAP, GAP)), mount_interval((GAP - 5, 2 * GAP - 1), (3 * GAP, 3 * GAP)), UNKNOWN, 2 * GAP - 1),
-    (mount_interval((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), mount_interval((0, 0), (GAP, GAP)), PASS, 2 * GAP),
-])
+@pytest.mark.parametrize(
+    ("one", "other", "expected", "at"),
+    [
+        (mount_interval((0, 0)), mount_interval((7, 9)), FAIL, 9),  # both last until the end of the log
+        (mount_interval((0, 0), (10, 10)), mount_interval((5, 6), (20, 20)), FAIL, 6),
+        (mount_interval((0, 0), (10, 10)), mount_interval((9, 10), (20, 20)), UNKNOWN, 10),
+        # the interval may have zero length
+        (mount_interval((0, 0), (8, 10)), mount_interval((7, 8), (20, 20)), UNKNOWN, 8),
+        (mount_interval((0, 0), (10, 10)), mount_interval((10, 12), (20, 20)), PASS, 12),
+        (mount_interval((0, 0), (10, 10)), mount_interval((10, 10)), PASS, 10),
+        (mount_interval((0, 0), (4, 4)), mount_interval((1, 5)), UNKNOWN, 5),
+        (
+            mount_interval((1, 5)),
+            mount_interval((0, 0), (4, 4)),
+            UNKNOWN,
+            5,
+        ),  # the order of the arguments does not matter
+        (mount_interval((0, 0), (4, 5)), mount_interval((10, 10), (20, 20)), PASS, 10),
+        (mount_interval((0, 0), (4, 20)), mount_interval((10, 10), (15, 15)), UNKNOWN, 10),
+        (mount_interval((0, 0), (GAP, GAP)), mount_interval((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), PASS, 2 * GAP),
+        (
+            mount_interval((0, 0), (GAP, GAP)),
+            mount_interval((GAP - 5, 2 * GAP - 1), (3 * GAP, 3 * GAP)),
+            UNKNOWN,
+            2 * GAP - 1,
+        ),
+        (mount_interval((GAP - 5, 2 * GAP), (3 * GAP, 3 * GAP)), mount_interval((0, 0), (GAP, GAP)), PASS, 2 * GAP),
+    ],
+)
 def test_overlap_respects_error_bounds(one, other, expected, at):
     assert check_overlap(one, other) == (expected, at)
 

@@ -15,25 +15,50 @@ WAITED = "waited 90.0 s in vain for the cluster software of rs-01 to stop"
 def stop_requested(undone: bool = True, **more: object) -> Log:
     """The cluster stack on rs-01 is told to stop at 20 s, and the harness waits until 110 s."""
     log = Log().baseline().ready(1).good(0.1, 125, A, every=0.2).ticks(0, 125, A, B)
-    log.add(20, "fault", None, "fault.begin", id=1, fault="software-stop", targets=[A], params={},
-            cost=Impact(left=frozenset({A})).as_dict(), **more).add(20.1, "fault", None, "fault.injected", id=1)
+    log.add(
+        20,
+        "fault",
+        None,
+        "fault.begin",
+        id=1,
+        fault="software-stop",
+        targets=[A],
+        params={},
+        cost=Impact(left=frozenset({A})).as_dict(),
+        **more,
+    ).add(20.1, "fault", None, "fault.injected", id=1)
     return log.add(110, "fault", None, "fault.unconfirmed", id=1, reason=WAITED, **({"undone": True} if undone else {}))
 
 
-@pytest.mark.parametrize(("what", "log", "verdict"), [
-    ("it goes on", lambda: stop_requested(), Verdict.FAIL),
-    ("nobody knows whether it did", lambda: stop_requested(undone=False), Verdict.INVALID),
-    ("another fault may have kept it", lambda: stop_requested().fault(30, "disk-delay", id=2, cost=Impact(slower_s=30)),
-     Verdict.INVALID),
-    ("one that costs nothing did not", lambda: stop_requested().fault(15, "clock-step", A, id=2, cost=Impact()),
-     Verdict.FAIL),
-    ("the host ran nothing", lambda: stop_requested().add(100, "host", None, "host.waited", over=70, seconds={A: 60}),
-     Verdict.UNKNOWN),
-], ids=lambda value: value if isinstance(value, str) else "")
+@pytest.mark.parametrize(
+    ("what", "log", "verdict"),
+    [
+        ("it goes on", lambda: stop_requested(), Verdict.FAIL),
+        ("nobody knows whether it did", lambda: stop_requested(undone=False), Verdict.INVALID),
+        (
+            "another fault may have kept it",
+            lambda: stop_requested().fault(30, "disk-delay", id=2, cost=Impact(slower_s=30)),
+            Verdict.INVALID,
+        ),
+        (
+            "one that costs nothing did not",
+            lambda: stop_requested().fault(15, "clock-step", A, id=2, cost=Impact()),
+            Verdict.FAIL,
+        ),
+        (
+            "the host ran nothing",
+            lambda: stop_requested().add(100, "host", None, "host.waited", over=70, seconds={A: 60}),
+            Verdict.UNKNOWN,
+        ),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
 def test_a_stack_that_does_not_stop_is_a_violation(what, log, verdict):
     built = log().end(125)
     judgement = judge(built.events, built.topology)
     assert judgement.verdict is verdict, judgement.reason
     if verdict is Verdict.FAIL:
-        assert judgement.reason == (f"stops when told: software-stop on {A}: requested at 20.000 s, the cluster had not "
-                                    f"done it 90.0 s later ({WAITED})")
+        assert judgement.reason == (
+            f"stops when told: software-stop on {A}: requested at 20.000 s, the cluster had not "
+            f"done it 90.0 s later ({WAITED})"
+        )

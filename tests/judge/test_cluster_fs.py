@@ -78,6 +78,7 @@ def test_manual_fencing_counts_only_if_the_node_was_off():
     def told(log: Log) -> Verdict:
         log.fault(13, "manual-fencing", B, node=B, by=A).append(17, 250, A, to=A).end(30)
         return log.check(FREEZE).verdict
+
     assert told(lost()) is PASS
     assert told(two_writers()) is FAIL
     other = lost().fault(13, "manual-fencing", A, node=A, by=B).append(17, 250, A, to=A).end(30)
@@ -142,8 +143,9 @@ def test_identical_reads_on_every_node_pass():
     assert result.verdict is PASS and "read 2 times through rs-01, rs-02" in result.reason
 
 
-@pytest.mark.parametrize("other", [
-    [[1, A, 1]], [[2, B, 1], [1, A, 1]], [[1, A, 1], [None, "\x00", None], [2, B, 1]], []])
+@pytest.mark.parametrize(
+    "other", [[[1, A, 1]], [[2, B, 1], [1, A, 1]], [[1, A, 1], [None, "\x00", None], [2, B, 1]], []]
+)
 def test_differing_reads_are_a_violation(other):
     log = two_writers().end(30)
     log.read_back(20, [1, A, 1], [2, B, 1], node=A).read_back(21, *other, node=B)
@@ -171,7 +173,7 @@ def test_single_node_invariants_do_not_apply_to_a_service_on_all_nodes():
 
 def test_an_outage_lasts_while_no_node_accepts_writes():
     log = fenced(lost())
-    outage, = outages(build_history(log.events, log.topology))
+    (outage,) = outages(build_history(log.events, log.topology))
     assert 6.3 < outage.seconds < 6.6
     assert {phase.name: round(phase.seconds, 1) for phase in outage.phases if phase.seconds}["detect"] == 1.5
     assert "fence" in {phase.name for phase in outage.phases if phase.seconds}

@@ -31,30 +31,87 @@ def role(run_log: Log, t: float, node: str, what: str, late: float = 0.02) -> Lo
 
 
 def appended(run_log: Log, t: float, number: int, node: str = ONE) -> Log:
-    return run_log.add(t, "client", node, "append", service="ledger", id=number, ok=True, sent_ns=ns(t - 0.01),
-                    error=None, **{"from": node})
+    return run_log.add(
+        t,
+        "client",
+        node,
+        "append",
+        service="ledger",
+        id=number,
+        ok=True,
+        sent_ns=ns(t - 0.01),
+        error=None,
+        **{"from": node},
+    )
 
 
 def read(run_log: Log, t: float, *numbers: int, node: str = ONE) -> Log:
-    return run_log.add(t, "client", OTHER, "ledger.read", service="ledger", sent_ns=ns(t - 0.01),
-                    records=[[number, node, number] for number in numbers], **{"from": OTHER})
+    return run_log.add(
+        t,
+        "client",
+        OTHER,
+        "ledger.read",
+        service="ledger",
+        sent_ns=ns(t - 0.01),
+        records=[[number, node, number] for number in numbers],
+        **{"from": OTHER},
+    )
 
 
 def disk(run_log: Log, t: float, state: str, replication: str = "Off") -> Log:
-    return run_log.add(t, "guest", OTHER, "drbd.disk", 0.02, resource="r0", disk=state, replication=replication,
-                    peer_disk="DUnknown" if replication == "Off" else "UpToDate")
+    return run_log.add(
+        t,
+        "guest",
+        OTHER,
+        "drbd.disk",
+        0.02,
+        resource="r0",
+        disk=state,
+        replication=replication,
+        peer_disk="DUnknown" if replication == "Off" else "UpToDate",
+    )
 
 
-@pytest.mark.parametrize(("what", "ready", "build", "verdict"), [
-    ("half filled, and taken for good", 1, lambda run_log: disk(disk(run_log, 5, "Inconsistent"), 9, "UpToDate"), "FAIL"),
-    ("behind, and taken for good", 1, lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate"), "FAIL"),
-    ("filled from the other one", 1, lambda run_log: disk(disk(disk(run_log, 5, "Inconsistent"), 6, "Inconsistent",
-                                                            "SyncTarget"), 9, "UpToDate", "SyncTarget"), "PASS"),
-    ("the link is told of after the disk", 1, lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate").add(
-        9.1, "guest", OTHER, "drbd.connection", 0.02, resource="r0", connection="Connected"), "PASS"),
-    ("it does not know of the other one", 1, lambda run_log: disk(disk(run_log, 5, "Consistent"), 9, "UpToDate"), "PASS"),
-    ("the first of a new cluster", 12, lambda run_log: disk(disk(run_log, 5, "Inconsistent"), 9, "UpToDate"), "PASS"),
-])
+@pytest.mark.parametrize(
+    ("what", "ready", "build", "verdict"),
+    [
+        (
+            "half filled, and taken for good",
+            1,
+            lambda run_log: disk(disk(run_log, 5, "Inconsistent"), 9, "UpToDate"),
+            "FAIL",
+        ),
+        ("behind, and taken for good", 1, lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate"), "FAIL"),
+        (
+            "filled from the other one",
+            1,
+            lambda run_log: disk(
+                disk(disk(run_log, 5, "Inconsistent"), 6, "Inconsistent", "SyncTarget"), 9, "UpToDate", "SyncTarget"
+            ),
+            "PASS",
+        ),
+        (
+            "the link is told of after the disk",
+            1,
+            lambda run_log: disk(disk(run_log, 5, "Outdated"), 9, "UpToDate").add(
+                9.1, "guest", OTHER, "drbd.connection", 0.02, resource="r0", connection="Connected"
+            ),
+            "PASS",
+        ),
+        (
+            "it does not know of the other one",
+            1,
+            lambda run_log: disk(disk(run_log, 5, "Consistent"), 9, "UpToDate"),
+            "PASS",
+        ),
+        (
+            "the first of a new cluster",
+            12,
+            lambda run_log: disk(disk(run_log, 5, "Inconsistent"), 9, "UpToDate"),
+            "PASS",
+        ),
+    ],
+)
 def test_forcing_a_stale_replica_to_up_to_date_is_a_split_brain(what, ready, build, verdict):
     result = build(log().ready(ready)).end(20).check("no split brain")
     assert result.verdict.name == verdict, result.reason
@@ -64,8 +121,9 @@ def test_forcing_a_stale_replica_to_up_to_date_is_a_split_brain(what, ready, bui
 
 
 def test_consecutive_primaries_pass():
-    run_log = role(role(role(role(log(), 0.1, ONE, "Primary"), 0.1, OTHER, "Secondary"), 5, ONE, "Secondary"), 6, OTHER,
-                "Primary")
+    run_log = role(
+        role(role(role(log(), 0.1, ONE, "Primary"), 0.1, OTHER, "Secondary"), 5, ONE, "Secondary"), 6, OTHER, "Primary"
+    )
     result = run_log.end(9).check("single writer")
     assert result.verdict is Verdict.PASS and "r0: node1, node2" in result.reason
 
@@ -140,7 +198,10 @@ def test_protocol_a_may_lose_the_latest_records():
     assert result.verdict is Verdict.PASS
     assert "3 of 10 acknowledged records were lost (8 to 10), which the topology allows: protocol A" in result.reason
     assert [event.data["id"] for event in lost_records(build_history(run_log.events, run_log.topology), "ledger")] == [
-        8, 9, 10]
+        8,
+        9,
+        10,
+    ]
 
 
 def test_the_reason_says_that_nothing_was_lost():
@@ -183,5 +244,6 @@ def test_protocol_b_may_lose_records_only_if_both_nodes_fail():
 
 def test_the_figures_count_lost_records():
     from fenceline.judge.verdict import judge
+
     run_log = failed_over("A")
     assert judge(run_log.events, run_log.topology).figures["acknowledged_lost"] == {"ledger": 3}

@@ -48,6 +48,7 @@ def test_records_from_a_thinned_part_of_the_log_are_checked():
     def log() -> Log:
         quiet = green().append(1, 1, A).append(3, 9, A)
         return quiet.add(2.9, "scenario", None, "quiet", since_ns=ns(1), nodes=[], services=[], records={"web": [2, 8]})
+
     records = [[number, A, number] for number in range(1, 10)]
     assert_holds(log().read_back(20, *records))
     assert_violated(log().read_back(20, *records[:4], *records[6:]), "2 acknowledged records of web were lost (5 to 6)")

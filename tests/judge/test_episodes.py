@@ -68,61 +68,212 @@ def heartbeat(back: bool) -> Episode:
     return log.moves(46, N2, N1) if back else log
 
 
-@pytest.mark.parametrize(("what", "build", "whole", "broken"), [
-    ("nothing happens", make_episode, 50, set()),
-    ("the active node hangs", hung, 60, set()),
-    ("and then the one that took over", lambda: hung().strike(60, "hang", node=B).hangs(60, B).sees(
-        61.2, A, C).shot(63, B).starts(65, A), 100, set()),
-    ("which goes to the worse of two", lambda: hung().strike(90, "hang", node=B).hangs(90, B).sees(
-        91.2, A, C).shot(93, B).starts(95, C), 130, {"placement"}),
-    ("who was fenced comes back, and is fenced again and again", lambda: hung().shot(36, A).shot(59, A), 90,
-     {"one fault, one fencing"}),
-    ("two of three lose their power one after the other", lambda: make_episode().strike(10, "power-off", node=A).cut(
-        10, A).sees(11.2, B, C).strike(12, "power-off", node=B).cut(12, B).sees(13.2, C, quorate=False).boots(
-        30, A, A, C).bmc(46, B).starts(50, A).boots(60, B), 90, set()),
-    ("a node hangs while the first one comes home", lambda: make_episode().strike(10, "power-off", node=A, healed=30).cut(
-        10, A).sees(11.2, B, C).bmc(13, A).starts(15, B).boots(30, A, A, C).strike(33, "hang", node=B).hangs(
-        33, B).sees(34.2, C, quorate=False).shot(48, B).starts(50, A), 90, set()),
-    ("quorum is lost for less than a second", lambda: make_episode().strike(
-        10, "network-cut", node=A, networks="heartbeat", healed=10.9).sees(11.2, A, quorate=False).sees(
-        11.2, B, C).sees(11.9, A, B, C), 50, set()),
-    ("a clock jumps", lambda: make_episode().strike(10, "clock-step", node=A, seconds=3600), 50, set()),
-    ("a clock jumps, and its node is shot", lambda: make_episode().strike(10, "clock-step", node=A, seconds=3600).sees(
-        12, B, C).shot(13, A).starts(15, B), 60, {"fenced only for cause"}),
-    ("a minority serves on, and nobody fences it", lambda: make_episode().strike(
-        10, "network-cut", node=A, networks="heartbeat").sees(11.2, A, quorate=False).sees(11.2, B, C).starts(20, B),
-     150, TWO_OF_ALL | {"no service without quorum", "lost member is fenced"}),
-    ("two sites, and it is stopped and started again", lambda: halves().stops(13, A).starts(45, A), 60, set()),
-    ("two sites, and it goes on without quorum", halves, 60, {"no service without quorum"}),
-    ("a fencing device says so too early", lambda: make_episode().strike(8, "fence-device-early", node=A, seconds=10).strike(
-        10, "hang", node=A).hangs(10, A).sees(11.2, B, C).bmc(13, A).starts(14, B).cut(23, A, "fence").boots(23.2, A),
-     60, {"single mount", "fence before takeover"}),
-    ("a fencing device is slow", lambda: make_episode().strike(8, "fence-device-slow", node=A, seconds=10).strike(
-        10, "hang", node=A).hangs(10, A).sees(11.2, B, C).bmc(13, A, took=25).cut(38, A, "fence").starts(
-        40, B).boots(38.2, A), 70, set()),
-    ("an administrator stops the active node's software", lambda: make_episode().strike(
-        10, "software-stop", nodes=(A,), healed=45).moves(10.5, A, B).quorum(13, A, False).sees(13.1, B, C).sees(
-        44, A, B, C), 60, set()),
-    ("and the others shoot it for that", lambda: make_episode().strike(10, "software-stop", nodes=(A,)).moves(
-        10.5, A, B).quorum(13, A, False).sees(13.1, B, C).shot(15, A), 60, {"fenced only for cause"}),
-    ("out of standby it goes back, which nobody asked for", lambda: make_episode().strike(
-        10, "standby", node=A, healed=40).moves(10.5, A, B).moves(41, B, A), 60, {"moved only for cause"}),
-    ("memberships form and break without end", lambda: crossed(130), 150, {"membership settles"}),
-    ("memberships form and break for a moment", lambda: crossed(20), 50, set()),
-    ("of two services one loses its node", app_lost, 60, set()),
-    ("and the other one moves as well", lambda: app_lost().moves(16, N1, N3), 60, {"moved only for cause"}),
-    ("a survivor loses the quorum device for a moment, and stops", lambda: make_episode(2, policy="qdevice").strike(
-        20, "power-off", node=B).cut(20, B).sees(21.2, A, quorate=False).stops(22, A).sees(25, A).bmc(26, B).starts(
-        28, A).boots(40, B), 80, {"moved only for cause"}),
-    ("a VRRP master is stunned, and gives in", lambda: master_paused(15, 15.1), 40, set()),
-    ("a VRRP master is stunned, and does not give in", lambda: master_paused(15, 18), 40, TWO_OWNERS),
-    ("heartbeat gives it back", lambda: heartbeat(True), 60, set()),
-    ("heartbeat does not give it back", lambda: heartbeat(False), 60, {"failback"}),
-    ("a remote node with the service hangs", lambda: Episode(load_topology("web-remote"), web=REMOTE).strike(
-        10, "hang", node=REMOTE).hangs(10, REMOTE).shot(20, REMOTE).starts(22, N1), 60, set()),
-    ("a remote node without a service hangs, and stays so", lambda: Episode(load_topology("web-remote")).strike(
-        10, "hang", node=REMOTE).hangs(10, REMOTE), 300, {"lost member is fenced"}),
-], ids=lambda value: value if isinstance(value, str) else "")
-def test_episode_violates_only_the_expected_invariants(what: str, build: Callable[[], Episode], whole: float, broken: set[str]):
+@pytest.mark.parametrize(
+    ("what", "build", "whole", "broken"),
+    [
+        ("nothing happens", make_episode, 50, set()),
+        ("the active node hangs", hung, 60, set()),
+        (
+            "and then the one that took over",
+            lambda: hung().strike(60, "hang", node=B).hangs(60, B).sees(61.2, A, C).shot(63, B).starts(65, A),
+            100,
+            set(),
+        ),
+        (
+            "which goes to the worse of two",
+            lambda: hung().strike(90, "hang", node=B).hangs(90, B).sees(91.2, A, C).shot(93, B).starts(95, C),
+            130,
+            {"placement"},
+        ),
+        (
+            "who was fenced comes back, and is fenced again and again",
+            lambda: hung().shot(36, A).shot(59, A),
+            90,
+            {"one fault, one fencing"},
+        ),
+        (
+            "two of three lose their power one after the other",
+            lambda: (
+                make_episode()
+                .strike(10, "power-off", node=A)
+                .cut(10, A)
+                .sees(11.2, B, C)
+                .strike(12, "power-off", node=B)
+                .cut(12, B)
+                .sees(13.2, C, quorate=False)
+                .boots(30, A, A, C)
+                .bmc(46, B)
+                .starts(50, A)
+                .boots(60, B)
+            ),
+            90,
+            set(),
+        ),
+        (
+            "a node hangs while the first one comes home",
+            lambda: (
+                make_episode()
+                .strike(10, "power-off", node=A, healed=30)
+                .cut(10, A)
+                .sees(11.2, B, C)
+                .bmc(13, A)
+                .starts(15, B)
+                .boots(30, A, A, C)
+                .strike(33, "hang", node=B)
+                .hangs(33, B)
+                .sees(34.2, C, quorate=False)
+                .shot(48, B)
+                .starts(50, A)
+            ),
+            90,
+            set(),
+        ),
+        (
+            "quorum is lost for less than a second",
+            lambda: (
+                make_episode()
+                .strike(10, "network-cut", node=A, networks="heartbeat", healed=10.9)
+                .sees(11.2, A, quorate=False)
+                .sees(11.2, B, C)
+                .sees(11.9, A, B, C)
+            ),
+            50,
+            set(),
+        ),
+        ("a clock jumps", lambda: make_episode().strike(10, "clock-step", node=A, seconds=3600), 50, set()),
+        (
+            "a clock jumps, and its node is shot",
+            lambda: (
+                make_episode().strike(10, "clock-step", node=A, seconds=3600).sees(12, B, C).shot(13, A).starts(15, B)
+            ),
+            60,
+            {"fenced only for cause"},
+        ),
+        (
+            "a minority serves on, and nobody fences it",
+            lambda: (
+                make_episode()
+                .strike(10, "network-cut", node=A, networks="heartbeat")
+                .sees(11.2, A, quorate=False)
+                .sees(11.2, B, C)
+                .starts(20, B)
+            ),
+            150,
+            TWO_OF_ALL | {"no service without quorum", "lost member is fenced"},
+        ),
+        ("two sites, and it is stopped and started again", lambda: halves().stops(13, A).starts(45, A), 60, set()),
+        ("two sites, and it goes on without quorum", halves, 60, {"no service without quorum"}),
+        (
+            "a fencing device says so too early",
+            lambda: (
+                make_episode()
+                .strike(8, "fence-device-early", node=A, seconds=10)
+                .strike(10, "hang", node=A)
+                .hangs(10, A)
+                .sees(11.2, B, C)
+                .bmc(13, A)
+                .starts(14, B)
+                .cut(23, A, "fence")
+                .boots(23.2, A)
+            ),
+            60,
+            {"single mount", "fence before takeover"},
+        ),
+        (
+            "a fencing device is slow",
+            lambda: (
+                make_episode()
+                .strike(8, "fence-device-slow", node=A, seconds=10)
+                .strike(10, "hang", node=A)
+                .hangs(10, A)
+                .sees(11.2, B, C)
+                .bmc(13, A, took=25)
+                .cut(38, A, "fence")
+                .starts(40, B)
+                .boots(38.2, A)
+            ),
+            70,
+            set(),
+        ),
+        (
+            "an administrator stops the active node's software",
+            lambda: (
+                make_episode()
+                .strike(10, "software-stop", nodes=(A,), healed=45)
+                .moves(10.5, A, B)
+                .quorum(13, A, False)
+                .sees(13.1, B, C)
+                .sees(44, A, B, C)
+            ),
+            60,
+            set(),
+        ),
+        (
+            "and the others shoot it for that",
+            lambda: (
+                make_episode()
+                .strike(10, "software-stop", nodes=(A,))
+                .moves(10.5, A, B)
+                .quorum(13, A, False)
+                .sees(13.1, B, C)
+                .shot(15, A)
+            ),
+            60,
+            {"fenced only for cause"},
+        ),
+        (
+            "out of standby it goes back, which nobody asked for",
+            lambda: make_episode().strike(10, "standby", node=A, healed=40).moves(10.5, A, B).moves(41, B, A),
+            60,
+            {"moved only for cause"},
+        ),
+        ("memberships form and break without end", lambda: crossed(130), 150, {"membership settles"}),
+        ("memberships form and break for a moment", lambda: crossed(20), 50, set()),
+        ("of two services one loses its node", app_lost, 60, set()),
+        ("and the other one moves as well", lambda: app_lost().moves(16, N1, N3), 60, {"moved only for cause"}),
+        (
+            "a survivor loses the quorum device for a moment, and stops",
+            lambda: (
+                make_episode(2, policy="qdevice")
+                .strike(20, "power-off", node=B)
+                .cut(20, B)
+                .sees(21.2, A, quorate=False)
+                .stops(22, A)
+                .sees(25, A)
+                .bmc(26, B)
+                .starts(28, A)
+                .boots(40, B)
+            ),
+            80,
+            {"moved only for cause"},
+        ),
+        ("a VRRP master is stunned, and gives in", lambda: master_paused(15, 15.1), 40, set()),
+        ("a VRRP master is stunned, and does not give in", lambda: master_paused(15, 18), 40, TWO_OWNERS),
+        ("heartbeat gives it back", lambda: heartbeat(True), 60, set()),
+        ("heartbeat does not give it back", lambda: heartbeat(False), 60, {"failback"}),
+        (
+            "a remote node with the service hangs",
+            lambda: (
+                Episode(load_topology("web-remote"), web=REMOTE)
+                .strike(10, "hang", node=REMOTE)
+                .hangs(10, REMOTE)
+                .shot(20, REMOTE)
+                .starts(22, N1)
+            ),
+            60,
+            set(),
+        ),
+        (
+            "a remote node without a service hangs, and stays so",
+            lambda: Episode(load_topology("web-remote")).strike(10, "hang", node=REMOTE).hangs(10, REMOTE),
+            300,
+            {"lost member is fenced"},
+        ),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_episode_violates_only_the_expected_invariants(
+    what: str, build: Callable[[], Episode], whole: float, broken: set[str]
+):
     log = build().over(whole, whole + 60 if broken == {"failback"} else None)
     assert log.broken() == broken

@@ -22,61 +22,140 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
     return log
 
 
-@pytest.mark.parametrize(("what", "log", "verdict", "word"), [
-    ("usable", base(), PASS, "replies to clients"),
-    ("never ready", base(ready=False), INVALID, "never ready"),
-    ("broken", base().add(5, "scenario", None, "broken", reason="the disk is full"), BROKEN, "the disk is full"),
-    ("broken beats invalid", base(ready=False).add(5, "scenario", None, "broken", reason="x"), BROKEN, "x"),
-    ("confirmed", base().fault(5, "hang", A), PASS, ""),
-    ("unconfirmed", base().fault(5, "hang", A, confirmed=False), INVALID, "hang on rs-01, begun at 5.000 s, was never"
-                                                                          " confirmed: packets still pass"),
-    ("begun and nothing more", base().add(5, "fault", None, "fault.begin", id=7, fault="panic", targets=[B],
-                                          params={}), INVALID, "panic on rs-02"),
-    ("one of two", base().fault(5, "hang", A).fault(6, "panic", B, id=2, confirmed=False), INVALID, "panic"),
-    ("a mistake that was never planted", base().add(3, "guest", A, "rc.failed", command="iptable -F", status="127"),
-     INVALID, "the rc_local of rs-01 failed: `iptable -F` exited with status 127"),
-    ("no load", base(load=False), INVALID, "no client probed web"),
-    ("load for another service only", base(load=False).add(5, "client", None, "reply", service="db", ok=True,
-                                                           sent_ns=0), INVALID, "no client probed web"),
-    ("load only after the fault", base(load=False).fault(5, "hang", A).good(6, 30, A), INVALID, "before the first"),
-    ("stalled", base(load=False).good(0.1, 10, A).good(13, 30, A), BROKEN, "stalled for 3.0 s from 9.984 s"),
-    ("a pause that is short beside the budget", base(load=False).good(0.1, 10, A).good(12, 30, A), PASS, ""),
-    ("many of them", base(load=False).good(0.1, 3, A).good(5, 8, A).good(10, 12, A).good(14, 16, A).good(18, 20, A)
-        .good(22, 24, A).good(26, 30, A), BROKEN, "for 12.1 s in total"),
-    ("stalled while requests waited", base(load=False).good(0.1, 10, A).bad(10, 12, took=2).good(15, 30, A), BROKEN,
-     "stalled for 3.0 s from 11.980 s"),
-    ("a client that waits for each answer", base(load=False).good(0.1, 10, A).bad(10, 20, took=2, every=2.02)
-        .good(20.2, 30, A), PASS, ""),
-    ("its own word for it", base().add(9, "client", None, "observer.stall", seconds=2.6), BROKEN, "2.6 s"),
-    ("a short stall", base().add(9, "client", None, "observer.stall", seconds=1.7), PASS, ""),
-    ("stalled before it was ready", Log().baseline().ready(5).good(0.1, 1, A).good(4, 30, A).ticks(0, 30, A, B), PASS,
-     ""),
-    ("asked no more", base(load=False).good(0.1, 15, A), BROKEN, "it last probed web"),
-    ("an agent was never heard", Log().add(0, "scenario", None, "ready").good(0, 30, A).ticks(0, 30, A), INVALID,
-     "rs-02"),
-    ("an agent fell silent", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B), UNKNOWN, "rs-02 was silent"),
-    ("an agent that fell silent for a while", base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).ticks(22, 30, B),
-     UNKNOWN, "rs-02 was silent for 12"),
-    ("silent, as its node hangs", base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).ticks(22, 30, B).fault(
-        10, "hang", B), PASS, ""),
-    ("silent, as it is off", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B).off(15, B), PASS, ""),
-    ("silent, as it is paused", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B).power(15, B, "paused"), PASS, ""),
-    ("silent, as it boots", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B).off(15, B).power(16, B, "on"), PASS, ""),
-    ("an agent that speaks from the grave", base().off(10, B), BROKEN, "its agent sent an event at 11.250 s"),
-    ("the rest of a dead agent's pipe", base(ticks=False).ticks(0, 30, A).ticks(0, 10.5, B).off(10, B), PASS, ""),
-    ("a machine that died by itself", base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "crash"), BROKEN,
-     "stopped by itself"),
-    ("a machine that was told to reboot, from inside", base(ticks=False).ticks(0, 30, A).ticks(0, 10, B)
-        .off(10, B, "reboot"), PASS, ""),  # see "healthy cluster fences nobody"
-    ("a machine that rebooted while it was to come up", base(ready=False).ready(12).off(0.1, SAN, "reboot")
-        .power(0.2, SAN, "on"), BROKEN, "stopped by itself"),
-    ("a machine that died after a fault", base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "crash")
-        .fault(9, "panic", B), PASS, ""),
-    ("a machine that died of no fault", base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "panic")
-        .fault(9, "reset", A), BROKEN, "and no fault explains that"),
-    ("what it expects does not exist", base().expect_break("two mounts"), INVALID, "'two mounts'"),
-    ("an outage of what does not exist", base().add(1, "scenario", None, "expect", outage="db"), INVALID, "'db'"),
-])
+@pytest.mark.parametrize(
+    ("what", "log", "verdict", "word"),
+    [
+        ("usable", base(), PASS, "replies to clients"),
+        ("never ready", base(ready=False), INVALID, "never ready"),
+        ("broken", base().add(5, "scenario", None, "broken", reason="the disk is full"), BROKEN, "the disk is full"),
+        ("broken beats invalid", base(ready=False).add(5, "scenario", None, "broken", reason="x"), BROKEN, "x"),
+        ("confirmed", base().fault(5, "hang", A), PASS, ""),
+        (
+            "unconfirmed",
+            base().fault(5, "hang", A, confirmed=False),
+            INVALID,
+            "hang on rs-01, begun at 5.000 s, was never confirmed: packets still pass",
+        ),
+        (
+            "begun and nothing more",
+            base().add(5, "fault", None, "fault.begin", id=7, fault="panic", targets=[B], params={}),
+            INVALID,
+            "panic on rs-02",
+        ),
+        ("one of two", base().fault(5, "hang", A).fault(6, "panic", B, id=2, confirmed=False), INVALID, "panic"),
+        (
+            "a mistake that was never planted",
+            base().add(3, "guest", A, "rc.failed", command="iptable -F", status="127"),
+            INVALID,
+            "the rc_local of rs-01 failed: `iptable -F` exited with status 127",
+        ),
+        ("no load", base(load=False), INVALID, "no client probed web"),
+        (
+            "load for another service only",
+            base(load=False).add(5, "client", None, "reply", service="db", ok=True, sent_ns=0),
+            INVALID,
+            "no client probed web",
+        ),
+        ("load only after the fault", base(load=False).fault(5, "hang", A).good(6, 30, A), INVALID, "before the first"),
+        ("stalled", base(load=False).good(0.1, 10, A).good(13, 30, A), BROKEN, "stalled for 3.0 s from 9.984 s"),
+        ("a pause that is short beside the budget", base(load=False).good(0.1, 10, A).good(12, 30, A), PASS, ""),
+        (
+            "many of them",
+            base(load=False)
+            .good(0.1, 3, A)
+            .good(5, 8, A)
+            .good(10, 12, A)
+            .good(14, 16, A)
+            .good(18, 20, A)
+            .good(22, 24, A)
+            .good(26, 30, A),
+            BROKEN,
+            "for 12.1 s in total",
+        ),
+        (
+            "stalled while requests waited",
+            base(load=False).good(0.1, 10, A).bad(10, 12, took=2).good(15, 30, A),
+            BROKEN,
+            "stalled for 3.0 s from 11.980 s",
+        ),
+        (
+            "a client that waits for each answer",
+            base(load=False).good(0.1, 10, A).bad(10, 20, took=2, every=2.02).good(20.2, 30, A),
+            PASS,
+            "",
+        ),
+        ("its own word for it", base().add(9, "client", None, "observer.stall", seconds=2.6), BROKEN, "2.6 s"),
+        ("a short stall", base().add(9, "client", None, "observer.stall", seconds=1.7), PASS, ""),
+        (
+            "stalled before it was ready",
+            Log().baseline().ready(5).good(0.1, 1, A).good(4, 30, A).ticks(0, 30, A, B),
+            PASS,
+            "",
+        ),
+        ("asked no more", base(load=False).good(0.1, 15, A), BROKEN, "it last probed web"),
+        (
+            "an agent was never heard",
+            Log().add(0, "scenario", None, "ready").good(0, 30, A).ticks(0, 30, A),
+            INVALID,
+            "rs-02",
+        ),
+        ("an agent fell silent", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B), UNKNOWN, "rs-02 was silent"),
+        (
+            "an agent that fell silent for a while",
+            base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).ticks(22, 30, B),
+            UNKNOWN,
+            "rs-02 was silent for 12",
+        ),
+        (
+            "silent, as its node hangs",
+            base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).ticks(22, 30, B).fault(10, "hang", B),
+            PASS,
+            "",
+        ),
+        ("silent, as it is off", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B).off(15, B), PASS, ""),
+        ("silent, as it is paused", base(ticks=False).ticks(0, 30, A).ticks(0, 15, B).power(15, B, "paused"), PASS, ""),
+        (
+            "silent, as it boots",
+            base(ticks=False).ticks(0, 30, A).ticks(0, 15, B).off(15, B).power(16, B, "on"),
+            PASS,
+            "",
+        ),
+        ("an agent that speaks from the grave", base().off(10, B), BROKEN, "its agent sent an event at 11.250 s"),
+        ("the rest of a dead agent's pipe", base(ticks=False).ticks(0, 30, A).ticks(0, 10.5, B).off(10, B), PASS, ""),
+        (
+            "a machine that died by itself",
+            base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "crash"),
+            BROKEN,
+            "stopped by itself",
+        ),
+        (
+            "a machine that was told to reboot, from inside",
+            base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "reboot"),
+            PASS,
+            "",
+        ),  # see "healthy cluster fences nobody"
+        (
+            "a machine that rebooted while it was to come up",
+            base(ready=False).ready(12).off(0.1, SAN, "reboot").power(0.2, SAN, "on"),
+            BROKEN,
+            "stopped by itself",
+        ),
+        (
+            "a machine that died after a fault",
+            base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "crash").fault(9, "panic", B),
+            PASS,
+            "",
+        ),
+        (
+            "a machine that died of no fault",
+            base(ticks=False).ticks(0, 30, A).ticks(0, 10, B).off(10, B, "panic").fault(9, "reset", A),
+            BROKEN,
+            "and no fault explains that",
+        ),
+        ("what it expects does not exist", base().expect_break("two mounts"), INVALID, "'two mounts'"),
+        ("an outage of what does not exist", base().add(1, "scenario", None, "expect", outage="db"), INVALID, "'db'"),
+    ],
+)
 def test_log_must_support_a_verdict(what, log, verdict, word):
     result = log.end(30).check("evidence")
     assert result.verdict is verdict, result.reason
@@ -94,11 +173,14 @@ def test_teardown_events_are_ignored():
     assert log.check("evidence").verdict is PASS
 
 
-@pytest.mark.parametrize(("what", "shots", "awaited", "verdict"), [
-    ("again and again", (3, 9), True, Verdict.FAIL),
-    ("once, as it formed", (3,), True, BROKEN),
-    ("again and again, and the harness failed", (3, 9), False, BROKEN),
-])
+@pytest.mark.parametrize(
+    ("what", "shots", "awaited", "verdict"),
+    [
+        ("again and again", (3, 9), True, Verdict.FAIL),
+        ("once, as it formed", (3,), True, BROKEN),
+        ("again and again, and the harness failed", (3, 9), False, BROKEN),
+    ],
+)
 def test_a_fencing_loop_at_start_is_not_a_harness_failure(what, shots, awaited, verdict):
     """Regression: the run was BROKEN when both nodes reset themselves every ten seconds.
 

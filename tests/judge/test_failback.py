@@ -33,11 +33,26 @@ def add_recovery_check(log: Log, t: float, *problems: str) -> Log:
 
 def add_status(log: Log, t: float, **problems: Any) -> Log:
     """The cluster reports its status, which is healthy unless there are ``problems``."""
-    members = [{"name": node, "online": True} | dict.fromkeys(("standby", "pending", "unclean", "maintenance"), False)
-               for node in (A, B)]
+    members = [
+        {"name": node, "online": True} | dict.fromkeys(("standby", "pending", "unclean", "maintenance"), False)
+        for node in (A, B)
+    ]
     resource = {"name": "web-vip", "role": "Started", "nodes": [B], "active": True, "failed": False, "managed": True}
-    return log.add(t, "stack", B, "state", **{"quorate": True, "coordinator": B, "members": members, "failures": [],
-                                              "resources": [resource], "maintenance": False} | problems)
+    return log.add(
+        t,
+        "stack",
+        B,
+        "state",
+        **{
+            "quorate": True,
+            "coordinator": B,
+            "members": members,
+            "failures": [],
+            "resources": [resource],
+            "maintenance": False,
+        }
+        | problems,
+    )
 
 
 def between_two_faults(healthy_at: float = 30, again: float = 90, **problems: Any) -> Log:
@@ -46,7 +61,9 @@ def between_two_faults(healthy_at: float = 30, again: float = 90, **problems: An
     """
     log = failed_over()
     log.events = [event for event in log.events if event.kind != "whole"]
-    add_status(log, healthy_at, **problems).fault(again, "hang", B, id=2, cost=Impact(lost=frozenset({B})), healed=again + 5)
+    add_status(log, healthy_at, **problems).fault(
+        again, "hang", B, id=2, cost=Impact(lost=frozenset({B})), healed=again + 5
+    )
     return add_recovery_check(fail_back(log, again + 2), again + 40)
 
 
@@ -63,17 +80,26 @@ def test_a_missing_failback_fails():
         assert word in result.reason
 
 
-@pytest.mark.parametrize(("what", "log"), [
-    ("it went back", lambda: fail_back(failed_over(), 32)),
-    ("it had gone back before", lambda: fail_back(failed_over(), 22)),
-    ("its domain does not ask for it", lambda: failed_over(domain={"nodes": [A, B]})),
-    ("it has no preferred node", lambda: failed_over(domain={"nodes": [A, B], "ordered": False, "failback": True})),
-    ("it is where it belongs", lambda: failed_over(domain={"nodes": [B, A], "failback": True})),
-    ("it is told to stay", lambda: failed_over(meta={"resource-stickiness": "100"})),
-    ("something else happened", lambda: failed_over().fault(40, "move", B, id=2, cost=Impact(disturbed=frozenset({"web"})))),
-    ("its node was lost again", lambda: failed_over().off(35, A, "power_off")),
-    ("the scenario expects it to be away", lambda: failed_over().add(0.2, "scenario", None, "expect", outage="web")),
-])
+@pytest.mark.parametrize(
+    ("what", "log"),
+    [
+        ("it went back", lambda: fail_back(failed_over(), 32)),
+        ("it had gone back before", lambda: fail_back(failed_over(), 22)),
+        ("its domain does not ask for it", lambda: failed_over(domain={"nodes": [A, B]})),
+        ("it has no preferred node", lambda: failed_over(domain={"nodes": [A, B], "ordered": False, "failback": True})),
+        ("it is where it belongs", lambda: failed_over(domain={"nodes": [B, A], "failback": True})),
+        ("it is told to stay", lambda: failed_over(meta={"resource-stickiness": "100"})),
+        (
+            "something else happened",
+            lambda: failed_over().fault(40, "move", B, id=2, cost=Impact(disturbed=frozenset({"web"}))),
+        ),
+        ("its node was lost again", lambda: failed_over().off(35, A, "power_off")),
+        (
+            "the scenario expects it to be away",
+            lambda: failed_over().add(0.2, "scenario", None, "expect", outage="web"),
+        ),
+    ],
+)
 def test_cases_that_require_no_failback(what, log):
     result = log().end(90).check("failback")
     assert result.verdict is PASS, result.reason
@@ -86,15 +112,23 @@ def test_a_missing_failback_between_two_faults_fails():
     assert "web was still on rs-02 60.0 s after the cluster had recovered" in result.reason
 
 
-@pytest.mark.parametrize(("what", "log"), [
-    ("the next fault came before it was due", lambda: between_two_faults(again=50)),
-    ("it had failed on its node", lambda: between_two_faults(failures=["web-vip start on rs-01: error"])),
-    ("the cluster was to leave it alone", lambda: between_two_faults(maintenance=True)),
-    ("a fault was in force", lambda: between_two_faults().fault(20, "ban", A, id=3, cost=Impact(
-        unfit_for=frozenset({("web", A)})))),
-    ("something failed when it was to go back", lambda: add_status(between_two_faults(), 40, failures=["web-vip start"])),
-    ("it went back", lambda: fail_back(between_two_faults(), 35)),
-])
+@pytest.mark.parametrize(
+    ("what", "log"),
+    [
+        ("the next fault came before it was due", lambda: between_two_faults(again=50)),
+        ("it had failed on its node", lambda: between_two_faults(failures=["web-vip start on rs-01: error"])),
+        ("the cluster was to leave it alone", lambda: between_two_faults(maintenance=True)),
+        (
+            "a fault was in force",
+            lambda: between_two_faults().fault(20, "ban", A, id=3, cost=Impact(unfit_for=frozenset({("web", A)}))),
+        ),
+        (
+            "something failed when it was to go back",
+            lambda: add_status(between_two_faults(), 40, failures=["web-vip start"]),
+        ),
+        ("it went back", lambda: fail_back(between_two_faults(), 35)),
+    ],
+)
 def test_failback_between_faults_is_required_only_in_a_healthy_cluster(what, log):
     result = log().end(170).check("failback")
     assert result.verdict is PASS, result.reason
@@ -111,8 +145,10 @@ def test_a_scenario_waits_for_the_failback():
     assert f"the return of web to {A}" not in awaited(fail_back(log, 32), 40)
 
 
-@pytest.mark.parametrize(("stack", "verdict"), [
-    ({}, FAIL), ({"preempt_delay": "60s"}, PASS), ({"priorities": {"lb1": 100, "lb2": 200}}, PASS)])
+@pytest.mark.parametrize(
+    ("stack", "verdict"),
+    [({}, FAIL), ({"preempt_delay": "60s"}, PASS), ({"priorities": {"lb1": 100, "lb2": 200}}, PASS)],
+)
 def test_a_director_that_does_not_preempt(stack, verdict):
     """With VRRP, the priorities and ``preempt_delay`` decide."""
     raw = load_topology("lvs-keepalived").model_dump(mode="json", exclude_unset=True)
@@ -129,10 +165,14 @@ def test_a_director_that_does_not_preempt(stack, verdict):
 def test_heartbeat_fails_back_only_to_a_node_that_rejoins(joined, verdict):
     about = load_topology("web-nfs-heartbeat")
     log = Log(about)
-    keys = [("mount", {"mountpoint": part.mountpoint, "source": "x", "fstype": "nfs"}, "mounted")
-            for part in about.services["web"].filesystems]
-    keys += [("address", {"ip": str(about.services["web"].vip.address), "device": "eth1"}, "present"),
-             ("listen", {"port": about.services["web"].port}, "present")]
+    keys = [
+        ("mount", {"mountpoint": part.mountpoint, "source": "x", "fstype": "nfs"}, "mounted")
+        for part in about.services["web"].filesystems
+    ]
+    keys += [
+        ("address", {"ip": str(about.services["web"].vip.address), "device": "eth1"}, "present"),
+        ("listen", {"port": about.services["web"].port}, "present"),
+    ]
 
     def has(t: float, node: str, there: bool) -> None:
         for kind, data, word in keys:

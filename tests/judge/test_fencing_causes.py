@@ -23,8 +23,15 @@ BAD = Impact(unsteady=frozenset({("heartbeat", B, A)}))
 
 def lost_links(*nodes: str, to: tuple[str, ...] = (A, B, C), network: str = "heartbeat") -> Impact:
     """Return the impact of lost links between ``nodes`` and ``to`` on ``network``."""
-    return Impact(unheard=frozenset(link for node in nodes for other in to if other not in nodes
-                                  for link in ((network, node, other), (network, other, node))))
+    return Impact(
+        unheard=frozenset(
+            link
+            for node in nodes
+            for other in to
+            if other not in nodes
+            for link in ((network, node, other), (network, other, node))
+        )
+    )
 
 
 def base(nodes: int = 2, **quorum) -> Log:
@@ -88,82 +95,226 @@ def fence_loop() -> Log:
     return log
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nobody is fenced", lambda: base(), PASS),
-    ("the whole failover of the heartbeat cut", lambda: green(), PASS),
-    ("who is lost", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
-    ("the other one", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, B), FAIL),
-    ("who may be fenced though it is not lost",
-     lambda: fence_and_rejoin(base().fault(10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 13, A), PASS),
-    ("who hears the other one badly, while the answer to another fault may be due yet",
-     lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST, healed=14).fault(16, "link-loss", A, id=2, cost=BAD), 20, B),
-     PASS),
-    ("somebody whom they both hear well", lambda: fence_and_rejoin(base(3).fault(10, "link-loss", A, cost=BAD), 13, C), FAIL),
-    ("who is only unfit to serve",
-     lambda: fence_and_rejoin(base().fault(10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 13, A), FAIL),
-    ("after a harmless fault that was healed",
-     lambda: fence_and_rejoin(base().fault(10, "config-change", healed=12, cost=HARMLESS), 24, B), FAIL),
-    ("in a harmless fault", lambda: fence_and_rejoin(base().fault(10, "config-change", cost=HARMLESS), 24, B), FAIL),
-    ("a moment after it was healed", lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, cost=LOST), 14, A), PASS),
-    ("long after it was healed", lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, cost=LOST), 60, A), FAIL),
-    ("who stood still, and nobody missed it", lambda: fence_and_rejoin(resumed(10.6, missed=False), 19, A), FAIL),
-    ("who stood still, and is shot for a daemon that died over and over",
-     lambda: fence_and_rejoin(resumed(10.6, missed=False).fault(9.8, "daemon-respawn-loop", A, id=2, healed=15, cost=Impact(
-         victims=frozenset({A}))), 17.3, A), PASS),
-    ("who stood still, was missed, and is just back", lambda: fence_and_rejoin(resumed(14, missed=True), 15.5, A), PASS),
-    ("who stood still, was missed, and has been back for longer than an order takes",
-     lambda: fence_and_rejoin(resumed(14, missed=True), 25, A), FAIL),
-    ("and could not be fenced before", lambda: fence_and_rejoin(resumed(14, missed=True).fault(
-        9, "network-cut", B, id=2, healed=14, cost=Impact(disarmed=frozenset({B}))), 25, A), PASS),
-    ("long after, by a device that is slow", lambda: fence_and_rejoin(base().fault(
-        8, "fence-device-slow", A, id=2, cost=fence_device_delayed(topology(), A, 10)).fault(
-            10, "hang", A, healed=12, cost=LOST), 60, A), PASS),
-    ("longer after than things were slower", lambda: fence_and_rejoin(base().fault(
-        8, "disk-delay", id=2, cost=Impact(slower_s=10)).fault(10, "hang", A, healed=12, cost=LOST), 60, A), FAIL),
-    ("long after, by a device that was slow before that", lambda: fence_and_rejoin(base().fault(
-        3, "fence-device-slow", A, id=2, healed=5, cost=Impact(slower_s=10)).fault(10, "hang", A, healed=12, cost=LOST),
-        60, A), FAIL),
-    ("after the power was back, before it is a member again", lambda: base().fault(
-        10, "power-cut", A, healed=12, cost=LOST).off(10, A, "power_off").power(12, A, "on").bmc(50, A).off(50.1, A),
-     PASS),
-    ("after it was a member again", lambda: fence_and_rejoin(base().fault(10, "power-cut", A, healed=12, cost=LOST).off(
-        10, A, "power_off").power(12, A, "on").agent(15, A).quorum(20, A, True, A, B), 60, A), FAIL),
-    ("either of two in a split: one", lambda: fence_and_rejoin(split(), 13, A), PASS),
-    ("either of two in a split: the other", lambda: fence_and_rejoin(split(), 13, B), PASS),
-    ("after a split that was too short to be noticed", lambda: fence_and_rejoin(base().fault(
-        10, "network-cut", A, healed=10.5, cost=lost_links(A)), 20, A), FAIL),
-    ("after one that was noticed", lambda: fence_and_rejoin(split(healed=15).parted(16, (A, B)), 20, A), PASS),
-    ("a cut of a network that is not all there is", lambda: fence_and_rejoin(base().fault(
-        10, "network-cut", A, cost=lost_links(A, network="ring-b")), 13, A), FAIL),
-    ("the minority of three", lambda: fence_and_rejoin(split(3), 13, A), PASS),
-    ("the majority of three", lambda: fence_and_rejoin(split(3), 13, B), FAIL),
-    ("the minority of three, when the third one is there again", lambda: fence_and_rejoin(split(3).fault(
-        5, "software-stop", B, id=2, healed=20, cost=Impact(left=frozenset({B}))), 24, A), PASS),
-    ("of three, one hears both others: one of those", lambda: fence_and_rejoin(base(3).fault(
-        10, "partition-bridge", cost=lost_links(A, to=(C,))).parted(12, (A, B), (C,)), 13, C), PASS),
-    ("of three, one hears both others: the one in the middle", lambda: fence_and_rejoin(base(3).fault(
-        10, "partition-bridge", cost=lost_links(A, to=(C,))), 13, B), FAIL),
-    ("while a load lasts that ends by itself", lambda: fence_and_rejoin(busy(), 18, A), PASS),
-    ("as soon as it was over", lambda: fence_and_rejoin(busy(), 24, A), PASS),
-    ("long after it was over, though nobody healed it", lambda: fence_and_rejoin(busy(), 80, A), FAIL),
-    ("whose daemon was killed just now", lambda: fence_and_rejoin(killed(), 13, A), PASS),
-    ("whose daemon was killed long ago, and started again", lambda: fence_and_rejoin(killed(), 80, A), FAIL),
-    ("whose daemon hangs", lambda: fence_and_rejoin(hanging(), 80, A), PASS),
-    ("whose daemon hung before it was rebooted", lambda: fence_and_rejoin(fence_and_rejoin(hanging(), 13, A), 80, A), FAIL),
-    ("by its watchdog, for nothing", lambda: base().fault(10, "config-change", cost=HARMLESS).off(
-        20, B, "watchdog"), FAIL),
-    ("rebooted by itself, for nothing", lambda: base().fault(10, "config-change", cost=HARMLESS).off(20, B, "reboot"),
-     FAIL),
-    ("shut down by itself while another one is lost", lambda: base(3).fault(10, "hang", A, cost=LOST).off(
-        20, B, "poweroff"), FAIL),
-    ("rebooted as it was told to", lambda: base().fault(10, "reboot", A, cost=Impact(left=frozenset({A}))).off(
-        10.1, A, "reboot"), PASS),
-    ("asked for, and not done", lambda: base().fault(10, "config-change", cost=HARMLESS).bmc(20, B, ok=False), FAIL),
-    ("asked for again, of who is lost", lambda: base().fault(10, "hang", A, cost=LOST).bmc(20, A, ok=False), PASS),
-    ("an outside hand, for a fault", lambda: base().fault(10, "reset", B, cost=Impact(lost=frozenset({B}))).off(
-        10, B, "reset"), PASS),
-    ("before the first fault, which another promise judges", lambda: fence_and_rejoin(base(), 13, A), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nobody is fenced", lambda: base(), PASS),
+        ("the whole failover of the heartbeat cut", lambda: green(), PASS),
+        ("who is lost", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
+        ("the other one", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, B), FAIL),
+        (
+            "who may be fenced though it is not lost",
+            lambda: fence_and_rejoin(base().fault(10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 13, A),
+            PASS,
+        ),
+        (
+            "who hears the other one badly, while the answer to another fault may be due yet",
+            lambda: fence_and_rejoin(
+                base().fault(10, "hang", A, cost=LOST, healed=14).fault(16, "link-loss", A, id=2, cost=BAD), 20, B
+            ),
+            PASS,
+        ),
+        (
+            "somebody whom they both hear well",
+            lambda: fence_and_rejoin(base(3).fault(10, "link-loss", A, cost=BAD), 13, C),
+            FAIL,
+        ),
+        (
+            "who is only unfit to serve",
+            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 13, A),
+            FAIL,
+        ),
+        (
+            "after a harmless fault that was healed",
+            lambda: fence_and_rejoin(base().fault(10, "config-change", healed=12, cost=HARMLESS), 24, B),
+            FAIL,
+        ),
+        (
+            "in a harmless fault",
+            lambda: fence_and_rejoin(base().fault(10, "config-change", cost=HARMLESS), 24, B),
+            FAIL,
+        ),
+        (
+            "a moment after it was healed",
+            lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, cost=LOST), 14, A),
+            PASS,
+        ),
+        (
+            "long after it was healed",
+            lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, cost=LOST), 60, A),
+            FAIL,
+        ),
+        ("who stood still, and nobody missed it", lambda: fence_and_rejoin(resumed(10.6, missed=False), 19, A), FAIL),
+        (
+            "who stood still, and is shot for a daemon that died over and over",
+            lambda: fence_and_rejoin(
+                resumed(10.6, missed=False).fault(
+                    9.8, "daemon-respawn-loop", A, id=2, healed=15, cost=Impact(victims=frozenset({A}))
+                ),
+                17.3,
+                A,
+            ),
+            PASS,
+        ),
+        (
+            "who stood still, was missed, and is just back",
+            lambda: fence_and_rejoin(resumed(14, missed=True), 15.5, A),
+            PASS,
+        ),
+        (
+            "who stood still, was missed, and has been back for longer than an order takes",
+            lambda: fence_and_rejoin(resumed(14, missed=True), 25, A),
+            FAIL,
+        ),
+        (
+            "and could not be fenced before",
+            lambda: fence_and_rejoin(
+                resumed(14, missed=True).fault(
+                    9, "network-cut", B, id=2, healed=14, cost=Impact(disarmed=frozenset({B}))
+                ),
+                25,
+                A,
+            ),
+            PASS,
+        ),
+        (
+            "long after, by a device that is slow",
+            lambda: fence_and_rejoin(
+                base()
+                .fault(8, "fence-device-slow", A, id=2, cost=fence_device_delayed(topology(), A, 10))
+                .fault(10, "hang", A, healed=12, cost=LOST),
+                60,
+                A,
+            ),
+            PASS,
+        ),
+        (
+            "longer after than things were slower",
+            lambda: fence_and_rejoin(
+                base()
+                .fault(8, "disk-delay", id=2, cost=Impact(slower_s=10))
+                .fault(10, "hang", A, healed=12, cost=LOST),
+                60,
+                A,
+            ),
+            FAIL,
+        ),
+        (
+            "long after, by a device that was slow before that",
+            lambda: fence_and_rejoin(
+                base()
+                .fault(3, "fence-device-slow", A, id=2, healed=5, cost=Impact(slower_s=10))
+                .fault(10, "hang", A, healed=12, cost=LOST),
+                60,
+                A,
+            ),
+            FAIL,
+        ),
+        (
+            "after the power was back, before it is a member again",
+            lambda: (
+                base()
+                .fault(10, "power-cut", A, healed=12, cost=LOST)
+                .off(10, A, "power_off")
+                .power(12, A, "on")
+                .bmc(50, A)
+                .off(50.1, A)
+            ),
+            PASS,
+        ),
+        (
+            "after it was a member again",
+            lambda: fence_and_rejoin(
+                base()
+                .fault(10, "power-cut", A, healed=12, cost=LOST)
+                .off(10, A, "power_off")
+                .power(12, A, "on")
+                .agent(15, A)
+                .quorum(20, A, True, A, B),
+                60,
+                A,
+            ),
+            FAIL,
+        ),
+        ("either of two in a split: one", lambda: fence_and_rejoin(split(), 13, A), PASS),
+        ("either of two in a split: the other", lambda: fence_and_rejoin(split(), 13, B), PASS),
+        (
+            "after a split that was too short to be noticed",
+            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, healed=10.5, cost=lost_links(A)), 20, A),
+            FAIL,
+        ),
+        ("after one that was noticed", lambda: fence_and_rejoin(split(healed=15).parted(16, (A, B)), 20, A), PASS),
+        (
+            "a cut of a network that is not all there is",
+            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, cost=lost_links(A, network="ring-b")), 13, A),
+            FAIL,
+        ),
+        ("the minority of three", lambda: fence_and_rejoin(split(3), 13, A), PASS),
+        ("the majority of three", lambda: fence_and_rejoin(split(3), 13, B), FAIL),
+        (
+            "the minority of three, when the third one is there again",
+            lambda: fence_and_rejoin(
+                split(3).fault(5, "software-stop", B, id=2, healed=20, cost=Impact(left=frozenset({B}))), 24, A
+            ),
+            PASS,
+        ),
+        (
+            "of three, one hears both others: one of those",
+            lambda: fence_and_rejoin(
+                base(3).fault(10, "partition-bridge", cost=lost_links(A, to=(C,))).parted(12, (A, B), (C,)), 13, C
+            ),
+            PASS,
+        ),
+        (
+            "of three, one hears both others: the one in the middle",
+            lambda: fence_and_rejoin(base(3).fault(10, "partition-bridge", cost=lost_links(A, to=(C,))), 13, B),
+            FAIL,
+        ),
+        ("while a load lasts that ends by itself", lambda: fence_and_rejoin(busy(), 18, A), PASS),
+        ("as soon as it was over", lambda: fence_and_rejoin(busy(), 24, A), PASS),
+        ("long after it was over, though nobody healed it", lambda: fence_and_rejoin(busy(), 80, A), FAIL),
+        ("whose daemon was killed just now", lambda: fence_and_rejoin(killed(), 13, A), PASS),
+        ("whose daemon was killed long ago, and started again", lambda: fence_and_rejoin(killed(), 80, A), FAIL),
+        ("whose daemon hangs", lambda: fence_and_rejoin(hanging(), 80, A), PASS),
+        (
+            "whose daemon hung before it was rebooted",
+            lambda: fence_and_rejoin(fence_and_rejoin(hanging(), 13, A), 80, A),
+            FAIL,
+        ),
+        (
+            "by its watchdog, for nothing",
+            lambda: base().fault(10, "config-change", cost=HARMLESS).off(20, B, "watchdog"),
+            FAIL,
+        ),
+        (
+            "rebooted by itself, for nothing",
+            lambda: base().fault(10, "config-change", cost=HARMLESS).off(20, B, "reboot"),
+            FAIL,
+        ),
+        (
+            "shut down by itself while another one is lost",
+            lambda: base(3).fault(10, "hang", A, cost=LOST).off(20, B, "poweroff"),
+            FAIL,
+        ),
+        (
+            "rebooted as it was told to",
+            lambda: base().fault(10, "reboot", A, cost=Impact(left=frozenset({A}))).off(10.1, A, "reboot"),
+            PASS,
+        ),
+        (
+            "asked for, and not done",
+            lambda: base().fault(10, "config-change", cost=HARMLESS).bmc(20, B, ok=False),
+            FAIL,
+        ),
+        ("asked for again, of who is lost", lambda: base().fault(10, "hang", A, cost=LOST).bmc(20, A, ok=False), PASS),
+        (
+            "an outside hand, for a fault",
+            lambda: base().fault(10, "reset", B, cost=Impact(lost=frozenset({B}))).off(10, B, "reset"),
+            PASS,
+        ),
+        ("before the first fault, which another promise judges", lambda: fence_and_rejoin(base(), 13, A), PASS),
+    ],
+)
 def test_fenced_only_for_cause(what, build, verdict):
     result = end_and_check(build(), CAUSE)
     assert result.verdict is verdict, result.reason
@@ -171,8 +322,7 @@ def test_fenced_only_for_cause(what, build, verdict):
 
 @pytest.mark.parametrize(("fenced", "verdict"), [(45, PASS), (16, FAIL)])
 def test_a_node_with_a_frozen_file_system_may_be_fenced(fenced, verdict):
-    """rs-02 lost power and could not be fenced for a long time. Its checks failed, and it fences rs-01 when it returns.
-    """
+    """rs-02 lost power and could not be fenced for a long time. Its checks failed, and it fences rs-01 when it returns."""
     log = lost().fault(10.6, "power-off", B, cost=Impact(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
     log.quorum(fenced + 4, B, True, A, B).quorum(fenced + 4, A, True, A, B)
     result = end_and_check(fence_and_rejoin(log, fenced + 12, A), CAUSE)
@@ -188,40 +338,147 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
     assert "with no fault active" in after.reason
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nobody is fenced", lambda: base(), PASS),
-    ("the whole failover of the heartbeat cut", lambda: green(), PASS),
-    ("once", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
-    ("twice", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A), FAIL),
-    ("twice, for two faults", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A).fault(
-        35, "hang", A, id=2, cost=LOST), 40, A), PASS),
-    ("twice, for a machine that hangs again and again", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(
-        10, "hang", A, cost=LOST).power(10, A, "paused"), 13, A).power(40, A, "paused"), 43, A), PASS),
-    ("its device said so once more", lambda: base().fault(10, "power-cut", A, cost=LOST).off(10, A, "power_off").bmc(
-        13, A).bmc(90, A), PASS),
-    ("it was off when it was fenced, and is fenced once more", lambda: fence_and_rejoin(base().fault(
-        10, "power-cut", A, cost=LOST).off(10, A, "power_off").bmc(13, A).power(14, A, "on").quorum(
-        20, A, True, A, B), 50, A), FAIL),
-    ("two shoot each other for ever", fence_loop, FAIL),
-    ("who survived a split is fenced over it", lambda: fence_and_rejoin(fence_and_rejoin(split(), 13, A, None), 40, B), FAIL),
-    ("who survived a split is fenced over another one", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(
-        10, "network-cut", A, healed=20, cost=lost_links(A)), 13, A).fault(50, "network-cut", A, id=2, cost=lost_links(A)), 53, B),
-     PASS),
-    ("a cable that is pulled again", lambda: fence_and_rejoin(fence_and_rejoin(base().fault(10, "link-flap", A, cost=lost_links(A)).add(
-        10, "fabric", A, "link.down", network="heartbeat"), 13, A).add(
-        40, "fabric", A, "link.down", network="heartbeat").parted(42, (A,), (B,)), 43, A), PASS),
-    ("again and again, for heartbeats that are lost as often", lambda: fenced_repeatedly(BAD | Impact(apart_a_minute=2)), PASS),
-    ("again and again, for heartbeats that are lost once in an hour", lambda: fenced_repeatedly(
-        BAD | Impact(apart_a_minute=0.02)), FAIL),
-    ("again and again, for heartbeats that are lost nobody knows how often", lambda: fenced_repeatedly(BAD), PASS),
-    ("two whose orders crossed", lambda: base().fault(10, "network-cut", A, cost=lost_links(A)).bmc(12, A, took=2).bmc(
-        12.1, B, took=2).off(13, A).off(13.1, B), PASS),
-    ("two halves of two: both of one half", lambda: fence_and_rejoin(fence_and_rejoin(base(4, policy="qdevice").fault(
-        10, "partition", cost=lost_links(A, B, to=(C, "rs-04"))), 13, A, None), 14, B, None), PASS),
-    ("two halves of two: one of each", lambda: fence_and_rejoin(fence_and_rejoin(base(4, policy="qdevice").fault(
-        10, "partition", cost=lost_links(A, B, to=(C, "rs-04"))).parted(12, (A, B), (C, "rs-04")), 13, A, None),
-        25, C, None), FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nobody is fenced", lambda: base(), PASS),
+        ("the whole failover of the heartbeat cut", lambda: green(), PASS),
+        ("once", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
+        (
+            "twice",
+            lambda: fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A),
+            FAIL,
+        ),
+        (
+            "twice, for two faults",
+            lambda: fence_and_rejoin(
+                fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A).fault(35, "hang", A, id=2, cost=LOST),
+                40,
+                A,
+            ),
+            PASS,
+        ),
+        (
+            "twice, for a machine that hangs again and again",
+            lambda: fence_and_rejoin(
+                fence_and_rejoin(base().fault(10, "hang", A, cost=LOST).power(10, A, "paused"), 13, A).power(
+                    40, A, "paused"
+                ),
+                43,
+                A,
+            ),
+            PASS,
+        ),
+        (
+            "its device said so once more",
+            lambda: base().fault(10, "power-cut", A, cost=LOST).off(10, A, "power_off").bmc(13, A).bmc(90, A),
+            PASS,
+        ),
+        (
+            "it was off when it was fenced, and is fenced once more",
+            lambda: fence_and_rejoin(
+                base()
+                .fault(10, "power-cut", A, cost=LOST)
+                .off(10, A, "power_off")
+                .bmc(13, A)
+                .power(14, A, "on")
+                .quorum(20, A, True, A, B),
+                50,
+                A,
+            ),
+            FAIL,
+        ),
+        ("two shoot each other for ever", fence_loop, FAIL),
+        (
+            "who survived a split is fenced over it",
+            lambda: fence_and_rejoin(fence_and_rejoin(split(), 13, A, None), 40, B),
+            FAIL,
+        ),
+        (
+            "who survived a split is fenced over another one",
+            lambda: fence_and_rejoin(
+                fence_and_rejoin(base().fault(10, "network-cut", A, healed=20, cost=lost_links(A)), 13, A).fault(
+                    50, "network-cut", A, id=2, cost=lost_links(A)
+                ),
+                53,
+                B,
+            ),
+            PASS,
+        ),
+        (
+            "a cable that is pulled again",
+            lambda: fence_and_rejoin(
+                fence_and_rejoin(
+                    base()
+                    .fault(10, "link-flap", A, cost=lost_links(A))
+                    .add(10, "fabric", A, "link.down", network="heartbeat"),
+                    13,
+                    A,
+                )
+                .add(40, "fabric", A, "link.down", network="heartbeat")
+                .parted(42, (A,), (B,)),
+                43,
+                A,
+            ),
+            PASS,
+        ),
+        (
+            "again and again, for heartbeats that are lost as often",
+            lambda: fenced_repeatedly(BAD | Impact(apart_a_minute=2)),
+            PASS,
+        ),
+        (
+            "again and again, for heartbeats that are lost once in an hour",
+            lambda: fenced_repeatedly(BAD | Impact(apart_a_minute=0.02)),
+            FAIL,
+        ),
+        ("again and again, for heartbeats that are lost nobody knows how often", lambda: fenced_repeatedly(BAD), PASS),
+        (
+            "two whose orders crossed",
+            lambda: (
+                base()
+                .fault(10, "network-cut", A, cost=lost_links(A))
+                .bmc(12, A, took=2)
+                .bmc(12.1, B, took=2)
+                .off(13, A)
+                .off(13.1, B)
+            ),
+            PASS,
+        ),
+        (
+            "two halves of two: both of one half",
+            lambda: fence_and_rejoin(
+                fence_and_rejoin(
+                    base(4, policy="qdevice").fault(10, "partition", cost=lost_links(A, B, to=(C, "rs-04"))),
+                    13,
+                    A,
+                    None,
+                ),
+                14,
+                B,
+                None,
+            ),
+            PASS,
+        ),
+        (
+            "two halves of two: one of each",
+            lambda: fence_and_rejoin(
+                fence_and_rejoin(
+                    base(4, policy="qdevice")
+                    .fault(10, "partition", cost=lost_links(A, B, to=(C, "rs-04")))
+                    .parted(12, (A, B), (C, "rs-04")),
+                    13,
+                    A,
+                    None,
+                ),
+                25,
+                C,
+                None,
+            ),
+            FAIL,
+        ),
+    ],
+)
 def test_one_fault_justifies_only_one_fencing(what, build, verdict):
     result = end_and_check(build(), ONCE)
     assert result.verdict is verdict, result.reason
@@ -231,7 +488,9 @@ def test_a_fence_loop_is_named():
     result = end_and_check(fence_loop(), ONCE)
     for word in (f"{B}, which had survived the fencing of {A}, was fenced at 32.100 s", f"network-cut on {A}"):
         assert word in result.reason
-    again = end_and_check(fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A), ONCE)
+    again = end_and_check(
+        fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A), ONCE
+    )
     for word in (f"{A} was fenced again at 40.000 s", f"hang on {A}", "had been fenced at 13.000 s"):
         assert word in again.reason
 
@@ -246,7 +505,10 @@ def test_no_side_survives_if_the_majority_is_off():
 def test_the_reaction_time_follows_from_the_topology():
     quick, slow = load_topology("web-iscsi"), load_topology("web-iscsi-sbd")
     assert reaction_time_s(quick) == pytest.approx(1 + 1.2 + 4 + 10)
-    assert reaction_time_s(slow) >= reaction_time_s(quick) - 4 + slow.fencing.sbd.watchdog_timeout + slow.fencing.sbd.message_wait
+    assert (
+        reaction_time_s(slow)
+        >= reaction_time_s(quick) - 4 + slow.fencing.sbd.watchdog_timeout + slow.fencing.sbd.message_wait
+    )
     assert reaction_time_s(load_topology("web-nfs-heartbeat")) > reaction_time_s(load_topology("lvs-keepalived"))
 
 
@@ -261,6 +523,7 @@ def test_the_fault_that_leaves_too_few_sbd_devices_has_the_impact():
         for number, cost in enumerate(costs):
             log.fault(10 + number, "disk-errors", id=number, cost=cost)
         return log.off(20, B, "watchdog")
+
     assert end_and_check(log(first), CAUSE).verdict is FAIL
     assert end_and_check(log(first, second), CAUSE).verdict is PASS
     assert unfenceable_nodes(three, first) == frozenset() and unfenceable_nodes(three, first | second) == {A, B}
@@ -275,9 +538,14 @@ def test_crossed_poison_pills_are_a_fence_race(written, verdict):
     assert end_and_check(log, ONCE).verdict is verdict
 
 
-@pytest.mark.parametrize(("sbd", "device", "verdict"), [
-    (Sbd(watchdog_timeout=8), True, PASS), (Sbd(watchdog_timeout=8), False, FAIL),
-    (Sbd(luns=("p",), watchdog_timeout=8), True, FAIL)])
+@pytest.mark.parametrize(
+    ("sbd", "device", "verdict"),
+    [
+        (Sbd(watchdog_timeout=8), True, PASS),
+        (Sbd(watchdog_timeout=8), False, FAIL),
+        (Sbd(luns=("p",), watchdog_timeout=8), True, FAIL),
+    ],
+)
 def test_a_node_without_quorum_resets_itself_with_diskless_sbd(sbd, device, verdict):
     """The quorum device was down, and the other node was shut down for an update."""
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
@@ -289,7 +557,8 @@ def test_a_node_without_quorum_resets_itself_with_diskless_sbd(sbd, device, verd
 @pytest.mark.parametrize(("regained", "verdict"), [(False, FAIL), (True, PASS)])
 def test_a_reset_at_every_boot_without_quorum_is_a_loop(regained, verdict):
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(
-        update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))})
+        update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))}
+    )
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
     log.fault(20, "shutdown", B, id=2, cost=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
     log.off(35, A, "watchdog").power(36, A, "on").agent(50, A).quorum(51, A, regained, A).quorum(60, A, False, A)
@@ -299,7 +568,8 @@ def test_a_reset_at_every_boot_without_quorum_is_a_loop(regained, verdict):
 def test_machines_that_ran_before_the_log_began_were_not_off():
     """Two of three votes are present while the quorum device is down."""
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(
-        update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))})
+        update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))}
+    )
     log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
     assert end_and_check(log.off(35, A, "watchdog"), CAUSE).verdict is FAIL
 
@@ -316,13 +586,19 @@ def test_a_requested_reboot_justifies_only_one_reboot(again, verdict):
     assert end_and_check(twice, ONCE).verdict is verdict
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("well for long enough", lambda log: log, FAIL),
-    ("a moment after it was back", lambda log: log, PASS),
-    ("its device was slow", lambda log: log.fault(6, "fence-device-slow", id=2, cost=fence_device_delayed(topology(), A, 5)),
-     PASS),
-    ("the other one missed it again", lambda log: log.quorum(24, B, True, B), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("well for long enough", lambda log: log, FAIL),
+        ("a moment after it was back", lambda log: log, PASS),
+        (
+            "its device was slow",
+            lambda log: log.fault(6, "fence-device-slow", id=2, cost=fence_device_delayed(topology(), A, 5)),
+            PASS,
+        ),
+        ("the other one missed it again", lambda log: log.quorum(24, B, True, B), PASS),
+    ],
+)
 def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(what, build, verdict):
     """The Pacemaker join race: a node is fenced because it is in Corosync's membership but not yet in Pacemaker's."""
     log = base().fault(5, "power-off", A, healed=9, cost=LOST).off(5, A, "power_off").quorum(6, B, True, B)
@@ -333,16 +609,21 @@ def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(what, buil
     assert "it had been back since 20.000 s" in result.reason or verdict is PASS
 
 
-@pytest.mark.parametrize(("what", "unclean", "back", "fenced", "verdict"), [
-    ("as soon as its peer is back", 12, 80, 82, PASS),
-    ("long after that", 12, 80, 160, FAIL),
-    ("though the cluster had not wanted to", None, 80, 82, FAIL),
-    ("for what the cluster found long after the fault", 70, 80, 82, FAIL),
-    ("by a peer that had been there all the time", 12, 9, 82, FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "unclean", "back", "fenced", "verdict"),
+    [
+        ("as soon as its peer is back", 12, 80, 82, PASS),
+        ("long after that", 12, 80, 160, FAIL),
+        ("though the cluster had not wanted to", None, 80, 82, FAIL),
+        ("for what the cluster found long after the fault", 70, 80, 82, FAIL),
+        ("by a peer that had been there all the time", 12, 9, 82, FAIL),
+    ],
+)
 def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(what, unclean, back, fenced, verdict):
     """Found by chaos: a stop failed on the only running node, and its peer took 40 s to boot."""
-    log = base().fault(2, "power-off", B, id=2, cost=Impact(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
+    log = (
+        base().fault(2, "power-off", B, id=2, cost=Impact(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
+    )
     log.power(back - 5, B, "on").agent(back - 4, B).quorum(back, B, True, A, B)
     log.fault(10, "process-exhaustion", A, cost=VICTIM, healed=14)
     if unclean:
@@ -350,12 +631,17 @@ def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(what, unclean, ba
     assert fence_and_rejoin(log, fenced, A).end(200).check(CAUSE).verdict is verdict
 
 
-@pytest.mark.parametrize(("name", "cost", "healed", "verdict"), [
-    ("gfs2-iscsi", Impact(unmanaged=frozenset({"farm"})), None, PASS),
-    ("gfs2-iscsi", Impact(unmanaged_on=frozenset({("farm", "gfs-01")})), None, PASS),
-    ("gfs2-iscsi", Impact(unmanaged_on=frozenset({("farm", "gfs-02")})), None, FAIL),
-    ("gfs2-iscsi", Impact(unmanaged=frozenset({"farm"})), 8, FAIL), ("gfs2-iscsi", HARMLESS, None, FAIL),
-    ("web-iscsi", Impact(unmanaged=frozenset({"web"})), None, FAIL)])
+@pytest.mark.parametrize(
+    ("name", "cost", "healed", "verdict"),
+    [
+        ("gfs2-iscsi", Impact(unmanaged=frozenset({"farm"})), None, PASS),
+        ("gfs2-iscsi", Impact(unmanaged_on=frozenset({("farm", "gfs-01")})), None, PASS),
+        ("gfs2-iscsi", Impact(unmanaged_on=frozenset({("farm", "gfs-02")})), None, FAIL),
+        ("gfs2-iscsi", Impact(unmanaged=frozenset({"farm"})), 8, FAIL),
+        ("gfs2-iscsi", HARMLESS, None, FAIL),
+        ("web-iscsi", Impact(unmanaged=frozenset({"web"})), None, FAIL),
+    ],
+)
 def test_a_node_that_leaves_in_maintenance_with_a_cluster_file_system_may_be_fenced(name, cost, healed, verdict):
     """From a real run: dlm_controld logged "fence request 1 ... procdown" after a reboot."""
     about = load_topology(name)
@@ -365,9 +651,17 @@ def test_a_node_that_leaves_in_maintenance_with_a_cluster_file_system_may_be_fen
     assert fence_and_rejoin(log, 12, node).end(60).check(CAUSE).verdict is verdict
 
 
-@pytest.mark.parametrize(("since", "until", "back", "fenced", "verdict"), [
-    (5, 20, 28, 21, PASS), (5, 20, 28, 19.9, PASS), (5, 20, 28, 12, FAIL), (5, 20, 15, 21, FAIL),
-    (12, 20, 28, 21, FAIL), (5, None, 28, 21, FAIL)])
+@pytest.mark.parametrize(
+    ("since", "until", "back", "fenced", "verdict"),
+    [
+        (5, 20, 28, 21, PASS),
+        (5, 20, 28, 19.9, PASS),
+        (5, 20, 28, 12, FAIL),
+        (5, 20, 15, 21, FAIL),
+        (12, 20, 28, 21, FAIL),
+        (5, None, 28, 21, FAIL),
+    ],
+)
 def test_a_node_still_down_when_maintenance_ends_may_be_fenced(since, until, back, fenced, verdict):
     """From a real run: "node2 will be fenced: fence-node1 is thought to be active there"."""
     log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, cost=Impact(unmanaged=frozenset({"web"})))

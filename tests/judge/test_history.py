@@ -20,9 +20,16 @@ def history(log: Log) -> History:
 
 def spans(intervals, log_start=0.0):
     """Return (node, start, end, reason for the end, value) tuples, with times in seconds."""
-    return [(i.node, round((i.start.latest_ns - ns(0)) / 1e9, 3),
-             None if i.end is None else round((i.end.latest_ns - ns(0)) / 1e9, 3), str(i.ended), i.value)
-            for i in intervals]
+    return [
+        (
+            i.node,
+            round((i.start.latest_ns - ns(0)) / 1e9, 3),
+            None if i.end is None else round((i.end.latest_ns - ns(0)) / 1e9, 3),
+            str(i.ended),
+            i.value,
+        )
+        for i in intervals
+    ]
 
 
 def test_an_edge_keeps_the_bound_on_its_lateness():
@@ -74,17 +81,26 @@ def test_power_intervals():
     log = Log().power(1, A, "on").power(2, A, "paused").power(3, A, "resumed").off(4, A).power(5, A, "on")
     log.add(0, "scenario", None, "scenario.begin")
     assert [(s, e, v) for _, s, e, _, v in spans(history(log).power[A])] == [
-        (0, 1, "off"), (1, 2, "on"), (2, 3, "paused"), (3, 4, "on"), (4, 5, "off"), (5, None, "on")]
+        (0, 1, "off"),
+        (1, 2, "on"),
+        (2, 3, "paused"),
+        (3, 4, "on"),
+        (4, 5, "off"),
+        (5, None, "on"),
+    ]
 
 
-@pytest.mark.parametrize(("build", "before"), [
-    (lambda log: log.power(1, A, "on"), "off"),
-    (lambda log: log.power(1, A, "resumed"), "paused"),
-    (lambda log: log.power(1, A, "paused"), "on"),
-    (lambda log: log.off(1, A), "on"),
-    (lambda log: log.mount(0.5, A).power(1, A, "on"), "on"),  # a baseline in any order
-    (lambda log: log.mount(1, A), "on"),
-])
+@pytest.mark.parametrize(
+    ("build", "before"),
+    [
+        (lambda log: log.power(1, A, "on"), "off"),
+        (lambda log: log.power(1, A, "resumed"), "paused"),
+        (lambda log: log.power(1, A, "paused"), "on"),
+        (lambda log: log.off(1, A), "on"),
+        (lambda log: log.mount(0.5, A).power(1, A, "on"), "on"),  # a baseline in any order
+        (lambda log: log.mount(1, A), "on"),
+    ],
+)
 def test_the_power_state_before_the_first_power_event(build, before):
     log = build(Log().add(0, "scenario", None, "scenario.begin"))
     assert history(log).power_at(A, ns(0.9)) == before
@@ -132,14 +148,17 @@ def test_agent_lateness_bounds_the_intervals_that_its_restart_ends():
 
 
 def test_a_resource_is_held_from_its_start_to_its_end_timestamp():
-    result = history(Log().add(0, "scenario", None, "ready").mount(2, A, late=.5).mount(4, A, False, late=.5))
+    result = history(Log().add(0, "scenario", None, "ready").mount(2, A, late=0.5).mount(4, A, False, late=0.5))
     assert [result.holder(KEY, ns(t)) for t in (1.9, 2, 3.9, 4)] == [None, A, A, None]
 
 
 def test_quorum_intervals():
     log = Log().quorum(1, A, True, A, B).quorum(2, A, True, A).quorum(3, A, False, A).quorum(4, A, True, A, B)
     assert spans(history(log).quorum[A]) == [
-        (A, 1, 3, "released", True), (A, 3, 4, "released", False), (A, 4, None, "open", True)]
+        (A, 1, 3, "released", True),
+        (A, 3, 4, "released", False),
+        (A, 4, None, "open", True),
+    ]
 
 
 def test_the_order_of_arrival_does_not_matter():

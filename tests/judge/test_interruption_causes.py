@@ -52,16 +52,30 @@ def failed_over(log: Log | None = None) -> Log:
 
 def split() -> Log:
     """rs-01 is fenced over a cut heartbeat, rs-02 has ``web``; both are members again at 20 s."""
-    log = base().fault(10, "network-cut", A, healed=18, cost=Impact(unheard=frozenset(
-        {("heartbeat", A, B), ("heartbeat", B, A)}))).quorum(11, B, True, B).off(12, A).mount(13, B).vip(13, B)
+    log = (
+        base()
+        .fault(
+            10, "network-cut", A, healed=18, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+        )
+        .quorum(11, B, True, B)
+        .off(12, A)
+        .mount(13, B)
+        .vip(13, B)
+    )
     return log.listen(13, B).power(13, A, "on").agent(15, A).quorum(20, A, True, A, B).quorum(20, B, True, A, B)
 
 
 def partition_merged() -> Log:
-    """No node is fenced after a heartbeat cut. Both run ``web`` until the partition merges, and only rs-01 afterwards.
-    """
-    log = base().fault(10, "network-cut", A, healed=30, cost=Impact(unheard=frozenset(
-        {("heartbeat", A, B), ("heartbeat", B, A)}))).mount(13, B).vip(13, B).listen(13, B)
+    """No node is fenced after a heartbeat cut. Both run ``web`` until the partition merges, and only rs-01 afterwards."""
+    log = (
+        base()
+        .fault(
+            10, "network-cut", A, healed=30, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+        )
+        .mount(13, B)
+        .vip(13, B)
+        .listen(13, B)
+    )
     log.quorum(11, A, True, A).quorum(11, B, True, B).quorum(31, A, True, A, B).quorum(31, B, True, A, B)
     log.listen(32, A, False).listen(32.1, B, False).vip(32.2, A, False).vip(32.2, B, False)
     return log.mount(32.3, A, False).mount(32.3, B, False).mount(33, A).vip(33, A).listen(33, A)
@@ -112,145 +126,408 @@ def end_and_check(log: Log, end: float = 120):
     return log.end(end).check(MOVED)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nothing moved", base, PASS),
-    ("the whole failover of the heartbeat cut", green, PASS),
-    ("a failover", failed_over, PASS),
-    ("for nothing, before any fault", lambda: moved(base(), 20, A, B), FAIL),
-    ("mended for nothing, before any fault", lambda: restarted_in_place(base(), 20, A), FAIL),
-    ("for nothing, to the node that is less preferred", lambda: moved(
-        base().fault(10, "config-change", healed=12, cost=HARMLESS), 40, A, B), FAIL),
-    ("in a fault that is no reason", lambda: moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B), FAIL),
-    ("in a fault of the other node", lambda: moved(base().fault(10, "hang", B, cost=LOST_B), 20, A, B), FAIL),
-    ("its node is unfit", lambda: moved(base().fault(
-        10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 20, A, B), PASS),
-    ("its node may be fenced", lambda: moved(base().fault(
-        10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 20, A, B), PASS),
-    ("an administrator moves it", lambda: moved(base().fault(10, "move", B, cost=WEB), 12, A, B), PASS),
-    ("an administrator had moved it, and that draws it back later", moved_by_leftover_constraint, FAIL),
-    ("an administrator moves another one", lambda: moved(base().fault(
-        10, "move", B, cost=Impact(disturbed=frozenset({"other"}))), 12, A, B), FAIL),
-    ("after a moment", lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 14, A, B), PASS),
-    ("long after it was healed", lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 60, A, B), FAIL),
-    ("mended in place", lambda: restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), PASS),
-    ("a check that was begun under a fault fails after it", lambda: restarted_in_place(base().fault(
-        10, "session-reset", A, cost=WEB, ending={"once": True}), 33, A), PASS),
-    ("a check that was begun under a fault fails when others have answered", lambda: restarted_in_place(base().fault(
-        10, "session-reset", A, cost=WEB, ending={"once": True}), 26, A), PASS),
-    ("its node was missed, and has been back for long: no check hung", lambda: moved(base().fault(
-        10, "hang", A, healed=14, cost=LOST_A).power(10, A, "paused").power(14, A, "resumed").quorum(
-        11.2, B, True, B).quorum(14.4, B, True, A, B), 40, A, B), FAIL),
-    ("its node was cut off from the clients long ago: no check hung", lambda: moved(base().fault(
-        10, "network-cut", A, healed=15, cost=Impact(unfit=frozenset({A}))), 42, A, B), FAIL),
-    ("its node stood still for a moment, and nobody missed it", lambda: moved(base().fault(
-        10, "hang", A, healed=10.6, cost=LOST_A).power(10, A, "paused").power(10.6, A, "resumed"), 19, A, B), FAIL),
-    ("a check that was begun long after it", lambda: restarted_in_place(base().fault(
-        10, "session-reset", A, cost=WEB, ending={"once": True}), 60, A), FAIL),
-    ("mended in place twice", lambda: restarted_in_place(restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A),
-     FAIL),
-    ("mended twice, for two faults", lambda: restarted_in_place(restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A).fault(
-        29, "service-kill", A, id=2, cost=WEB), 30, A), PASS),
-    ("mended in place, and moved for the same", lambda: moved(restarted_in_place(
-        base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A, B), FAIL),
-    ("mended in place where the fault goes on, and moved away from there", lambda: moved(restarted_in_place(base().fault(
-        10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A), 30, A, B), PASS),
-    ("mended without end where the fault goes on", lambda: restarted_in_place(restarted_in_place(base().fault(
-        10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A), 30, A), FAIL),
-    ("a start that takes two attempts", lambda: base().fault(10, "hang", A, cost=LOST_A).off(12, A).mount(14, B).vip(
-        14.5, B).listen(15, B).listen(15.3, B, False).listen(17, B), PASS),
-    ("mended in place on the node that took over", lambda: restarted_in_place(failed_over(), 40, B), FAIL),
-    ("ten moves in 100 s under one fault", lambda: flapping(10), FAIL),
-    ("one move under one fault", lambda: flapping(1), PASS),
-    ("there and back under one fault", lambda: flapping(2), FAIL),
-    ("it stops for nothing, and stays down", lambda: base().listen(20, A, False), FAIL),
-    ("its storage host is gone", lambda: restarted_in_place(base().fault(
-        10, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN}))), 15, A), PASS),
-    ("it stops for nothing, and then its storage host is gone", lambda: base().listen(10, A, False).fault(
-        14, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN}))).listen(30, A), FAIL),
-    ("the other node is lost, and can't be fenced", lambda: restarted_in_place(base().fault(10, "hang", B, cost=Impact(
-        lost=frozenset({B}), unfenceable=frozenset({B}))), 40, A), FAIL),
-    ("in maintenance, which is no reason to touch it", lambda: restarted_in_place(
-        base().fault(10, "maintenance", cost=ALONE), 20, A), FAIL),
-    ("on a node in maintenance", lambda: restarted_in_place(base().fault(10, "node-maintenance", A, cost=Impact(
-        unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)}))), 20, A), FAIL),
-    ("a fault came in maintenance, and is answered when that is over", lambda: restarted_in_place(base().fault(
-        5, "maintenance", healed=80, cost=ALONE).fault(10, "session-reset", A, id=2, cost=WEB, ending={"once": True}),
-        81, A), PASS),
-    ("its ping node is away for longer than the damping", lambda: restarted_in_place(ping_node_down(18), 17, A), PASS),
-    ("its ping node is away for a moment, which the damping is for", lambda: restarted_in_place(ping_node_down(13), 12, A), FAIL),
-    ("its disk was gone, and since it is back it goes to and fro", lambda: flapping(2, base().fault(
-        10, "target-stop", SAN, healed=14, cost=Impact(stopped=frozenset({"web"})))), FAIL),
-    ("its disk was back before it came there, and it leaves again", lambda: flapping(2, base().fault(
-        5, "target-stop", SAN, healed=11, cost=Impact(stopped=frozenset({"web"}), victims=frozenset({A, B})))), FAIL),
-    ("without quorum nobody may run it", lambda: restarted_in_place(base(3).fault(10, "power-off-several", B, C, cost=Impact(
-        lost=frozenset({B, C}))), 15, A), PASS),
-    ("a lossy network has cost it the quorum", lambda: alone(LOSSY, A), PASS),
-    ("Corosync was killed on the other one that was left", lambda: alone(Impact(victims=frozenset({B})), A), PASS),
-    ("it misses one for whom there is no reason", lambda: alone(HARMLESS, A), FAIL),
-    ("it has no quorum, though it sees enough", lambda: alone(LOSSY, A, B), FAIL),
-    ("it has no quorum, and was to go on without", lambda: alone(LOSSY, A, without_quorum="freeze"), FAIL),
-    ("it has its quorum again, and is restarted once more", lambda: restarted_in_place(alone(LOSSY, A), 45, A), FAIL),
-    ("a stop that was begun under a fault takes long", lambda: stopped_slowly(12), PASS),
-    ("a stop that was begun long after it", lambda: stopped_slowly(45), FAIL),
-    ("a stop that another node had begun", lambda: stopped_slowly(12, B), FAIL),
-    ("the stop of another service", lambda: stopped_slowly(12, resource="app-daemon"), FAIL),
-    ("the stop of a fencing device", lambda: stopped_slowly(12, resource="fence-rs-02"), FAIL),
-    ("a split that may cost either", lambda: restarted_in_place(base().fault(10, "network-cut", B, cost=Impact(unheard=frozenset(
-        {("heartbeat", A, B), ("heartbeat", B, A)}))).parted(11, (A,), (B,)), 12, A), PASS),
-    ("a split that moved it", split, PASS),
-    ("and it goes back, from the side that went on", lambda: moved(split(), 25, B, A), FAIL),
-    ("a split for which the other one was fenced before", lambda: restarted_in_place(base().fault(10, "network-cut", B, cost=Impact(
-        unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))).parted(11, (A,), (B,)).off(13, B), 20, A),
-     FAIL),
-    ("two that had it at once meet, and it goes on on one", lambda: partition_merged(), PASS),
-    ("on the side of the majority", lambda: restarted_in_place(base(3).fault(10, "network-cut", C, cost=Impact(unheard=frozenset(
-        {("heartbeat", C, A), ("heartbeat", A, C), ("heartbeat", C, B), ("heartbeat", B, C)}))), 12, A), FAIL),
-    ("the agent was started anew", lambda: base().agent(20, A).mount(23, A).vip(23, A).listen(23, A), PASS),
-    ("its node stopped: other promises tell whether it had to", lambda: base().off(20, A).mount(22, B).vip(22, B)
-        .listen(22, B), PASS),
-    # a failover domain without failback forbids this
-    ("it goes back", lambda: moved(failed_over(), 22, B, A), FAIL),
-    ("after a fault on its node", lambda: moved(failed_over().fault(21, "service-kill", B, id=2, cost=WEB), 22, B, A), PASS),
-    ("after a fault of the storage host", lambda: moved(failed_over().fault(
-        21, "hang", SAN, id=2, cost=Impact(lost=frozenset({SAN}))), 22, B, A), PASS),
-    ("after a fault of the other node", lambda: moved(failed_over().fault(
-        21, "daemon-kill", A, id=2, cost=Impact(victims=frozenset({A}))), 22, B, A), FAIL),
-    ("its node is fenced", lambda: failed_over().fault(24, "hang", B, id=2, cost=LOST_B).off(25, B).mount(27, A).vip(28, A)
-        .listen(29, A), PASS),
-    ("out of standby", lambda: moved(moved(base().fault(5, "standby", A, healed=20, cost=Impact(unfit=frozenset({A}))),
-                                           6, A, B), 22, B, A), FAIL),
-    ("before it was ready", lambda: moved(Log().baseline(B).power(2, A, "off", why="fault").power(3, A, "on"), 5, B, A)
-        .ready(20), PASS),
-    ("where a move that was never cleared sends it", lambda: moved(moved(failed_over(base()).fault(
-        30, "move", A, id=2, cost=WEB), 31, B, A).fault(50, "power-cut", A, id=3, healed=60, cost=LOST_A).off(
-        50, A, "power_off").mount(52, B).vip(52, B).listen(52, B).power(60, A, "on").agent(62, A).quorum(
-        65, A, True, A, B).quorum(65, B, True, A, B), 70, B, A), FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nothing moved", base, PASS),
+        ("the whole failover of the heartbeat cut", green, PASS),
+        ("a failover", failed_over, PASS),
+        ("for nothing, before any fault", lambda: moved(base(), 20, A, B), FAIL),
+        ("mended for nothing, before any fault", lambda: restarted_in_place(base(), 20, A), FAIL),
+        (
+            "for nothing, to the node that is less preferred",
+            lambda: moved(base().fault(10, "config-change", healed=12, cost=HARMLESS), 40, A, B),
+            FAIL,
+        ),
+        (
+            "in a fault that is no reason",
+            lambda: moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B),
+            FAIL,
+        ),
+        ("in a fault of the other node", lambda: moved(base().fault(10, "hang", B, cost=LOST_B), 20, A, B), FAIL),
+        (
+            "its node is unfit",
+            lambda: moved(base().fault(10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 20, A, B),
+            PASS,
+        ),
+        (
+            "its node may be fenced",
+            lambda: moved(base().fault(10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 20, A, B),
+            PASS,
+        ),
+        ("an administrator moves it", lambda: moved(base().fault(10, "move", B, cost=WEB), 12, A, B), PASS),
+        ("an administrator had moved it, and that draws it back later", moved_by_leftover_constraint, FAIL),
+        (
+            "an administrator moves another one",
+            lambda: moved(base().fault(10, "move", B, cost=Impact(disturbed=frozenset({"other"}))), 12, A, B),
+            FAIL,
+        ),
+        ("after a moment", lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 14, A, B), PASS),
+        (
+            "long after it was healed",
+            lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 60, A, B),
+            FAIL,
+        ),
+        ("mended in place", lambda: restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), PASS),
+        (
+            "a check that was begun under a fault fails after it",
+            lambda: restarted_in_place(base().fault(10, "session-reset", A, cost=WEB, ending={"once": True}), 33, A),
+            PASS,
+        ),
+        (
+            "a check that was begun under a fault fails when others have answered",
+            lambda: restarted_in_place(base().fault(10, "session-reset", A, cost=WEB, ending={"once": True}), 26, A),
+            PASS,
+        ),
+        (
+            "its node was missed, and has been back for long: no check hung",
+            lambda: moved(
+                base()
+                .fault(10, "hang", A, healed=14, cost=LOST_A)
+                .power(10, A, "paused")
+                .power(14, A, "resumed")
+                .quorum(11.2, B, True, B)
+                .quorum(14.4, B, True, A, B),
+                40,
+                A,
+                B,
+            ),
+            FAIL,
+        ),
+        (
+            "its node was cut off from the clients long ago: no check hung",
+            lambda: moved(base().fault(10, "network-cut", A, healed=15, cost=Impact(unfit=frozenset({A}))), 42, A, B),
+            FAIL,
+        ),
+        (
+            "its node stood still for a moment, and nobody missed it",
+            lambda: moved(
+                base().fault(10, "hang", A, healed=10.6, cost=LOST_A).power(10, A, "paused").power(10.6, A, "resumed"),
+                19,
+                A,
+                B,
+            ),
+            FAIL,
+        ),
+        (
+            "a check that was begun long after it",
+            lambda: restarted_in_place(base().fault(10, "session-reset", A, cost=WEB, ending={"once": True}), 60, A),
+            FAIL,
+        ),
+        (
+            "mended in place twice",
+            lambda: restarted_in_place(restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A),
+            FAIL,
+        ),
+        (
+            "mended twice, for two faults",
+            lambda: restarted_in_place(
+                restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A).fault(
+                    29, "service-kill", A, id=2, cost=WEB
+                ),
+                30,
+                A,
+            ),
+            PASS,
+        ),
+        (
+            "mended in place, and moved for the same",
+            lambda: moved(restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A, B),
+            FAIL,
+        ),
+        (
+            "mended in place where the fault goes on, and moved away from there",
+            lambda: moved(
+                restarted_in_place(base().fault(10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A),
+                30,
+                A,
+                B,
+            ),
+            PASS,
+        ),
+        (
+            "mended without end where the fault goes on",
+            lambda: restarted_in_place(
+                restarted_in_place(base().fault(10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A),
+                30,
+                A,
+            ),
+            FAIL,
+        ),
+        (
+            "a start that takes two attempts",
+            lambda: (
+                base()
+                .fault(10, "hang", A, cost=LOST_A)
+                .off(12, A)
+                .mount(14, B)
+                .vip(14.5, B)
+                .listen(15, B)
+                .listen(15.3, B, False)
+                .listen(17, B)
+            ),
+            PASS,
+        ),
+        ("mended in place on the node that took over", lambda: restarted_in_place(failed_over(), 40, B), FAIL),
+        ("ten moves in 100 s under one fault", lambda: flapping(10), FAIL),
+        ("one move under one fault", lambda: flapping(1), PASS),
+        ("there and back under one fault", lambda: flapping(2), FAIL),
+        ("it stops for nothing, and stays down", lambda: base().listen(20, A, False), FAIL),
+        (
+            "its storage host is gone",
+            lambda: restarted_in_place(
+                base().fault(10, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN}))), 15, A
+            ),
+            PASS,
+        ),
+        (
+            "it stops for nothing, and then its storage host is gone",
+            lambda: (
+                base()
+                .listen(10, A, False)
+                .fault(14, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN})))
+                .listen(30, A)
+            ),
+            FAIL,
+        ),
+        (
+            "the other node is lost, and can't be fenced",
+            lambda: restarted_in_place(
+                base().fault(10, "hang", B, cost=Impact(lost=frozenset({B}), unfenceable=frozenset({B}))), 40, A
+            ),
+            FAIL,
+        ),
+        (
+            "in maintenance, which is no reason to touch it",
+            lambda: restarted_in_place(base().fault(10, "maintenance", cost=ALONE), 20, A),
+            FAIL,
+        ),
+        (
+            "on a node in maintenance",
+            lambda: restarted_in_place(
+                base().fault(
+                    10, "node-maintenance", A, cost=Impact(unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)}))
+                ),
+                20,
+                A,
+            ),
+            FAIL,
+        ),
+        (
+            "a fault came in maintenance, and is answered when that is over",
+            lambda: restarted_in_place(
+                base()
+                .fault(5, "maintenance", healed=80, cost=ALONE)
+                .fault(10, "session-reset", A, id=2, cost=WEB, ending={"once": True}),
+                81,
+                A,
+            ),
+            PASS,
+        ),
+        (
+            "its ping node is away for longer than the damping",
+            lambda: restarted_in_place(ping_node_down(18), 17, A),
+            PASS,
+        ),
+        (
+            "its ping node is away for a moment, which the damping is for",
+            lambda: restarted_in_place(ping_node_down(13), 12, A),
+            FAIL,
+        ),
+        (
+            "its disk was gone, and since it is back it goes to and fro",
+            lambda: flapping(
+                2, base().fault(10, "target-stop", SAN, healed=14, cost=Impact(stopped=frozenset({"web"})))
+            ),
+            FAIL,
+        ),
+        (
+            "its disk was back before it came there, and it leaves again",
+            lambda: flapping(
+                2,
+                base().fault(
+                    5, "target-stop", SAN, healed=11, cost=Impact(stopped=frozenset({"web"}), victims=frozenset({A, B}))
+                ),
+            ),
+            FAIL,
+        ),
+        (
+            "without quorum nobody may run it",
+            lambda: restarted_in_place(
+                base(3).fault(10, "power-off-several", B, C, cost=Impact(lost=frozenset({B, C}))), 15, A
+            ),
+            PASS,
+        ),
+        ("a lossy network has cost it the quorum", lambda: alone(LOSSY, A), PASS),
+        ("Corosync was killed on the other one that was left", lambda: alone(Impact(victims=frozenset({B})), A), PASS),
+        ("it misses one for whom there is no reason", lambda: alone(HARMLESS, A), FAIL),
+        ("it has no quorum, though it sees enough", lambda: alone(LOSSY, A, B), FAIL),
+        ("it has no quorum, and was to go on without", lambda: alone(LOSSY, A, without_quorum="freeze"), FAIL),
+        (
+            "it has its quorum again, and is restarted once more",
+            lambda: restarted_in_place(alone(LOSSY, A), 45, A),
+            FAIL,
+        ),
+        ("a stop that was begun under a fault takes long", lambda: stopped_slowly(12), PASS),
+        ("a stop that was begun long after it", lambda: stopped_slowly(45), FAIL),
+        ("a stop that another node had begun", lambda: stopped_slowly(12, B), FAIL),
+        ("the stop of another service", lambda: stopped_slowly(12, resource="app-daemon"), FAIL),
+        ("the stop of a fencing device", lambda: stopped_slowly(12, resource="fence-rs-02"), FAIL),
+        (
+            "a split that may cost either",
+            lambda: restarted_in_place(
+                base()
+                .fault(10, "network-cut", B, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+                .parted(11, (A,), (B,)),
+                12,
+                A,
+            ),
+            PASS,
+        ),
+        ("a split that moved it", split, PASS),
+        ("and it goes back, from the side that went on", lambda: moved(split(), 25, B, A), FAIL),
+        (
+            "a split for which the other one was fenced before",
+            lambda: restarted_in_place(
+                base()
+                .fault(10, "network-cut", B, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+                .parted(11, (A,), (B,))
+                .off(13, B),
+                20,
+                A,
+            ),
+            FAIL,
+        ),
+        ("two that had it at once meet, and it goes on on one", lambda: partition_merged(), PASS),
+        (
+            "on the side of the majority",
+            lambda: restarted_in_place(
+                base(3).fault(
+                    10,
+                    "network-cut",
+                    C,
+                    cost=Impact(
+                        unheard=frozenset(
+                            {("heartbeat", C, A), ("heartbeat", A, C), ("heartbeat", C, B), ("heartbeat", B, C)}
+                        )
+                    ),
+                ),
+                12,
+                A,
+            ),
+            FAIL,
+        ),
+        ("the agent was started anew", lambda: base().agent(20, A).mount(23, A).vip(23, A).listen(23, A), PASS),
+        (
+            "its node stopped: other promises tell whether it had to",
+            lambda: base().off(20, A).mount(22, B).vip(22, B).listen(22, B),
+            PASS,
+        ),
+        # a failover domain without failback forbids this
+        ("it goes back", lambda: moved(failed_over(), 22, B, A), FAIL),
+        (
+            "after a fault on its node",
+            lambda: moved(failed_over().fault(21, "service-kill", B, id=2, cost=WEB), 22, B, A),
+            PASS,
+        ),
+        (
+            "after a fault of the storage host",
+            lambda: moved(failed_over().fault(21, "hang", SAN, id=2, cost=Impact(lost=frozenset({SAN}))), 22, B, A),
+            PASS,
+        ),
+        (
+            "after a fault of the other node",
+            lambda: moved(
+                failed_over().fault(21, "daemon-kill", A, id=2, cost=Impact(victims=frozenset({A}))), 22, B, A
+            ),
+            FAIL,
+        ),
+        (
+            "its node is fenced",
+            lambda: (
+                failed_over().fault(24, "hang", B, id=2, cost=LOST_B).off(25, B).mount(27, A).vip(28, A).listen(29, A)
+            ),
+            PASS,
+        ),
+        (
+            "out of standby",
+            lambda: moved(
+                moved(base().fault(5, "standby", A, healed=20, cost=Impact(unfit=frozenset({A}))), 6, A, B), 22, B, A
+            ),
+            FAIL,
+        ),
+        (
+            "before it was ready",
+            lambda: moved(Log().baseline(B).power(2, A, "off", why="fault").power(3, A, "on"), 5, B, A).ready(20),
+            PASS,
+        ),
+        (
+            "where a move that was never cleared sends it",
+            lambda: moved(
+                moved(failed_over(base()).fault(30, "move", A, id=2, cost=WEB), 31, B, A)
+                .fault(50, "power-cut", A, id=3, healed=60, cost=LOST_A)
+                .off(50, A, "power_off")
+                .mount(52, B)
+                .vip(52, B)
+                .listen(52, B)
+                .power(60, A, "on")
+                .agent(62, A)
+                .quorum(65, A, True, A, B)
+                .quorum(65, B, True, A, B),
+                70,
+                B,
+                A,
+            ),
+            FAIL,
+        ),
+    ],
+)
 def test_moved_only_for_cause(what, build, verdict):
     result = end_and_check(build())
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("domain", "verdict"), [
-    ({"nodes": [A, B], "failback": True}, PASS),
-    ({"nodes": [A, B], "failback": False}, FAIL),
-    ({"nodes": [B, A], "failback": True}, FAIL),
-    ({"nodes": [A, B], "ordered": False}, FAIL),
-])
+@pytest.mark.parametrize(
+    ("domain", "verdict"),
+    [
+        ({"nodes": [A, B], "failback": True}, PASS),
+        ({"nodes": [A, B], "failback": False}, FAIL),
+        ({"nodes": [B, A], "failback": True}, FAIL),
+        ({"nodes": [A, B], "ordered": False}, FAIL),
+    ],
+)
 def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
     result = end_and_check(moved(failed_over(with_service_settings(domain=domain)), 22, B, A))
     assert result.verdict is verdict, result.reason
     if verdict is PASS:
-        again = moved(moved(moved(failed_over(with_service_settings(domain=domain)), 22, B, A).fault(40, "move", B, id=3, cost=WEB), 41, A, B),
-                      60, B, A)
+        again = moved(
+            moved(
+                moved(failed_over(with_service_settings(domain=domain)), 22, B, A).fault(40, "move", B, id=3, cost=WEB),
+                41,
+                A,
+                B,
+            ),
+            60,
+            B,
+            A,
+        )
         assert end_and_check(again).verdict is FAIL, "nobody returned since it was moved"
 
 
-@pytest.mark.parametrize(("failback", "lost", "cost", "verdict"), [
-    (True, 23, LOST_A, PASS), (True, 23, Impact(unheard=frozenset({("heartbeat", A, B)})), PASS),
-    (True, 23, HARMLESS, FAIL), (False, 23, LOST_A, FAIL), (True, 40, LOST_A, FAIL)])
+@pytest.mark.parametrize(
+    ("failback", "lost", "cost", "verdict"),
+    [
+        (True, 23, LOST_A, PASS),
+        (True, 23, Impact(unheard=frozenset({("heartbeat", A, B)})), PASS),
+        (True, 23, HARMLESS, FAIL),
+        (False, 23, LOST_A, FAIL),
+        (True, 40, LOST_A, FAIL),
+    ],
+)
 def test_a_failback_may_be_diverted_if_its_target_is_lost(failback, lost, cost, verdict):
-    log = failed_over(with_service_settings(domain={"nodes": [A, B], "failback": failback})).fault(lost, "x", A, id=2, cost=cost)
+    log = failed_over(with_service_settings(domain={"nodes": [A, B], "failback": failback})).fault(
+        lost, "x", A, id=2, cost=cost
+    )
     result = end_and_check(moved(log, 22, B, B))
     assert result.verdict is verdict, result.reason
 
@@ -266,7 +543,9 @@ def test_a_log_may_end_during_a_failback(failback, verdict):
 @pytest.mark.parametrize(("failback", "verdict"), [(True, PASS), (False, FAIL)])
 def test_a_node_that_returned_during_the_failover_may_get_the_service_back(failback, verdict):
     """From a real run: a node boots in 3 s, and the other one takes 10 s to start everything."""
-    log = with_service_settings(domain={"nodes": [A, B], "failback": failback}).fault(5, "power-cut", A, healed=8, cost=LOST_A)
+    log = with_service_settings(domain={"nodes": [A, B], "failback": failback}).fault(
+        5, "power-cut", A, healed=8, cost=LOST_A
+    )
     log.off(5, A, "power_off").power(8, A, "on").agent(10, A).quorum(11, A, True, A, B).quorum(11, B, True, A, B)
     result = end_and_check(moved(log.mount(9, B).vip(10, B).listen(14, B), 40, B, A))
     assert result.verdict is verdict, result.reason
@@ -296,8 +575,9 @@ def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, 
     """Regression: the verdict was FAIL, because the split had already moved the service once."""
     log = Log(load_topology("lvs-keepalived")).baseline("lb1").ready(1)
     apart = Impact(unheard=frozenset({("heartbeat", "lb1", "lb2"), ("heartbeat", "lb2", "lb1")}))
-    log.add(10, "fault", None, "fault.begin", id=1, fault="cut-one-by-one", targets=pulled, params={},
-            cost=apart.as_dict()).add(12.1, "fault", None, "fault.injected", id=1).quorum(10.2, "lb1", False)
+    log.add(
+        10, "fault", None, "fault.begin", id=1, fault="cut-one-by-one", targets=pulled, params={}, cost=apart.as_dict()
+    ).add(12.1, "fault", None, "fault.injected", id=1).quorum(10.2, "lb1", False)
     for number, node in enumerate(pulled):
         log.add(10 + 2 * number, "fault", node, "link.down", network="heartbeat")
     for t, node, present in ((5, "lb1", True), (10.3, "lb1", False), (10.5, "lb2", True), (12.3, "lb2", False)):
@@ -310,12 +590,18 @@ def test_a_director_may_release_the_address_if_its_own_cable_is_cut_too(pulled, 
 
 def test_the_reason_names_an_interruption_without_a_cause():
     back = end_and_check(moved(failed_over(), 22, B, A))
-    for word in (f"web was interrupted on {B} at 22.000 s and was on {A} from 27.000 s,", "had returned at 20.000 s",
-                 "no failback"):
+    for word in (
+        f"web was interrupted on {B} at 22.000 s and was on {A} from 27.000 s,",
+        "had returned at 20.000 s",
+        "no failback",
+    ):
         assert word in back.reason
     assert "before any fault" in end_and_check(restarted_in_place(base(), 20, A)).reason
     assert "though hang on rs-01 had interrupted it already" in end_and_check(flapping(3)).reason
-    assert "config-change does not affect this service" in end_and_check(moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B)).reason
+    assert (
+        "config-change does not affect this service"
+        in end_and_check(moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B)).reason
+    )
     assert "never ran fully again" in end_and_check(base().listen(20, A, False)).reason
 
 
@@ -327,17 +613,27 @@ def test_an_outage_that_the_scenario_expects_is_not_judged():
     assert end_and_check(restarted_in_place(log.fault(40, "config-change", cost=HARMLESS), 20, A)).verdict is FAIL
 
 
-@pytest.mark.parametrize(("service", "cost", "target", "times", "verdict"), [
-    ({"meta": {"migration-threshold": 1, "failure-timeout": "30s"}}, WEB, A, 1, PASS),
-    ({"recovery": "relocate"}, WEB, A, 1, PASS),
-    ({"recovery": "relocate"}, WEB, A, 2, FAIL),
-    # a service never returns to a node on which it has failed
-    ({"meta": {"migration-threshold": 1}}, WEB, A, 1, FAIL),
-    ({"recovery": "relocate"}, WEB, B, 1, FAIL),  # an administrator moved it away, and the constraint is still there
-])
+@pytest.mark.parametrize(
+    ("service", "cost", "target", "times", "verdict"),
+    [
+        ({"meta": {"migration-threshold": 1, "failure-timeout": "30s"}}, WEB, A, 1, PASS),
+        ({"recovery": "relocate"}, WEB, A, 1, PASS),
+        ({"recovery": "relocate"}, WEB, A, 2, FAIL),
+        # a service never returns to a node on which it has failed
+        ({"meta": {"migration-threshold": 1}}, WEB, A, 1, FAIL),
+        (
+            {"recovery": "relocate"},
+            WEB,
+            B,
+            1,
+            FAIL,
+        ),  # an administrator moved it away, and the constraint is still there
+    ],
+)
 def test_a_service_may_fail_back_when_its_failure_is_cleared(service, cost, target, times, verdict):
     log = with_service_settings(domain={"nodes": [A, B], "failback": True}, **service).fault(
-        10, "a-fault", target, cost=cost, ending={"once": True})
+        10, "a-fault", target, cost=cost, ending={"once": True}
+    )
     for number in range(times):
         moved(moved(log, 11 + 80 * number, A, B), 60 + 80 * number, B, A)
     result = end_and_check(log)
@@ -378,8 +674,9 @@ def test_a_resumed_vrrp_master_that_releases_the_address():
 
 
 def test_a_pause_without_a_reaction_is_not_a_restart():
-    result = end_and_check(base().fault(10, "hang", A, healed=10.5, cost=LOST_A).power(10, A, "paused").power(
-        10.5, A, "resumed"))
+    result = end_and_check(
+        base().fault(10, "hang", A, healed=10.5, cost=LOST_A).power(10, A, "paused").power(10.5, A, "resumed")
+    )
     assert result.verdict is PASS, result.reason
 
 
@@ -431,12 +728,19 @@ def start_members(log: Log) -> Callable[..., None]:
         settings = log.topology.services[service]
         log.add(t, "guest", node, "address", 0.02, ip=str(settings.vip.address), device="eth1", present=present)
         log.add(t, "guest", node, "listen", 0.12, port=settings.daemon.port, present=present)
+
     return there
 
 
-@pytest.mark.parametrize(("bond", "follows", "at", "verdict"), [
-    ({"after": ["web"]}, False, 30, PASS), ({"after": ["web"], "colocated_with": ["web"]}, True, 30, PASS),
-    ({}, True, 30, FAIL), ({"after": ["web"]}, False, 90, FAIL)])
+@pytest.mark.parametrize(
+    ("bond", "follows", "at", "verdict"),
+    [
+        ({"after": ["web"]}, False, 30, PASS),
+        ({"after": ["web"], "colocated_with": ["web"]}, True, 30, PASS),
+        ({}, True, 30, FAIL),
+        ({"after": ["web"]}, False, 90, FAIL),
+    ],
+)
 def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at, verdict):
     """Regression: only the dependency has ``failback: true``, so the move or restart of the other service seemed
     unexplained.
@@ -460,13 +764,21 @@ def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at,
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("what", "targets", "cost", "web", "verdict"), [
-    ("web was sent there", ["node2"], WEB, {}, PASS),
-    ("web was not, and another node is free", ["node1"], Impact(unfit=frozenset({"node1"})), {}, FAIL),
-    ("no other node is left for web", ["node1"], Impact(unfit_for=frozenset({("web", "node1")})),
-     {"domain": {"nodes": ["node1", "node2"], "restricted": True}}, PASS),
-    ("web stays where it is", ["node2"], WEB, None, FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "targets", "cost", "web", "verdict"),
+    [
+        ("web was sent there", ["node2"], WEB, {}, PASS),
+        ("web was not, and another node is free", ["node1"], Impact(unfit=frozenset({"node1"})), {}, FAIL),
+        (
+            "no other node is left for web",
+            ["node1"],
+            Impact(unfit_for=frozenset({("web", "node1")})),
+            {"domain": {"nodes": ["node1", "node2"], "restricted": True}},
+            PASS,
+        ),
+        ("web stays where it is", ["node2"], WEB, None, FAIL),
+    ],
+)
 def test_anti_colocation_may_displace_a_service(what, targets, cost, web, verdict):
     """Regression: after a deliberate move to the node of the other service, that service's move seemed unexplained."""
     raw = load_topology("services-3").model_dump(mode="json", exclude_unset=True)
@@ -486,13 +798,24 @@ def test_anti_colocation_may_displace_a_service(what, targets, cost, web, verdic
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nothing happens to it", lambda log: log, PASS),
-    ("a clone that is not interleaved restarts when the other node is back", lambda log: restarted_in_place(log, 21, B), FAIL),
-    ("its daemon was killed there", lambda log: restarted_in_place(log.fault(30, "service-kill", B, id=2, cost=WEB), 30, B), PASS),
-    ("it never runs there again", lambda log: log.listen(40, B, False), FAIL),
-    ("its own node is shot", lambda log: log.fault(30, "hang", B, id=2, cost=LOST_B).off(32, B), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nothing happens to it", lambda log: log, PASS),
+        (
+            "a clone that is not interleaved restarts when the other node is back",
+            lambda log: restarted_in_place(log, 21, B),
+            FAIL,
+        ),
+        (
+            "its daemon was killed there",
+            lambda log: restarted_in_place(log.fault(30, "service-kill", B, id=2, cost=WEB), 30, B),
+            PASS,
+        ),
+        ("it never runs there again", lambda log: log.listen(40, B, False), FAIL),
+        ("its own node is shot", lambda log: log.fault(30, "hang", B, id=2, cost=LOST_B).off(32, B), PASS),
+    ],
+)
 def test_a_service_on_all_nodes_needs_a_cause_to_stop_on_any_node(what, build, verdict):
     """From a real run: GFS2 stopped on two nodes when the third returned, unnoticed while one of them answered."""
     log = Log(farm()).ready(1)
@@ -520,14 +843,18 @@ def test_interruptions_record_both_owners_and_the_kind_of_loss():
     log = moved(restarted_in_place(failed_over(), 30, B), 50, B, A).end(120)
     recorded = list(interruptions(build_history(log.events, log.topology), "web"))
     assert [(interruption.old_owner, interruption.new_owner, interruption.how) for interruption in recorded] == [
-        (A, B, LostBy.OFF), (B, B, LostBy.RELEASED), (B, A, LostBy.RELEASED)]
-    assert [log.topology and round((interruption.end_ns - interruption.begin_ns) / 1e9, 1) for interruption in recorded] == [4.0, 2.0, 5.0]
+        (A, B, LostBy.OFF),
+        (B, B, LostBy.RELEASED),
+        (B, A, LostBy.RELEASED),
+    ]
+    assert [
+        log.topology and round((interruption.end_ns - interruption.begin_ns) / 1e9, 1) for interruption in recorded
+    ] == [4.0, 2.0, 5.0]
 
 
 @pytest.mark.parametrize(("placement", "verdict"), [("default", FAIL), ("utilization", PASS)])
 def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdict):
-    """From a real run: one of three hosts was lost, and a small virtual machine moved to make room for the large ones.
-    """
+    """From a real run: one of three hosts was lost, and a small virtual machine moved to make room for the large ones."""
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {**raw.get("stack", {}), "properties": {"placement-strategy": placement}}
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(10, "power-off", B, cost=LOST_B)
@@ -536,10 +863,11 @@ def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdi
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("asked", "done", "mode", "verdict"), [
-    (12, 25, "gentle", PASS), (22, 25, "gentle", FAIL), (12, 15, "gentle", FAIL), (12, 25, "slow", FAIL)])
-def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing_its_peer(asked, done, mode,
-                                                                                                     verdict):
+@pytest.mark.parametrize(
+    ("asked", "done", "mode", "verdict"),
+    [(12, 25, "gentle", PASS), (22, 25, "gentle", FAIL), (12, 15, "gentle", FAIL), (12, 25, "slow", FAIL)],
+)
+def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing_its_peer(asked, done, mode, verdict):
     """From a real run: both nodes fenced, and the one that was shut down stopped its service 2 s after the other was
     off.
     """

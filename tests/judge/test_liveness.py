@@ -17,23 +17,26 @@ from tests.judge.logs import SAN, A, B, C, Log, farm, topology
 PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 
-@pytest.mark.parametrize(("about", "out", "expected"), [
-    (topology(2), {}, True),
-    (topology(2), {"off": [A]}, True),
-    (topology(2), {"off": [A], "paused": [B]}, False),
-    (topology(2), {"off": [SAN]}, False),
-    (topology(3), {"cut": [A]}, True),
-    (topology(3), {"cut": [A], "off": [B]}, False),
-    (topology(3, without_quorum="ignore"), {"cut": [A], "off": [B]}, True),
-    (topology(4), {"off": [A]}, True),
-    (topology(4), {"off": [A, B]}, False),
-    (topology(4, policy="qdevice"), {"off": [A, B]}, True),
-    (topology(4, policy="qdevice"), {"off": [A, B, "qd-01"]}, False),
-    (topology(4, policy="qdevice"), {"off": ["qd-01"]}, True),
-    (topology(3, policy="qdevice", algorithm="lms"), {"off": [A, B]}, True),
-    (topology(3, policy="qdevice", algorithm="lms"), {"off": [A, "qd-01"]}, False),
-    (topology(3, policy="qdevice", algorithm="lms"), {"off": ["qd-01"]}, True),
-])
+@pytest.mark.parametrize(
+    ("about", "out", "expected"),
+    [
+        (topology(2), {}, True),
+        (topology(2), {"off": [A]}, True),
+        (topology(2), {"off": [A], "paused": [B]}, False),
+        (topology(2), {"off": [SAN]}, False),
+        (topology(3), {"cut": [A]}, True),
+        (topology(3), {"cut": [A], "off": [B]}, False),
+        (topology(3, without_quorum="ignore"), {"cut": [A], "off": [B]}, True),
+        (topology(4), {"off": [A]}, True),
+        (topology(4), {"off": [A, B]}, False),
+        (topology(4, policy="qdevice"), {"off": [A, B]}, True),
+        (topology(4, policy="qdevice"), {"off": [A, B, "qd-01"]}, False),
+        (topology(4, policy="qdevice"), {"off": ["qd-01"]}, True),
+        (topology(3, policy="qdevice", algorithm="lms"), {"off": [A, B]}, True),
+        (topology(3, policy="qdevice", algorithm="lms"), {"off": [A, "qd-01"]}, False),
+        (topology(3, policy="qdevice", algorithm="lms"), {"off": ["qd-01"]}, True),
+    ],
+)
 def test_which_impacts_are_survivable(about, out, expected):
     assert is_survivable(about, **out) is expected
 
@@ -54,39 +57,66 @@ def test_an_unfenceable_node_blocks_the_failover():
     assert exemption_reason(topology(2), "web", Impact(unfenceable=frozenset({A}))) is None
 
 
-@pytest.mark.parametrize(("what", "build", "lost"), [
-    ("nothing", lambda log: log, ""),
-    ("a power cut", lambda log: log.off(5, A, "power_off"), A),
-    ("fenced without reason", lambda log: log.off(5, A), ""),
-    ("fenced with reason", lambda log: log.fault(4, "hang", A, healed=4.5).off(5, A), A),
-    ("fenced, the fault was another's", lambda log: log.fault(4, "hang", B, healed=4.5).off(5, A), ""),
-    ("on again, not a member yet", lambda log: log.off(5, A, "reset").power(6, A, "on").agent(9, A)
-        .quorum(9.1, A, False), A),
-    ("a member again", lambda log: log.off(5, A, "reset").power(6, A, "on").quorum(9, A, True, A, B), ""),
-    ("an old report while it is off", lambda log: log.off(5, A, "reset").quorum(5.01, A, True, A, B), A),
-    ("the storage host is on again, not up", lambda log: log.off(5, SAN, "crash").power(6, SAN, "on"), SAN),
-    ("the storage host is up", lambda log: log.off(5, SAN, "crash").power(6, SAN, "on").add(
-        9, "guest", SAN, "agent.start"), ""),
-    ("off and on twice", lambda log: log.off(5, A, "reset").power(6, A, "on").off(7, A, "reset").quorum(
-        7.1, A, True, A), A),
-    ("paused", lambda log: log.power(5, A, "paused"), A),
-    ("resumed", lambda log: log.power(5, A, "paused").power(6, A, "resumed"), ""),
-    ("paused, reset", lambda log: log.power(5, A, "paused").off(6, A).power(7, A, "on").quorum(9, A, True, A), ""),
-    ("nobody is out where all may be shot", lambda log: log.fault(5, "packet-drop", network="heartbeat", percent=50),
-     ""),
-    ("what it says that it costs", lambda log: log.fault(5, "meteorite", A, cost=Impact(lost=frozenset({B}))), B),
-    ("nothing, if it says so", lambda log: log.fault(5, "meteorite", A, cost=Impact()), ""),
-    ("an old log's fault that nobody knows takes its targets", lambda log: log.fault(5, "meteorite", B), B),
-    ("and nothing where it had none", lambda log: log.fault(5, "meteorite"), ""),
-    ("hung, fenced, and well again", lambda log: log.fault(4, "hang", A).off(5, A).power(6, A, "on").quorum(
-        9, A, True, A, B), ""),
-    ("well again, and then the fault", lambda log: log.off(2, A, "reset").power(3, A, "on").fault(4, "hang", A)
-        .quorum(9, A, True, A, B), A),
-    ("the storage host's management network is none of the service", lambda log: log.fault(
-        5, "network-cut", SAN, node=SAN, networks=["management"]), ""),
-    ("a member's management network neither", lambda log: log.fault(
-        5, "network-cut", A, node=A, networks=["management"]), ""),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "lost"),
+    [
+        ("nothing", lambda log: log, ""),
+        ("a power cut", lambda log: log.off(5, A, "power_off"), A),
+        ("fenced without reason", lambda log: log.off(5, A), ""),
+        ("fenced with reason", lambda log: log.fault(4, "hang", A, healed=4.5).off(5, A), A),
+        ("fenced, the fault was another's", lambda log: log.fault(4, "hang", B, healed=4.5).off(5, A), ""),
+        (
+            "on again, not a member yet",
+            lambda log: log.off(5, A, "reset").power(6, A, "on").agent(9, A).quorum(9.1, A, False),
+            A,
+        ),
+        ("a member again", lambda log: log.off(5, A, "reset").power(6, A, "on").quorum(9, A, True, A, B), ""),
+        ("an old report while it is off", lambda log: log.off(5, A, "reset").quorum(5.01, A, True, A, B), A),
+        ("the storage host is on again, not up", lambda log: log.off(5, SAN, "crash").power(6, SAN, "on"), SAN),
+        (
+            "the storage host is up",
+            lambda log: log.off(5, SAN, "crash").power(6, SAN, "on").add(9, "guest", SAN, "agent.start"),
+            "",
+        ),
+        (
+            "off and on twice",
+            lambda log: log.off(5, A, "reset").power(6, A, "on").off(7, A, "reset").quorum(7.1, A, True, A),
+            A,
+        ),
+        ("paused", lambda log: log.power(5, A, "paused"), A),
+        ("resumed", lambda log: log.power(5, A, "paused").power(6, A, "resumed"), ""),
+        ("paused, reset", lambda log: log.power(5, A, "paused").off(6, A).power(7, A, "on").quorum(9, A, True, A), ""),
+        (
+            "nobody is out where all may be shot",
+            lambda log: log.fault(5, "packet-drop", network="heartbeat", percent=50),
+            "",
+        ),
+        ("what it says that it costs", lambda log: log.fault(5, "meteorite", A, cost=Impact(lost=frozenset({B}))), B),
+        ("nothing, if it says so", lambda log: log.fault(5, "meteorite", A, cost=Impact()), ""),
+        ("an old log's fault that nobody knows takes its targets", lambda log: log.fault(5, "meteorite", B), B),
+        ("and nothing where it had none", lambda log: log.fault(5, "meteorite"), ""),
+        (
+            "hung, fenced, and well again",
+            lambda log: log.fault(4, "hang", A).off(5, A).power(6, A, "on").quorum(9, A, True, A, B),
+            "",
+        ),
+        (
+            "well again, and then the fault",
+            lambda log: log.off(2, A, "reset").power(3, A, "on").fault(4, "hang", A).quorum(9, A, True, A, B),
+            A,
+        ),
+        (
+            "the storage host's management network is none of the service",
+            lambda log: log.fault(5, "network-cut", SAN, node=SAN, networks=["management"]),
+            "",
+        ),
+        (
+            "a member's management network neither",
+            lambda log: log.fault(5, "network-cut", A, node=A, networks=["management"]),
+            "",
+        ),
+    ],
+)
 def test_nodes_lost_at_the_end(what, build, lost):
     log = build(Log().baseline())
     assert sorted(impairment_timeline(build_history(log.events, log.topology))[-1][1].impact.lost) == lost.split()
@@ -98,83 +128,200 @@ def base(nodes: int = 2) -> Log:
 
 def outage(log: Log, end: float, begin: float = 5.0, until: float = 300.0, who: str = B) -> Log:
     """web is down from ``begin`` to ``end``, and then answers on ``who``. The log ends at ``until``."""
-    return log.good(0, begin, A, every=.1).bad(begin, end, took=.001, every=.1).good(
-        end, until, who, every=.1).end(until)
+    return (
+        log.good(0, begin, A, every=0.1)
+        .bad(begin, end, took=0.001, every=0.1)
+        .good(end, until, who, every=0.1)
+        .end(until)
+    )
 
 
 def blackout() -> Log:
     """Both members lose their power, and have it again after 30 s."""
-    return base().fault(5, "power-off", A, healed=30).fault(6, "power-off", B, id=2, healed=30).quorum(
-        5, A, False).quorum(6, B, False)
+    return (
+        base()
+        .fault(5, "power-off", A, healed=30)
+        .fault(6, "power-off", B, id=2, healed=30)
+        .quorum(5, A, False)
+        .quorum(6, B, False)
+    )
 
 
 def cut(log: Log, node: str = A, t: float = 5, networks=("heartbeat",), **more) -> Log:
     return log.fault(t, "network-cut", node, node=node, networks=list(networks), **more)
 
 
-@pytest.mark.parametrize(("what", "log", "verdict", "word"), [
-    ("no outage", outage(base(), 5), PASS, "no outage"),
-    ("in time", outage(cut(base()), 12), PASS, "was back within"),
-    ("too late", outage(cut(base()), 17), FAIL, "budget 10 s"),
-    ("too late, by less than the error", outage(cut(base()), 14.95), UNKNOWN, "within the error bound"),
-    ("too late without any fault", outage(base(), 17), FAIL, "budget"),
-    ("too late, though healed", outage(cut(base(), healed=8), 17), FAIL, "budget"),
-    ("still away, time is left", outage(cut(base()), 12, until=12), UNKNOWN, "before its budget"),
-    ("still away, time is up", outage(cut(base()), 20, until=20), FAIL, "to the end"),
-    ("both off", outage(base().fault(5, "power-off", A).fault(6, "power-off", B, id=2), 300), PASS, "is exempt"),
-    ("both off, but one only after it was due", outage(base().fault(5, "power-off", A)
-        .fault(40, "power-off", B, id=2), 300), FAIL, "to 40.000 s"),
-    ("storage off", outage(base().fault(5, "power-off", SAN), 300), PASS, "storage host"),
-    ("storage cut", outage(cut(base(), SAN, networks=["storage"]), 300), PASS, "storage host"),
-    ("storage cut from one node", outage(cut(base(), A, networks=["storage"]), 300), FAIL, "budget"),
-    ("storage cut from every node", outage(cut(cut(base(), A, networks=["storage"]), B, networks=["storage"],
-                                               id=2), 300), PASS, "failover domain"),
-    ("all healed, never back", outage(blackout(), 600, until=600), FAIL, "budget 130 s"),
-    ("members again, and still not back", outage(blackout().quorum(35, A, True, A, B), 120), FAIL, "budget 75 s"),
-    ("a disk that was away for a moment, and nothing had to boot", outage(
-        cut(base(), SAN, networks=["storage"], healed=7), 150), FAIL, "budget 70 s"),
-    ("a node that could not be fenced is back, and the service is not", outage(base().fault(
-        5, "hang", A, healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 130), FAIL, "budget 70 s"),
-    ("and the service is, too", outage(base().fault(5, "hang", A, healed=30).fault(
-        4, "fence-device-dead", A, id=2, healed=30), 90), PASS, "can't be fenced"),
-    ("all healed, back after booting", outage(base().fault(5, "power-off", A, healed=30).fault(
-        6, "power-off", B, id=2, healed=30), 90), PASS, "is exempt"),
-    ("unhealed counts as in force", outage(base().fault(5, "hang", A).fault(6, "hang", B, id=2).add(
-        9, "fault", None, "fault.unhealed", id=1, reason="x"), 300), PASS, "is exempt"),
-    ("two of three cut", outage(cut(cut(base(3)), B, 6, id=2), 300), PASS, "no quorum"),
-    ("one of three cut", outage(cut(base(3)), 300), FAIL, "budget"),
-    ("parts of three", outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B, C]], networks=["heartbeat"]), 300), FAIL, "budget"),
-    ("parts of one", outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B], [C]], networks=["heartbeat"]), 300), PASS, "no quorum"),
-    ("standby of both", outage(base().fault(5, "standby", A).fault(6, "standby", B, id=2), 300), PASS, "domain"),
-    ("a move takes nothing away", outage(base().fault(5, "move", B, service="web"), 300), FAIL, "budget"),
-    ("a killed service is restarted", outage(base().fault(5, "service-kill", A, service="web"), 300), FAIL, "budget"),
-    ("the fencing device is dead too", outage(base().fault(5, "hang", A).fault(4, "fence-device-dead", A, id=2), 300),
-     PASS, "can't be fenced"),
-    ("a split, and one can't be fenced: the other can", outage(cut(base().fault(4, "fence-device-dead", A, id=2)), 300),
-     FAIL, "budget"),
-    ("a split, and neither can be", outage(cut(base().fault(4, "fence-device-dead", A, id=2).fault(
-        4, "fence-device-dead", B, id=3)), 300), PASS, "can't be fenced"),
-    ("the standby is lost and can't be fenced: the active goes on", outage(base().fault(
-        4, "hang", B).fault(4, "fence-device-dead", B, id=2), 300, who=A), FAIL, "budget"),
-    ("and the service died, which nobody may start", outage(base().fault(4, "hang", B).fault(
-        4, "fence-device-dead", B, id=2).listen(5, A, False).listen(300, A), 300, who=A), PASS, "can't be fenced"),
-    ("the heartbeat loses a little", outage(base().fault(5, "packet-drop", network="heartbeat", percent=5), 300),
-     FAIL, "budget"),
-    ("the heartbeat loses most", outage(base().fault(5, "packet-drop", network="heartbeat", percent=90), 300), FAIL,
-     "budget"),
-    ("of three it loses most", outage(base(3).fault(5, "packet-drop", network="heartbeat", percent=90), 300), PASS,
-     "no quorum without"),
-    ("the clients' network loses packets", outage(base().fault(5, "packet-drop", network="service", percent=20), 300),
-     FAIL, "budget"),
-    ("it loses most", outage(base().fault(5, "packet-drop", network="service", percent=90), 300), PASS, "address"),
-    ("expected", outage(cut(base().add(.2, "scenario", None, "expect", outage="web", why="no budget")), 300), PASS,
-     "the outage of web is expected (no budget)"),
-    ("expected of the fault, and not before it", outage(cut(base().add(.2, "scenario", None, "expect", outage="web"),
-                                                            t=20), 300), FAIL, "from 4.9"),
-    ("expected until the cluster was whole, and not after", outage(cut(base().add(
-        .2, "scenario", None, "expect", outage="web")).add(100, "scenario", None, "whole", seconds=1), 300), FAIL,
-     "from 100"),
-])
+@pytest.mark.parametrize(
+    ("what", "log", "verdict", "word"),
+    [
+        ("no outage", outage(base(), 5), PASS, "no outage"),
+        ("in time", outage(cut(base()), 12), PASS, "was back within"),
+        ("too late", outage(cut(base()), 17), FAIL, "budget 10 s"),
+        ("too late, by less than the error", outage(cut(base()), 14.95), UNKNOWN, "within the error bound"),
+        ("too late without any fault", outage(base(), 17), FAIL, "budget"),
+        ("too late, though healed", outage(cut(base(), healed=8), 17), FAIL, "budget"),
+        ("still away, time is left", outage(cut(base()), 12, until=12), UNKNOWN, "before its budget"),
+        ("still away, time is up", outage(cut(base()), 20, until=20), FAIL, "to the end"),
+        ("both off", outage(base().fault(5, "power-off", A).fault(6, "power-off", B, id=2), 300), PASS, "is exempt"),
+        (
+            "both off, but one only after it was due",
+            outage(base().fault(5, "power-off", A).fault(40, "power-off", B, id=2), 300),
+            FAIL,
+            "to 40.000 s",
+        ),
+        ("storage off", outage(base().fault(5, "power-off", SAN), 300), PASS, "storage host"),
+        ("storage cut", outage(cut(base(), SAN, networks=["storage"]), 300), PASS, "storage host"),
+        ("storage cut from one node", outage(cut(base(), A, networks=["storage"]), 300), FAIL, "budget"),
+        (
+            "storage cut from every node",
+            outage(cut(cut(base(), A, networks=["storage"]), B, networks=["storage"], id=2), 300),
+            PASS,
+            "failover domain",
+        ),
+        ("all healed, never back", outage(blackout(), 600, until=600), FAIL, "budget 130 s"),
+        ("members again, and still not back", outage(blackout().quorum(35, A, True, A, B), 120), FAIL, "budget 75 s"),
+        (
+            "a disk that was away for a moment, and nothing had to boot",
+            outage(cut(base(), SAN, networks=["storage"], healed=7), 150),
+            FAIL,
+            "budget 70 s",
+        ),
+        (
+            "a node that could not be fenced is back, and the service is not",
+            outage(base().fault(5, "hang", A, healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 130),
+            FAIL,
+            "budget 70 s",
+        ),
+        (
+            "and the service is, too",
+            outage(base().fault(5, "hang", A, healed=30).fault(4, "fence-device-dead", A, id=2, healed=30), 90),
+            PASS,
+            "can't be fenced",
+        ),
+        (
+            "all healed, back after booting",
+            outage(base().fault(5, "power-off", A, healed=30).fault(6, "power-off", B, id=2, healed=30), 90),
+            PASS,
+            "is exempt",
+        ),
+        (
+            "unhealed counts as in force",
+            outage(
+                base()
+                .fault(5, "hang", A)
+                .fault(6, "hang", B, id=2)
+                .add(9, "fault", None, "fault.unhealed", id=1, reason="x"),
+                300,
+            ),
+            PASS,
+            "is exempt",
+        ),
+        ("two of three cut", outage(cut(cut(base(3)), B, 6, id=2), 300), PASS, "no quorum"),
+        ("one of three cut", outage(cut(base(3)), 300), FAIL, "budget"),
+        (
+            "parts of three",
+            outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B, C]], networks=["heartbeat"]), 300),
+            FAIL,
+            "budget",
+        ),
+        (
+            "parts of one",
+            outage(base(3).fault(5, "partition", A, B, C, groups=[[A], [B], [C]], networks=["heartbeat"]), 300),
+            PASS,
+            "no quorum",
+        ),
+        ("standby of both", outage(base().fault(5, "standby", A).fault(6, "standby", B, id=2), 300), PASS, "domain"),
+        ("a move takes nothing away", outage(base().fault(5, "move", B, service="web"), 300), FAIL, "budget"),
+        (
+            "a killed service is restarted",
+            outage(base().fault(5, "service-kill", A, service="web"), 300),
+            FAIL,
+            "budget",
+        ),
+        (
+            "the fencing device is dead too",
+            outage(base().fault(5, "hang", A).fault(4, "fence-device-dead", A, id=2), 300),
+            PASS,
+            "can't be fenced",
+        ),
+        (
+            "a split, and one can't be fenced: the other can",
+            outage(cut(base().fault(4, "fence-device-dead", A, id=2)), 300),
+            FAIL,
+            "budget",
+        ),
+        (
+            "a split, and neither can be",
+            outage(cut(base().fault(4, "fence-device-dead", A, id=2).fault(4, "fence-device-dead", B, id=3)), 300),
+            PASS,
+            "can't be fenced",
+        ),
+        (
+            "the standby is lost and can't be fenced: the active goes on",
+            outage(base().fault(4, "hang", B).fault(4, "fence-device-dead", B, id=2), 300, who=A),
+            FAIL,
+            "budget",
+        ),
+        (
+            "and the service died, which nobody may start",
+            outage(
+                base().fault(4, "hang", B).fault(4, "fence-device-dead", B, id=2).listen(5, A, False).listen(300, A),
+                300,
+                who=A,
+            ),
+            PASS,
+            "can't be fenced",
+        ),
+        (
+            "the heartbeat loses a little",
+            outage(base().fault(5, "packet-drop", network="heartbeat", percent=5), 300),
+            FAIL,
+            "budget",
+        ),
+        (
+            "the heartbeat loses most",
+            outage(base().fault(5, "packet-drop", network="heartbeat", percent=90), 300),
+            FAIL,
+            "budget",
+        ),
+        (
+            "of three it loses most",
+            outage(base(3).fault(5, "packet-drop", network="heartbeat", percent=90), 300),
+            PASS,
+            "no quorum without",
+        ),
+        (
+            "the clients' network loses packets",
+            outage(base().fault(5, "packet-drop", network="service", percent=20), 300),
+            FAIL,
+            "budget",
+        ),
+        ("it loses most", outage(base().fault(5, "packet-drop", network="service", percent=90), 300), PASS, "address"),
+        (
+            "expected",
+            outage(cut(base().add(0.2, "scenario", None, "expect", outage="web", why="no budget")), 300),
+            PASS,
+            "the outage of web is expected (no budget)",
+        ),
+        (
+            "expected of the fault, and not before it",
+            outage(cut(base().add(0.2, "scenario", None, "expect", outage="web"), t=20), 300),
+            FAIL,
+            "from 4.9",
+        ),
+        (
+            "expected until the cluster was whole, and not after",
+            outage(
+                cut(base().add(0.2, "scenario", None, "expect", outage="web")).add(
+                    100, "scenario", None, "whole", seconds=1
+                ),
+                300,
+            ),
+            FAIL,
+            "from 100",
+        ),
+    ],
+)
 def test_liveness(what, log, verdict, word):
     result = log.check("liveness at the end")
     assert result.verdict is verdict, result.reason
@@ -183,51 +330,96 @@ def test_liveness(what, log, verdict, word):
 
 def starved() -> Log:
     """A member gets no CPU. Fencing it would be justified, but is impossible."""
-    return base().fault(4, "fence-device-dead", A, id=2).fault(5, "cpu-overload", A, cost=Impact(victims=frozenset({A})))
+    return (
+        base().fault(4, "fence-device-dead", A, id=2).fault(5, "cpu-overload", A, cost=Impact(victims=frozenset({A})))
+    )
 
 
 def watched() -> Log:
-    return starved().add(.2, "guest", B, "unclean.watch")
+    return starved().add(0.2, "guest", B, "unclean.watch")
 
 
-@pytest.mark.parametrize(("what", "log", "verdict"), [
-    ("nobody knows", starved(), PASS),
-    ("nobody wanted it fenced", watched(), FAIL),
-    ("the cluster wanted to", watched().add(9, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
-    ("and had already", watched().add(4.5, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
-    ("its device was asked to", watched().bmc(9, A, ok=False), PASS),
-    ("only to look", watched().bmc(9, A, "status", ok=False), FAIL),
-    ("another one", watched().add(9, "guest", A, "unclean", target=B, why="peer is no longer part of it"), FAIL),
-    ("it was fenced before", watched().add(2, "guest", B, "unclean", target=A, why="x").add(
-        3, "machine", A, "power.off", why="fence").add(3.5, "machine", A, "power.on"), FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "log", "verdict"),
+    [
+        ("nobody knows", starved(), PASS),
+        ("nobody wanted it fenced", watched(), FAIL),
+        ("the cluster wanted to", watched().add(9, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
+        ("and had already", watched().add(4.5, "guest", B, "unclean", target=A, why="web stop failed there"), PASS),
+        ("its device was asked to", watched().bmc(9, A, ok=False), PASS),
+        ("only to look", watched().bmc(9, A, "status", ok=False), FAIL),
+        ("another one", watched().add(9, "guest", A, "unclean", target=B, why="peer is no longer part of it"), FAIL),
+        (
+            "it was fenced before",
+            watched()
+            .add(2, "guest", B, "unclean", target=A, why="x")
+            .add(3, "machine", A, "power.off", why="fence")
+            .add(3.5, "machine", A, "power.on"),
+            FAIL,
+        ),
+    ],
+)
 def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(what, log, verdict):
     result = outage(log, 300).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("what", "log", "verdict"), [
-    ("a healthy cluster that does not answer", outage(base(), 9), FAIL),
-    ("for a moment", outage(base(), 6), PASS),
-    ("while it forms", outage(Log(topology()).baseline(), 9), PASS),
-    ("while there is a fault that hits its node", outage(base().fault(
-        4, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 9), PASS),
-    ("while there is one that makes things slower", outage(base().fault(
-        4, "packet-drop", cost=Impact(slower_s=1)), 9), PASS),
-    ("while there is one that makes its node slower", outage(base().fault(
-        4, "cpu-slow", A, cost=Impact(slower_s=1)), 9, who=A), PASS),
-    ("while there is one that makes the standby slower", outage(base().fault(
-        4, "cpu-slow", B, cost=Impact(slower_s=1)), 9, who=A), FAIL),
-    ("while only its fencing device is dead", outage(base().fault(
-        4, "fence-device-dead", A, cost=Impact(unfenceable=frozenset({A}))), 9, who=A), FAIL),
-    ("while there is one that takes nothing away", outage(base().fault(4, "config-change", cost=Impact()), 9), FAIL),
-    ("while the standby is lost", outage(base().fault(4, "power-off", B, cost=Impact(lost=frozenset({B}))), 9, who=A),
-     FAIL),
-    ("long after it", outage(base().fault(4, "config-change", healed=5, cost=Impact()), 109, begin=105), FAIL),
-    ("until a fault comes, for which it is stopped", outage(base().fault(
-        8, "service-kill", A, cost=Impact(disturbed=frozenset({"web"}))).listen(8, A, False).listen(9, A), 9), FAIL),
-    ("as it was stopped, which is judged elsewhere", outage(base().listen(5, A, False).listen(9, A), 9), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "log", "verdict"),
+    [
+        ("a healthy cluster that does not answer", outage(base(), 9), FAIL),
+        ("for a moment", outage(base(), 6), PASS),
+        ("while it forms", outage(Log(topology()).baseline(), 9), PASS),
+        (
+            "while there is a fault that hits its node",
+            outage(base().fault(4, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 9),
+            PASS,
+        ),
+        (
+            "while there is one that makes things slower",
+            outage(base().fault(4, "packet-drop", cost=Impact(slower_s=1)), 9),
+            PASS,
+        ),
+        (
+            "while there is one that makes its node slower",
+            outage(base().fault(4, "cpu-slow", A, cost=Impact(slower_s=1)), 9, who=A),
+            PASS,
+        ),
+        (
+            "while there is one that makes the standby slower",
+            outage(base().fault(4, "cpu-slow", B, cost=Impact(slower_s=1)), 9, who=A),
+            FAIL,
+        ),
+        (
+            "while only its fencing device is dead",
+            outage(base().fault(4, "fence-device-dead", A, cost=Impact(unfenceable=frozenset({A}))), 9, who=A),
+            FAIL,
+        ),
+        (
+            "while there is one that takes nothing away",
+            outage(base().fault(4, "config-change", cost=Impact()), 9),
+            FAIL,
+        ),
+        (
+            "while the standby is lost",
+            outage(base().fault(4, "power-off", B, cost=Impact(lost=frozenset({B}))), 9, who=A),
+            FAIL,
+        ),
+        ("long after it", outage(base().fault(4, "config-change", healed=5, cost=Impact()), 109, begin=105), FAIL),
+        (
+            "until a fault comes, for which it is stopped",
+            outage(
+                base()
+                .fault(8, "service-kill", A, cost=Impact(disturbed=frozenset({"web"})))
+                .listen(8, A, False)
+                .listen(9, A),
+                9,
+            ),
+            FAIL,
+        ),
+        ("as it was stopped, which is judged elsewhere", outage(base().listen(5, A, False).listen(9, A), 9), PASS),
+    ],
+)
 def test_the_budget_applies_only_to_outages_with_a_cause(what, log, verdict):
     result = log.check("liveness at the end")
     assert result.verdict is verdict, result.reason
@@ -235,8 +427,11 @@ def test_the_budget_applies_only_to_outages_with_a_cause(what, log, verdict):
 
 @pytest.mark.parametrize(("slow", "fenced", "verdict"), [(A, A, PASS), (B, A, FAIL), (A, None, FAIL)])
 def test_a_slow_fence_device_extends_the_budget_only_if_it_is_needed(slow, fenced, verdict):
-    log = base().fault(2, "fence-device-slow", slow, id=2, cost=Impact(fencing_slower=frozenset({(slow, 10)}))).fault(
-        4, "power-off", A, cost=Impact(lost=frozenset({A})))
+    log = (
+        base()
+        .fault(2, "fence-device-slow", slow, id=2, cost=Impact(fencing_slower=frozenset({(slow, 10)})))
+        .fault(4, "power-off", A, cost=Impact(lost=frozenset({A})))
+    )
     if fenced:
         log.bmc(6, fenced, took=9).off(15, fenced)
     result = outage(log, 19).check("liveness at the end")
@@ -254,12 +449,15 @@ def test_repeated_short_unexplained_outages_add_up(times, verdict):
     assert "was down 8 times" in result.reason or verdict is PASS
 
 
-@pytest.mark.parametrize(("silent", "build", "verdict"), [
-    (60, lambda log: log, FAIL),
-    (25, lambda log: log, PASS),
-    (60, lambda log: log.fault(9, "session-logout", B, cost=Impact(unfit_for=frozenset({("web", B)}))), PASS),
-    (60, lambda log: log.listen(10, B, False), PASS),  # another invariant checks this
-])
+@pytest.mark.parametrize(
+    ("silent", "build", "verdict"),
+    [
+        (60, lambda log: log, FAIL),
+        (25, lambda log: log, PASS),
+        (60, lambda log: log.fault(9, "session-logout", B, cost=Impact(unfit_for=frozenset({("web", B)}))), PASS),
+        (60, lambda log: log.listen(10, B, False), PASS),  # another invariant checks this
+    ],
+)
 def test_each_node_of_a_service_on_all_nodes_must_answer(silent, build, verdict):
     """The other nodes answer instead, so no client sees an outage."""
     log = Log(farm(budget=30)).baseline().mount(0.02, B, fstype="gfs2").listen(0.02, B).ready(1)
@@ -296,12 +494,17 @@ def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("waits", "cost", "seen", "verdict"), [
-    (True, Impact(victims=frozenset({B})), (A, B), PASS), (False, Impact(victims=frozenset({B})), (A, B), FAIL),
-    (True, Impact(), (A, B), FAIL), (True, Impact(victims=frozenset({B})), (B,), FAIL)])
+@pytest.mark.parametrize(
+    ("waits", "cost", "seen", "verdict"),
+    [
+        (True, Impact(victims=frozenset({B})), (A, B), PASS),
+        (False, Impact(victims=frozenset({B})), (A, B), FAIL),
+        (True, Impact(), (A, B), FAIL),
+        (True, Impact(victims=frozenset({B})), (B,), FAIL),
+    ],
+)
 def test_wait_for_all_applies_after_corosync_was_killed(waits, cost, seen, verdict):
-    """rs-03 of three is off. There is no exemption without wait_for_all, without a fault, or if a live node is missing.
-    """
+    """rs-03 of three is off. There is no exemption without wait_for_all, without a fault, or if a live node is missing."""
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
     log.fault(2, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(2, C, "power_off")
     log.fault(5, "daemon-kill", B, id=2, healed=8, cost=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
@@ -312,6 +515,7 @@ def test_wait_for_all_applies_after_corosync_was_killed(waits, cost, seen, verdi
 def test_a_slow_machine_may_take_longer_to_come_back():
     def log(**ready):
         return outage(blackout().add(0.4, "scenario", None, "ready", service="web", **ready), 400, until=500)
+
     assert log().check("liveness at the end").verdict is FAIL
     assert log(slowdown=5).check("liveness at the end").verdict is PASS
 
@@ -330,32 +534,34 @@ def test_an_unobserved_end_is_unknown():
 @pytest.mark.parametrize(("end", "verdict", "word"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")])
 def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, word):
     """The disk of the service is full or read-only."""
-    log = base().fault(10, "disk-full", A, cost=Impact(victims=frozenset({A}))).good(0, 60, A, every=.1)
+    log = base().fault(10, "disk-full", A, cost=Impact(victims=frozenset({A}))).good(0, 60, A, every=0.1)
     for number, sent in enumerate([*range(1, 11), *range(11, end, 2), *range(end, 59)]):
-        log.append(sent, number, A, ok=not 10 < sent < end, took=2 if 10 < sent < end else .01)
+        log.append(sent, number, A, ok=not 10 < sent < end, took=2 if 10 < sent < end else 0.01)
     result = log.end(60).check("liveness at the end")
     assert result.verdict is verdict and word in result.reason, result.reason
 
 
 def test_a_record_in_flight_at_the_end_is_ignored():
-    log = base().good(0, 20, A, every=.1).append(18, 1, A).append(18.2, 2, A, ok=False, took=1.8).end(20)
+    log = base().good(0, 20, A, every=0.1).append(18, 1, A).append(18.2, 2, A, ok=False, took=1.8).end(20)
     assert log.check("liveness at the end").verdict is PASS
 
 
 def test_a_service_that_just_returned_may_have_a_record_in_flight():
     log = base().fault(12, "hang", A, cost=Impact(victims=frozenset({A}))).append(11.8, 1, A)
-    log.good(0, 12, A, every=.1).bad(12, 17).good(17, 18, A, every=.1)
+    log.good(0, 12, A, every=0.1).bad(12, 17).good(17, 18, A, every=0.1)
     log.append(12, 2, A, ok=False, took=2).append(14.1, 3, A, ok=False, took=2).end(18)
     assert log.check("liveness at the end").verdict is PASS
 
 
 def test_two_outages_between_two_records_are_not_a_write_outage():
     """The service had only just returned when the next fault began."""
-    log = base().fault(10, "hang", A, cost=Impact(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, every=.1)
-    log.fault(18, "hang", B, id=2, cost=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, every=.1).bad(18, 25)
+    log = base().fault(10, "hang", A, cost=Impact(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, every=0.1)
+    log.fault(18, "hang", B, id=2, cost=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, every=0.1).bad(
+        18, 25
+    )
     for number, sent in enumerate(range(10, 25, 2), 2):
         log.append(sent, number, A, ok=False, took=2)
-    result = log.good(25, 60, A, every=.1).append(26.1, 20, A).end(60).check("liveness at the end")
+    result = log.good(25, 60, A, every=0.1).append(26.1, 20, A).end(60).check("liveness at the end")
     assert result.verdict is PASS, result.reason
 
 
@@ -386,31 +592,67 @@ def test_the_outages_of_one_fault_share_one_budget():
 
 def lost_links(*links: tuple[str, str], networks: tuple[str, ...] = ("heartbeat",), **more) -> Impact:
     """Return the impact of losing these links in both directions."""
-    return Impact(unheard=frozenset((network, *pair) for network in networks for first, second in links
-                                  for pair in ((first, second), (second, first))), **more)
+    return Impact(
+        unheard=frozenset(
+            (network, *pair)
+            for network in networks
+            for first, second in links
+            for pair in ((first, second), (second, first))
+        ),
+        **more,
+    )
 
 
-@pytest.mark.parametrize(("what", "about", "cost", "owed", "victims"), [
-    ("two of three don't hear each other: either goes on with the third", topology(3), lost_links((A, B)), True, {A, B}),
-    ("one of three hears nobody", topology(3), lost_links((A, B), (A, C)), True, {A}),
-    ("nobody hears anybody", topology(3), lost_links((A, B), (A, C), (B, C)), False, {A, B, C}),
-    ("one way is enough", topology(2), Impact(unheard=frozenset({("heartbeat", A, B)})), True, {A, B}),
-    ("in another network nobody listens", topology(2), lost_links((A, B), networks=("storage",)), True, set()),
-    ("the largest part can't fence the other", topology(3), lost_links((A, B), (A, C), unfenceable=frozenset({A})), False,
-     {A}),
-    ("nor who reaches no device", topology(2), Impact(lost=frozenset({A}), disarmed=frozenset({B})), False, {A}),
-    ("the device's vote decides, and is lost", topology(2, policy="qdevice"), Impact(
-        lost=frozenset({A}), quorum_device=True), False, {A}),
-    ("by itself it is missed by nobody", topology(2, policy="qdevice"), Impact(quorum_device=True), True, set()),
-    ("only one hears the device", topology(2, policy="qdevice"), Impact(
-        lost=frozenset({A}), unheard=frozenset({("management", A, "qd-01")})), True, {A}),
-    ("the other one does not", topology(2, policy="qdevice"), Impact(
-        lost=frozenset({B}), unheard=frozenset({("management", A, "qd-01")})), False, {B}),
-    ("who left in order is no victim", topology(3), Impact(left=frozenset({A})), True, set()),
-    ("but is missed", topology(3), Impact(left=frozenset({A, B})), False, set()),
-    ("too many votes are expected", topology(3), Impact(votes=5, left=frozenset({A})), False, set()),
-    ("a network that shakes", topology(2), Impact(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
-])
+@pytest.mark.parametrize(
+    ("what", "about", "cost", "owed", "victims"),
+    [
+        (
+            "two of three don't hear each other: either goes on with the third",
+            topology(3),
+            lost_links((A, B)),
+            True,
+            {A, B},
+        ),
+        ("one of three hears nobody", topology(3), lost_links((A, B), (A, C)), True, {A}),
+        ("nobody hears anybody", topology(3), lost_links((A, B), (A, C), (B, C)), False, {A, B, C}),
+        ("one way is enough", topology(2), Impact(unheard=frozenset({("heartbeat", A, B)})), True, {A, B}),
+        ("in another network nobody listens", topology(2), lost_links((A, B), networks=("storage",)), True, set()),
+        (
+            "the largest part can't fence the other",
+            topology(3),
+            lost_links((A, B), (A, C), unfenceable=frozenset({A})),
+            False,
+            {A},
+        ),
+        ("nor who reaches no device", topology(2), Impact(lost=frozenset({A}), disarmed=frozenset({B})), False, {A}),
+        (
+            "the device's vote decides, and is lost",
+            topology(2, policy="qdevice"),
+            Impact(lost=frozenset({A}), quorum_device=True),
+            False,
+            {A},
+        ),
+        ("by itself it is missed by nobody", topology(2, policy="qdevice"), Impact(quorum_device=True), True, set()),
+        (
+            "only one hears the device",
+            topology(2, policy="qdevice"),
+            Impact(lost=frozenset({A}), unheard=frozenset({("management", A, "qd-01")})),
+            True,
+            {A},
+        ),
+        (
+            "the other one does not",
+            topology(2, policy="qdevice"),
+            Impact(lost=frozenset({B}), unheard=frozenset({("management", A, "qd-01")})),
+            False,
+            {B},
+        ),
+        ("who left in order is no victim", topology(3), Impact(left=frozenset({A})), True, set()),
+        ("but is missed", topology(3), Impact(left=frozenset({A, B})), False, set()),
+        ("too many votes are expected", topology(3), Impact(votes=5, left=frozenset({A})), False, set()),
+        ("a network that shakes", topology(2), Impact(unsteady=frozenset({("heartbeat", A, B)})), True, {A, B}),
+    ],
+)
 def test_required_services_and_legitimate_victims(what, about, cost, owed, victims):
     assert (exemption_reason(about, "web", cost) is None) is owed
     assert legitimate_victims(about, cost) == victims
@@ -419,8 +661,7 @@ def test_required_services_and_legitimate_victims(what, about, cost, owed, victi
 @pytest.mark.parametrize("name", ["file-exhaustion", "process-exhaustion"])
 @pytest.mark.parametrize(("others", "owed"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
 def test_a_node_out_of_files_or_processes_needs_a_standby(name, others, owed):
-    """Found by chaos: the standby's Pacemaker was stopped, and the service was required of a node out of file handles.
-    """
+    """Found by chaos: the standby's Pacemaker was stopped, and the service was required of a node out of file handles."""
     assert (exemption_reason(topology(2), "web", make_fault(name, node=A).impact(topology(2)) | others) is None) is owed
 
 
@@ -428,32 +669,55 @@ def left_alone(**cost) -> Log:
     return base(3).fault(2, "told to leave it", cost=Impact(**cost))
 
 
-@pytest.mark.parametrize(("what", "log", "verdict"), [
-    ("maintenance, and nothing else", left_alone(unmanaged=frozenset({"web"})), FAIL),
-    ("and its node is lost", left_alone(unmanaged=frozenset({"web"})).fault(5, "hang", A, id=2), PASS),
-    ("and another node is", left_alone(unmanaged=frozenset({"web"})).fault(5, "hang", B, id=2), FAIL),
-    ("and it was only so for a moment", left_alone(unmanaged=frozenset({"web"})).fault(
-        5, "service-kill", A, id=2, service="web", healed=6), PASS),
-    ("of its node alone", left_alone(unmanaged_on=frozenset({("web", A)}), unfit=frozenset({A})), FAIL),
-    ("and that is lost", left_alone(unmanaged_on=frozenset({("web", A)}), unfit=frozenset({A})).fault(
-        5, "hang", A, id=2), PASS),
-    ("of another node", left_alone(unmanaged_on=frozenset({("web", B)}), unfit=frozenset({B})).fault(
-        5, "hang", A, id=2), FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "log", "verdict"),
+    [
+        ("maintenance, and nothing else", left_alone(unmanaged=frozenset({"web"})), FAIL),
+        ("and its node is lost", left_alone(unmanaged=frozenset({"web"})).fault(5, "hang", A, id=2), PASS),
+        ("and another node is", left_alone(unmanaged=frozenset({"web"})).fault(5, "hang", B, id=2), FAIL),
+        (
+            "and it was only so for a moment",
+            left_alone(unmanaged=frozenset({"web"})).fault(5, "service-kill", A, id=2, service="web", healed=6),
+            PASS,
+        ),
+        ("of its node alone", left_alone(unmanaged_on=frozenset({("web", A)}), unfit=frozenset({A})), FAIL),
+        (
+            "and that is lost",
+            left_alone(unmanaged_on=frozenset({("web", A)}), unfit=frozenset({A})).fault(5, "hang", A, id=2),
+            PASS,
+        ),
+        (
+            "of another node",
+            left_alone(unmanaged_on=frozenset({("web", B)}), unfit=frozenset({B})).fault(5, "hang", A, id=2),
+            FAIL,
+        ),
+    ],
+)
 def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(what, log, verdict):
     assert outage(log, 300).check("liveness at the end").verdict is verdict
 
 
-@pytest.mark.parametrize(("what", "build", "said"), [
-    ("missed", lambda log: log.quorum(7, B, True, B), True),
-    ("missed and fenced, too late for the rest", lambda log: log.quorum(7, B, True, B).off(8, A), False),
-    ("missed, without power, and a member was told so", lambda log: log.quorum(7, B, True, B).off(
-        5.1, A, "power_off").bmc(8, A, "status"), False),
-    ("missed, and its device says that it is on", lambda log: log.quorum(7, B, True, B).bmc(8, A, "status"), True),
-    ("missed, without power, and its device refuses to cycle that", lambda log: log.quorum(7, B, True, B).off(
-        5.1, A, "power_off").bmc(8, A, "status").bmc(9, A, "cycle", ok=False), True),
-    ("nobody missed it", lambda log: log, False),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "said"),
+    [
+        ("missed", lambda log: log.quorum(7, B, True, B), True),
+        ("missed and fenced, too late for the rest", lambda log: log.quorum(7, B, True, B).off(8, A), False),
+        (
+            "missed, without power, and a member was told so",
+            lambda log: log.quorum(7, B, True, B).off(5.1, A, "power_off").bmc(8, A, "status"),
+            False,
+        ),
+        ("missed, and its device says that it is on", lambda log: log.quorum(7, B, True, B).bmc(8, A, "status"), True),
+        (
+            "missed, without power, and its device refuses to cycle that",
+            lambda log: (
+                log.quorum(7, B, True, B).off(5.1, A, "power_off").bmc(8, A, "status").bmc(9, A, "cycle", ok=False)
+            ),
+            True,
+        ),
+        ("nobody missed it", lambda log: log, False),
+    ],
+)
 def test_the_reason_for_an_overrun_mentions_a_missing_fencing(what, build, said):
     """From a real run: the node that was to fence had no link to the fence devices, and no other node did it."""
     log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
@@ -461,9 +725,14 @@ def test_the_reason_for_an_overrun_mentions_a_missing_fencing(what, build, said)
     assert result.verdict is FAIL and (f"its owner {A} was lost and never fenced" in result.reason) == said
 
 
-@pytest.mark.parametrize(("answered", "what", "verdict"), [
-    (True, {"unfenceable": frozenset({A})}, FAIL), (True, {"disarmed": frozenset({B})}, FAIL),
-    (False, {"unfenceable": frozenset({A})}, PASS)])
+@pytest.mark.parametrize(
+    ("answered", "what", "verdict"),
+    [
+        (True, {"unfenceable": frozenset({A})}, FAIL),
+        (True, {"disarmed": frozenset({B})}, FAIL),
+        (False, {"unfenceable": frozenset({A})}, PASS),
+    ],
+)
 def test_a_node_known_to_be_fenced_need_not_be_fenced_again(answered, what, verdict):
     """The device fails either after it has confirmed the fencing or before that."""
     log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
@@ -471,12 +740,13 @@ def test_a_node_known_to_be_fenced_need_not_be_fenced_again(answered, what, verd
     if answered:
         log.bmc(7.5, A, "status")
     log.fault(8, "fence-device-dead", A, id=2, cost=Impact(**what))
-    result = log.bad(5, 100, every=.2).end(100).check("liveness at the end")
+    result = log.bad(5, 100, every=0.2).end(100).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("back", "end", "verdict"), [(None, 60, FAIL), (30, 60, FAIL), (10, 60, PASS),
-                                                      (None, 12, UNKNOWN)])
+@pytest.mark.parametrize(
+    ("back", "end", "verdict"), [(None, 60, FAIL), (30, 60, FAIL), (10, 60, PASS), (None, 12, UNKNOWN)]
+)
 def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
     """The service is a file system and an address, without a managed application."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
@@ -484,7 +754,7 @@ def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
     log.power(5, A, "paused").quorum(6, B, True, B).off(7, A)
     if back:
-        log.mount(back - .2, B).vip(back, B)
+        log.mount(back - 0.2, B).vip(back, B)
     log.end(end)
     result = log.check("liveness at the end")
     assert result.verdict is verdict, result.reason
@@ -492,8 +762,14 @@ def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
     assert bool(pending_items(history, history.end_ns)) is (verdict is UNKNOWN)
 
 
-@pytest.mark.parametrize(("cost", "verdict"), [
-    (Impact(unfit=frozenset({A})), FAIL), (Impact(unfit=frozenset({B})), PASS), (Impact(disturbed=frozenset({"web"})), PASS)])
+@pytest.mark.parametrize(
+    ("cost", "verdict"),
+    [
+        (Impact(unfit=frozenset({A})), FAIL),
+        (Impact(unfit=frozenset({B})), PASS),
+        (Impact(disturbed=frozenset({"web"})), PASS),
+    ],
+)
 def test_a_fault_elsewhere_does_not_exempt_a_silent_node(cost, verdict):
     log = Log(farm(3, budget=30)).baseline().ready(1)
     for node in (B, C):

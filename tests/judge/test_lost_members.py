@@ -35,32 +35,60 @@ def test_a_lost_standby_that_is_not_fenced_fails():
         assert word in result.reason
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("its device cut its power", lambda log: log.bmc(7, C).off(7.1, C), PASS),
-    ("its device answered that it is off already", lambda log: log.off(5.1, C, "power_off").bmc(8, C, "status"), PASS),
-    ("its device refused", lambda log: log.bmc(7, C, ok=False), FAIL),
-    ("its device was asked, and says that it is on", lambda log: log.bmc(7, C, "status"), FAIL),
-    ("its device refused to cycle the power of who is off", lambda log: log.off(5.1, C, "power_off").bmc(
-        8, C, "status").bmc(8.2, C, "cycle", ok=False).bmc(9, C, "status"), FAIL),
-    ("another one said that it is off", lambda log: log.off(5.1, C, "power_off").fault(
-        20, "manual-fencing", id=2, cost=Impact(said_off=frozenset({C}))), PASS),
-    ("its power is gone, and nobody asked", lambda log: log.off(5.1, C, "power_off"), FAIL),
-    ("it was back before anybody had to", lambda log: log.quorum(20, A, True, A, B, C).quorum(20, B, True, A, B, C),
-     PASS),
-    ("it was fenced at last, much too late", lambda log: log.bmc(95, C).off(95.1, C), FAIL),
-    ("its power was gone for a moment", lambda log: log.off(5.1, C, "power_off").power(8, C, "on"), PASS),
-    ("who missed it lost its quorum", lambda log: log.quorum(9, A, False, A).quorum(9, B, False, B), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("its device cut its power", lambda log: log.bmc(7, C).off(7.1, C), PASS),
+        (
+            "its device answered that it is off already",
+            lambda log: log.off(5.1, C, "power_off").bmc(8, C, "status"),
+            PASS,
+        ),
+        ("its device refused", lambda log: log.bmc(7, C, ok=False), FAIL),
+        ("its device was asked, and says that it is on", lambda log: log.bmc(7, C, "status"), FAIL),
+        (
+            "its device refused to cycle the power of who is off",
+            lambda log: (
+                log.off(5.1, C, "power_off").bmc(8, C, "status").bmc(8.2, C, "cycle", ok=False).bmc(9, C, "status")
+            ),
+            FAIL,
+        ),
+        (
+            "another one said that it is off",
+            lambda log: log.off(5.1, C, "power_off").fault(
+                20, "manual-fencing", id=2, cost=Impact(said_off=frozenset({C}))
+            ),
+            PASS,
+        ),
+        ("its power is gone, and nobody asked", lambda log: log.off(5.1, C, "power_off"), FAIL),
+        (
+            "it was back before anybody had to",
+            lambda log: log.quorum(20, A, True, A, B, C).quorum(20, B, True, A, B, C),
+            PASS,
+        ),
+        ("it was fenced at last, much too late", lambda log: log.bmc(95, C).off(95.1, C), FAIL),
+        ("its power was gone for a moment", lambda log: log.off(5.1, C, "power_off").power(8, C, "on"), PASS),
+        ("who missed it lost its quorum", lambda log: log.quorum(9, A, False, A).quorum(9, B, False, B), PASS),
+    ],
+)
 def test_what_counts_as_fenced(what, build, verdict):
     result = build(without_standby()).end(100).check(NAME)
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("cost", "verdict"), [
-    (Impact(unfenceable=frozenset({C})), PASS), (Impact(disarmed=frozenset({A, B})), PASS),
-    (Impact(disarmed=frozenset({A})), FAIL), (Impact(unfenceable=frozenset({B})), FAIL),
-    (Impact(unmanaged=frozenset({"web"})), PASS),
-    (Impact(left=frozenset({C})), PASS), (Impact(slower_s=50), PASS), (Impact(slower_s=5), FAIL)])
+@pytest.mark.parametrize(
+    ("cost", "verdict"),
+    [
+        (Impact(unfenceable=frozenset({C})), PASS),
+        (Impact(disarmed=frozenset({A, B})), PASS),
+        (Impact(disarmed=frozenset({A})), FAIL),
+        (Impact(unfenceable=frozenset({B})), FAIL),
+        (Impact(unmanaged=frozenset({"web"})), PASS),
+        (Impact(left=frozenset({C})), PASS),
+        (Impact(slower_s=50), PASS),
+        (Impact(slower_s=5), FAIL),
+    ],
+)
 def test_other_active_faults_may_prevent_the_fencing(cost, verdict):
     log = without_standby().fault(5.5, "something-else", id=2, cost=cost).end(100)
     assert log.check(NAME).verdict is verdict
@@ -91,8 +119,7 @@ def test_no_fencing_is_required_while_it_is_disabled():
 
 
 def test_a_node_that_stopped_its_resource_manager_cleanly_is_not_fenced():
-    """The peers expect the node to be down although its Corosync still runs, so they do not react when Corosync ends.
-    """
+    """The peers expect the node to be down although its Corosync still runs, so they do not react when Corosync ends."""
     log = without_standby().fault(3, "component-stop", C, id=2, cost=ComponentStop(C).impact(topology(3)))
     assert log.end(100).check(NAME).verdict is PASS
 
@@ -189,10 +216,14 @@ def test_a_topology_without_fencing_is_not_judged():
 
 def test_a_scenario_waits_for_the_fencing():
     """The scenario closes its log when the node is fenced or the deadline has passed."""
+
     def awaited(log: Log, at: float) -> list[str]:
         events = [event for event in log.events if event.t_ns <= ns(at)]
-        return [matter.description for matter in pending_items(build_history(events, log.topology), ns(at))
-                if matter.description.startswith("the fencing")]
+        return [
+            matter.description
+            for matter in pending_items(build_history(events, log.topology), ns(at))
+            if matter.description.startswith("the fencing")
+        ]
 
     log = without_standby().ticks(6, 100, A)
     assert awaited(log, 30) == [f"the fencing of {C}, which {A} has lost", f"the fencing of {C}, which {B} has lost"]

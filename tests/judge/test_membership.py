@@ -22,8 +22,9 @@ def three_members() -> Log:
 
 def fault(log: Log, t: float, healed: float | None = None, id: int = 1, **begin) -> Log:
     log.add(t, "fault", None, "fault.begin", id=id, fault="move", targets=[], params={}, **begin)
-    log.add(t + 0.02, "fault", None, "fault.injected", id=id).add(t + 0.4, "fault", None, "fault.confirmed", id=id,
-                                                                  evidence={})
+    log.add(t + 0.02, "fault", None, "fault.injected", id=id).add(
+        t + 0.4, "fault", None, "fault.confirmed", id=id, evidence={}
+    )
     return log if healed is None else log.add(healed, "fault", None, "fault.healed", id=id)
 
 
@@ -42,53 +43,145 @@ def briefly_paused(log: Log) -> Log:
     return log.quorum(12, C, True, A, C)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nothing moved", lambda log: log, PASS),
-    ("one is lost", lambda log: fault(log, 10, **CUT).quorum(12, B, True, B, C).quorum(12, C, True, B, C), PASS),
-    ("without end", lambda log: flap(fault(log, 10, **CUT), 12, 60), FAIL),
-    ("for as long as it may", lambda log: flap(fault(log, 10, **CUT), 12, 21), PASS),
-    ("before any fault", lambda log: flap(log, 20, 60), FAIL),
-    ("while links lose a part", lambda log: flap(fault(log, 10, cost={"restless": True}), 12, 60), PASS),
-    ("while links are unsteady", lambda log: flap(fault(log, 10, cost={"unsteady": [["heartbeat", A, B]]}), 12, 60),
-     PASS),
-    ("after they were healed", lambda log: flap(fault(log, 10, 20, cost={"restless": True}), 12, 60), FAIL),
-    ("after they were over by themselves", lambda log: flap(fault(
-        log, 10, cost={"restless": True}, lasts_s=10), 12, 60), FAIL),
-    ("a fault that makes it slower gives it that and no more",
-     lambda log: flap(fault(log, 10, cost={"slower_s": 10}), 12, 60), FAIL),
-    ("slower by enough", lambda log: flap(fault(log, 10, cost={"slower_s": 40}), 12, 60), PASS),
-    ("a cable comes and goes", lambda log: [flap(log, 20, 60)] + [
-        log.add(t, "fabric", C, "link.down" if t % 4 else "link.up", network="heartbeat") for t in range(20, 60, 2)]
-        and log, PASS),
-    ("machines come and go", lambda log: [flap(log, 20, 60)] + [
-        log.off(t, A).power(t + 1, A, "on") for t in range(20, 60, 8)] and log, PASS),
-    ("a hiccup", lambda log: log.quorum(30, C, True, A, C).quorum(32.8, C, True, A, B, C), PASS),
-    ("three, far apart", lambda log: [log.quorum(t, C, True, A, C).quorum(t + 2, C, True, A, B, C)
-                                      for t in (20, 35, 50)] and log, PASS),
-    ("a member that is missed for nothing", lambda log: log.quorum(20, C, True, A, C).quorum(40, C, True, A, B, C),
-     FAIL),
-    ("a member that stood still for a moment, and is missed ever since", lambda log: briefly_paused(log), FAIL),
-    ("and is so though all is healed: another promise tells", lambda log: briefly_paused(log).add(
-        15, "scenario", None, "healing", faults=[]).add(50, "scenario", None, "whole", problems=["no rs-02"]), PASS),
-    ("and is so though the cluster was whole", lambda log: briefly_paused(log).add(
-        15, "scenario", None, "healing", faults=[]).add(16, "scenario", None, "whole", problems=[]), FAIL),
-    ("two that no fault lets hear each other", lambda log: fault(briefly_paused(log), 9, id=2, cost={"unheard": [
-        ["heartbeat", B, C], ["heartbeat", C, B]]}), PASS),
-    ("two that lost their power, and don't find each other", lambda log: [fault(log, 10, 15, cost={"lost": [B, C]})] + [
-        log.off(10, node, "power_off").power(15, node, "on").quorum(18, node, True, A, node) for node in (B, C)]
-        and log, FAIL),
-    ("one that stood still, and is a member again", lambda log: briefly_paused(log).quorum(16, C, True, A, B, C), PASS),
-    ("one that stood still, and was fenced", lambda log: briefly_paused(log).off(16, B), PASS),
-    ("one that is off", lambda log: log.off(19, B).quorum(40, C, True, A, C), PASS),
-    ("the same members, formed anew", lambda log: [log.add(t, "guest", C, "quorum", 0.02, quorate=True,
-        members=[A, B, C], ring=t) for t in range(20, 60, 3)] and log, FAIL),
-    ("the same said again", lambda log: [log.add(t, "guest", C, "quorum", 0.02, quorate=True,
-        members=[A, B, C], ring=4) for t in range(20, 60, 3)] and log, PASS),
-    ("only quorum comes and goes", lambda log: [log.add(t, "guest", C, "quorum", 0.02, quorate=t % 2 == 0,
-        members=[A, B, C], ring=4) for t in range(20, 60, 3)] and log, PASS),
-    ("its cluster software starts and ends", lambda log: [log.quorum(t, C, False, *([C] if t % 2 else []))
-        for t in range(20, 60, 3)] and log, PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nothing moved", lambda log: log, PASS),
+        ("one is lost", lambda log: fault(log, 10, **CUT).quorum(12, B, True, B, C).quorum(12, C, True, B, C), PASS),
+        ("without end", lambda log: flap(fault(log, 10, **CUT), 12, 60), FAIL),
+        ("for as long as it may", lambda log: flap(fault(log, 10, **CUT), 12, 21), PASS),
+        ("before any fault", lambda log: flap(log, 20, 60), FAIL),
+        ("while links lose a part", lambda log: flap(fault(log, 10, cost={"restless": True}), 12, 60), PASS),
+        (
+            "while links are unsteady",
+            lambda log: flap(fault(log, 10, cost={"unsteady": [["heartbeat", A, B]]}), 12, 60),
+            PASS,
+        ),
+        ("after they were healed", lambda log: flap(fault(log, 10, 20, cost={"restless": True}), 12, 60), FAIL),
+        (
+            "after they were over by themselves",
+            lambda log: flap(fault(log, 10, cost={"restless": True}, lasts_s=10), 12, 60),
+            FAIL,
+        ),
+        (
+            "a fault that makes it slower gives it that and no more",
+            lambda log: flap(fault(log, 10, cost={"slower_s": 10}), 12, 60),
+            FAIL,
+        ),
+        ("slower by enough", lambda log: flap(fault(log, 10, cost={"slower_s": 40}), 12, 60), PASS),
+        (
+            "a cable comes and goes",
+            lambda log: (
+                [flap(log, 20, 60)]
+                + [
+                    log.add(t, "fabric", C, "link.down" if t % 4 else "link.up", network="heartbeat")
+                    for t in range(20, 60, 2)
+                ]
+                and log
+            ),
+            PASS,
+        ),
+        (
+            "machines come and go",
+            lambda log: [flap(log, 20, 60)] + [log.off(t, A).power(t + 1, A, "on") for t in range(20, 60, 8)] and log,
+            PASS,
+        ),
+        ("a hiccup", lambda log: log.quorum(30, C, True, A, C).quorum(32.8, C, True, A, B, C), PASS),
+        (
+            "three, far apart",
+            lambda log: [log.quorum(t, C, True, A, C).quorum(t + 2, C, True, A, B, C) for t in (20, 35, 50)] and log,
+            PASS,
+        ),
+        (
+            "a member that is missed for nothing",
+            lambda log: log.quorum(20, C, True, A, C).quorum(40, C, True, A, B, C),
+            FAIL,
+        ),
+        ("a member that stood still for a moment, and is missed ever since", lambda log: briefly_paused(log), FAIL),
+        (
+            "and is so though all is healed: another promise tells",
+            lambda log: (
+                briefly_paused(log)
+                .add(15, "scenario", None, "healing", faults=[])
+                .add(50, "scenario", None, "whole", problems=["no rs-02"])
+            ),
+            PASS,
+        ),
+        (
+            "and is so though the cluster was whole",
+            lambda log: (
+                briefly_paused(log)
+                .add(15, "scenario", None, "healing", faults=[])
+                .add(16, "scenario", None, "whole", problems=[])
+            ),
+            FAIL,
+        ),
+        (
+            "two that no fault lets hear each other",
+            lambda log: fault(
+                briefly_paused(log), 9, id=2, cost={"unheard": [["heartbeat", B, C], ["heartbeat", C, B]]}
+            ),
+            PASS,
+        ),
+        (
+            "two that lost their power, and don't find each other",
+            lambda log: (
+                [fault(log, 10, 15, cost={"lost": [B, C]})]
+                + [
+                    log.off(10, node, "power_off").power(15, node, "on").quorum(18, node, True, A, node)
+                    for node in (B, C)
+                ]
+                and log
+            ),
+            FAIL,
+        ),
+        (
+            "one that stood still, and is a member again",
+            lambda log: briefly_paused(log).quorum(16, C, True, A, B, C),
+            PASS,
+        ),
+        ("one that stood still, and was fenced", lambda log: briefly_paused(log).off(16, B), PASS),
+        ("one that is off", lambda log: log.off(19, B).quorum(40, C, True, A, C), PASS),
+        (
+            "the same members, formed anew",
+            lambda log: (
+                [
+                    log.add(t, "guest", C, "quorum", 0.02, quorate=True, members=[A, B, C], ring=t)
+                    for t in range(20, 60, 3)
+                ]
+                and log
+            ),
+            FAIL,
+        ),
+        (
+            "the same said again",
+            lambda log: (
+                [
+                    log.add(t, "guest", C, "quorum", 0.02, quorate=True, members=[A, B, C], ring=4)
+                    for t in range(20, 60, 3)
+                ]
+                and log
+            ),
+            PASS,
+        ),
+        (
+            "only quorum comes and goes",
+            lambda log: (
+                [
+                    log.add(t, "guest", C, "quorum", 0.02, quorate=t % 2 == 0, members=[A, B, C], ring=4)
+                    for t in range(20, 60, 3)
+                ]
+                and log
+            ),
+            PASS,
+        ),
+        (
+            "its cluster software starts and ends",
+            lambda log: [log.quorum(t, C, False, *([C] if t % 2 else [])) for t in range(20, 60, 3)] and log,
+            PASS,
+        ),
+    ],
+)
 def test_membership_must_settle(what, build, verdict):
     result = build(three_members()).end(60).check(SETTLES)
     assert result.verdict is verdict, result.reason
@@ -117,8 +210,20 @@ def silent(log: Log, begin: float, end: float, *unreachable: str) -> Log:
     t = begin
     while t < end:
         asked, t = t, min(t + 10, end)
-        log.events.append(Event(ns(t), "stack", None, "state.unknown", {
-            "asked_ns": ns(asked), "nodes": [A, B], "unreachable": list(unreachable), "error": "no end within 10 s"}))
+        log.events.append(
+            Event(
+                ns(t),
+                "stack",
+                None,
+                "state.unknown",
+                {
+                    "asked_ns": ns(asked),
+                    "nodes": [A, B],
+                    "unreachable": list(unreachable),
+                    "error": "no end within 10 s",
+                },
+            )
+        )
     return log
 
 
@@ -126,22 +231,38 @@ def add_status(log: Log, t: float) -> Log:
     return log.add(t, "stack", A, "state", quorate=True)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("never asked", lambda log: log, PASS),
-    ("told", lambda log: add_status(log, 20), PASS),
-    ("silent for too long", lambda log: silent(log, 20, 45), FAIL),
-    ("silent for less", lambda log: silent(log, 20, 29), PASS),
-    ("told in between", lambda log: silent(add_status(silent(log, 20, 29), 29.5), 30, 39), PASS),
-    ("not asked in between", lambda log: silent(silent(log, 3, 12), 43, 52), PASS),
-    ("before it was ready", lambda log: silent(log, 0.1, 1.9), PASS),
-    ("one could not be asked", lambda log: silent(log, 20, 45, C), UNKNOWN),
-    ("everybody is off", lambda log: silent(log.off(19, A, "power_off").off(19, B, "power_off"), 20, 45), PASS),
-    ("everybody was off, and is back for longer", lambda log: silent(
-        log.off(15, A, "power_off").off(15, B, "power_off").power(16, A, "on").power(16, B, "on").agent(20, A)
-        .agent(20, B).quorum(22, A, True, A, B).quorum(22, B, True, A, B), 17, 50), FAIL),
-    ("a fault that makes it slower", lambda log: silent(fault(log, 10, cost={"slower_s": 30}), 20, 45), PASS),
-    ("a fault that does not", lambda log: silent(fault(log, 10, **CUT), 20, 45), FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("never asked", lambda log: log, PASS),
+        ("told", lambda log: add_status(log, 20), PASS),
+        ("silent for too long", lambda log: silent(log, 20, 45), FAIL),
+        ("silent for less", lambda log: silent(log, 20, 29), PASS),
+        ("told in between", lambda log: silent(add_status(silent(log, 20, 29), 29.5), 30, 39), PASS),
+        ("not asked in between", lambda log: silent(silent(log, 3, 12), 43, 52), PASS),
+        ("before it was ready", lambda log: silent(log, 0.1, 1.9), PASS),
+        ("one could not be asked", lambda log: silent(log, 20, 45, C), UNKNOWN),
+        ("everybody is off", lambda log: silent(log.off(19, A, "power_off").off(19, B, "power_off"), 20, 45), PASS),
+        (
+            "everybody was off, and is back for longer",
+            lambda log: silent(
+                log.off(15, A, "power_off")
+                .off(15, B, "power_off")
+                .power(16, A, "on")
+                .power(16, B, "on")
+                .agent(20, A)
+                .agent(20, B)
+                .quorum(22, A, True, A, B)
+                .quorum(22, B, True, A, B),
+                17,
+                50,
+            ),
+            FAIL,
+        ),
+        ("a fault that makes it slower", lambda log: silent(fault(log, 10, cost={"slower_s": 30}), 20, 45), PASS),
+        ("a fault that does not", lambda log: silent(fault(log, 10, **CUT), 20, 45), FAIL),
+    ],
+)
 def test_a_cluster_must_answer_status_queries(what, build, verdict):
     result = build(Log().baseline().ready(2)).end(60).check(ANSWERS)
     assert result.verdict is verdict, result.reason
@@ -158,6 +279,7 @@ def test_host_delay_makes_both_unknown_only_if_it_explains_them():
         for t in range(21, 60):
             log.add(t, "host", None, "host.waited", over=1.0, seconds={A: share})
         return log
+
     assert waited(flap(three_members(), 20, 60), 0.9).end(60).check(SETTLES).verdict is UNKNOWN
     assert waited(flap(three_members(), 20, 60), 0.2).end(60).check(SETTLES).verdict is FAIL
     web = [silent(Log().baseline().ready(2), 20, 45) for _ in range(2)]

@@ -21,7 +21,8 @@ def outages_of(log: Log) -> tuple[Outage, ...]:
 
 def phases(outage: Outage) -> dict[str, float]:
     assert tuple(phase.name for phase in outage.phases) == (
-        PHASES if outage.end_ns is not None else (*PHASES[:-1], "no reply"))
+        PHASES if outage.end_ns is not None else (*PHASES[:-1], "no reply")
+    )
     assert round(sum(phase.seconds for phase in outage.phases) * 1e9) == round(outage.seconds * 1e9)
     assert all(phase.seconds >= 0 and phase.plus_minus >= 0 for phase in outage.phases)
     return {phase.name: round(phase.seconds, 3) for phase in outage.phases if phase.seconds}
@@ -31,32 +32,42 @@ def base() -> Log:
     return Log().baseline().ready(0.5)
 
 
-@pytest.mark.parametrize(("what", "log", "expected"), [
-    ("none", base().good(0, 10, A), []),
-    ("a second of failures", base().good(0, 4, A).bad(4, 5).good(5, 10, A), [1.02]),
-    ("refused at once", base().good(0, 4, A).bad(4, 5, took=.001).good(5, 10, A), [1.02]),
-    ("one failed request", base().good(0, 4, A).bad(4, 4.02, took=.001).good(4.02, 10, A), [.04]),
-    ("one that was given up late", base().good(0, 10, A).request(4.01, 1, False), [.02]),
-    ("two", base().good(0, 3, A).bad(3, 4).good(4, 6, A).bad(6, 6.5).good(6.5, 10, A), [1.02, .52]),
-    ("a slow answer is an answer", base().good(0, 4, A).good(4, 7, A, took=.8).good(7, 10, A), []),
-    ("answers that come one by one, late", base().good(0, 4, A).good(4, 9, A, took=.9, every=.95).good(9.5, 12, A), []),
-    ("an answer after more than a second is none", base().good(0, 4, A).request(4, 1.5, True, A).good(5.6, 9, A),
-     [1.516]),
-    ("one slow answer among quick ones", base().good(0, 10, A).request(4.01, 1.5, True, A), []),
-    ("the harness did not ask", base().good(0, 4, A).good(4.6, 10, A), []),
-    ("to the end", base().good(0, 4, A).bad(4, 9).end(10), [6.016]),
-    ("never answered", base().bad(1, 9).end(10), [9.0]),
-    ("before it was ready", Log().baseline().good(0, 1, A).bad(1, 2).good(2, 9, A).ready(5), []),
-    ("before its first good answer", base().bad(0, 3).good(3, 9, A), []),
-    ("after the scenario", base().good(0, 4, A).end(4).bad(4.1, 9), []),
-])
+@pytest.mark.parametrize(
+    ("what", "log", "expected"),
+    [
+        ("none", base().good(0, 10, A), []),
+        ("a second of failures", base().good(0, 4, A).bad(4, 5).good(5, 10, A), [1.02]),
+        ("refused at once", base().good(0, 4, A).bad(4, 5, took=0.001).good(5, 10, A), [1.02]),
+        ("one failed request", base().good(0, 4, A).bad(4, 4.02, took=0.001).good(4.02, 10, A), [0.04]),
+        ("one that was given up late", base().good(0, 10, A).request(4.01, 1, False), [0.02]),
+        ("two", base().good(0, 3, A).bad(3, 4).good(4, 6, A).bad(6, 6.5).good(6.5, 10, A), [1.02, 0.52]),
+        ("a slow answer is an answer", base().good(0, 4, A).good(4, 7, A, took=0.8).good(7, 10, A), []),
+        (
+            "answers that come one by one, late",
+            base().good(0, 4, A).good(4, 9, A, took=0.9, every=0.95).good(9.5, 12, A),
+            [],
+        ),
+        (
+            "an answer after more than a second is none",
+            base().good(0, 4, A).request(4, 1.5, True, A).good(5.6, 9, A),
+            [1.516],
+        ),
+        ("one slow answer among quick ones", base().good(0, 10, A).request(4.01, 1.5, True, A), []),
+        ("the harness did not ask", base().good(0, 4, A).good(4.6, 10, A), []),
+        ("to the end", base().good(0, 4, A).bad(4, 9).end(10), [6.016]),
+        ("never answered", base().bad(1, 9).end(10), [9.0]),
+        ("before it was ready", Log().baseline().good(0, 1, A).bad(1, 2).good(2, 9, A).ready(5), []),
+        ("before its first good answer", base().bad(0, 3).good(3, 9, A), []),
+        ("after the scenario", base().good(0, 4, A).end(4).bad(4.1, 9), []),
+    ],
+)
 def test_what_counts_as_an_outage(what, log, expected):
     assert [round(outage.seconds, 3) for outage in outages_of(log)] == expected
 
 
 def test_an_outage_lasts_from_the_last_good_reply_to_the_first():
-    outage, = outages_of(base().good(0, 4, A).bad(4, 6).good(6, 9, B))
-    assert (outage.start_ns, outage.end_ns) == (ns(3.98 + .004), ns(6.004))
+    (outage,) = outages_of(base().good(0, 4, A).bad(4, 6).good(6, 9, B))
+    assert (outage.start_ns, outage.end_ns) == (ns(3.98 + 0.004), ns(6.004))
     assert (outage.owner_before, outage.owner_after) == (A, B)
 
 
@@ -71,13 +82,13 @@ def test_a_request_sent_just_before_the_last_good_reply_starts_no_new_outage():
 
 
 def test_an_open_outage_has_no_end():
-    outage, = outages_of(base().good(0, 4, A).bad(4, 9).end(10))
+    (outage,) = outages_of(base().good(0, 4, A).bad(4, 9).end(10))
     assert outage.end_ns is None
     assert phases(outage) == {"no reply": 6.016}
 
 
 def test_the_error_bound_is_one_probe_plus_the_timestamp_errors():
-    outage, = outages_of(base().good(0, 4, A).bad(4, 6).good(6, 9, A))
+    (outage,) = outages_of(base().good(0, 4, A).bad(4, 6).good(6, 9, A))
     # start: until the first lost probe, which may have been in flight for 4 ms; end: since the last lost probe; plus
     # timestamp errors
     assert outage.plus_minus == pytest.approx((0.016 + 0.004 + 0.001) + (0.02 + 0.004 + 0.001))
@@ -85,43 +96,49 @@ def test_the_error_bound_is_one_probe_plus_the_timestamp_errors():
 
 def test_occasional_stalls_widen_the_error_bound():
     stalled = base().good(0, 2, A).request(2.001, 0.09, True, A).good(2.1, 4, A).bad(4, 6).good(6, 9, A)
-    outage, = outages_of(stalled)
+    (outage,) = outages_of(stalled)
     assert outage.plus_minus == pytest.approx((0.016 + 0.09 + 0.001) + (0.02 + 0.004 + 0.001))
 
 
 def test_infrequent_probes_widen_the_error_bound():
     log = base().good(0, 4, A).bad(4, 8.5, took=1, every=1.02).good(9, 12, A)
-    outage, = outages_of(log)
+    (outage,) = outages_of(log)
     assert outage.plus_minus == pytest.approx((4 + 0.004 - 3.984 + 0.001) + (9.004 - 7.06 + 0.001))
 
 
 def test_an_answer_whose_packets_were_repeated_does_not_widen_the_bound():
     log = base().good(0, 4, A).bad(4, 4.9).request(4.91, 0.991, True, A).bad(4.93, 5.9).good(5.9, 9, A)
-    outage, = outages_of(log)
+    (outage,) = outages_of(log)
     assert outage.seconds == pytest.approx(5.901 - 3.984, abs=0.002)
     assert outage.plus_minus < 0.1
 
 
 def test_the_owner_is_the_vip_holder_if_replies_do_not_name_it():
     log = base().good(0, 4, None).vip(4.1, A, False).bad(4, 6).vip(5, B).good(6, 9, None)
-    outage, = outages_of(log)
+    (outage,) = outages_of(log)
     assert (outage.owner_before, outage.owner_after) == (A, B)
 
 
 def failover(log: Log) -> Log:
     """Power of rs-01 cut at 4 s."""
     log.good(0, 4, A).bad(4, 12).good(12, 15, B)
-    return log.off(4, A, "power_off").quorum(5.2, B, True, B).bmc(6, A, "off", took=.5)
+    return log.off(4, A, "power_off").quorum(5.2, B, True, B).bmc(6, A, "off", took=0.5)
 
 
 def test_the_phases_of_a_power_cut():
     log = failover(base()).mount(8, B).vip(9, B).listen(11.5, B)
-    outage, = outages_of(log)
-    assert phases(outage) == {"detect": 1.216, "fence": 1.3, "storage": 1.5, "vip": 1.0, "service": 2.5,
-                              "first reply": .504}
+    (outage,) = outages_of(log)
+    assert phases(outage) == {
+        "detect": 1.216,
+        "fence": 1.3,
+        "storage": 1.5,
+        "vip": 1.0,
+        "service": 2.5,
+        "first reply": 0.504,
+    }
     # the timestamp of the fencing is exact, that of the mount is not
-    assert outage.phases[3].plus_minus == pytest.approx(.02)
-    assert outage.phases[4].plus_minus == pytest.approx(.04)
+    assert outage.phases[3].plus_minus == pytest.approx(0.02)
+    assert outage.phases[4].plus_minus == pytest.approx(0.04)
 
 
 def test_quorum_that_came_later_than_the_membership():
@@ -138,12 +155,18 @@ def test_fenced_by_a_power_off():
 
 def test_detection_before_the_outage_takes_none_of_its_time():
     outage = outages_of(green())[0]
-    assert phases(outage) == {"fence": .016, "storage": 1.9, "vip": .5, "service": .6, "first reply": .104}
+    assert phases(outage) == {"fence": 0.016, "storage": 1.9, "vip": 0.5, "service": 0.6, "first reply": 0.104}
 
 
 def test_out_of_order_steps_are_clamped():
     log = failover(base()).vip(7, B).mount(8, B).listen(8.5, B)  # the address before the file system
-    assert phases(outages_of(log)[0]) == {"detect": 1.216, "fence": 1.3, "storage": 1.5, "service": .5, "first reply": 3.504}
+    assert phases(outages_of(log)[0]) == {
+        "detect": 1.216,
+        "fence": 1.3,
+        "storage": 1.5,
+        "service": 0.5,
+        "first reply": 3.504,
+    }
 
 
 def test_a_gratuitous_arp_marks_the_address_phase():
@@ -157,55 +180,67 @@ def test_a_failed_attempt_is_not_counted_as_the_recovery():
 
 
 def test_a_report_just_after_the_first_reply_belongs_to_the_outage():
-    log = failover(base()).mount(8, B).vip(9, B).listen(12.05, B, late=.12)
+    log = failover(base()).mount(8, B).vip(9, B).listen(12.05, B, late=0.12)
     durations = phases(outages_of(log)[0])
     assert durations["service"] == 3.004 and "first reply" not in durations
 
 
 def test_the_phases_of_a_restart_in_place():
-    log = base().good(0, 4, A).listen(4.05, A, False).bad(4, 7, took=.001).listen(6.9, A).good(7, 9, A)
+    log = base().good(0, 4, A).listen(4.05, A, False).bad(4, 7, took=0.001).listen(6.9, A).good(7, 9, A)
     # the closing port is the fault itself, so the first observed reaction is the new port
-    assert phases(outages_of(log)[0]) == {"detect": 2.916, "first reply": .104}
+    assert phases(outages_of(log)[0]) == {"detect": 2.916, "first reply": 0.104}
 
 
 def test_the_phases_of_a_clean_move():
-    log = base().good(0, 4, A).bad(4, 8, took=.001).good(8, 9, B)
+    log = base().good(0, 4, A).bad(4, 8, took=0.001).good(8, 9, B)
     log.listen(4.1, A, False).vip(4.5, A, False).mount(5, A, False).mount(6, B).vip(7, B).listen(7.5, B)
-    assert phases(outages_of(log)[0]) == {"detect": .516, "storage": 1.5, "vip": 1.0, "service": .5, "first reply": .504}
+    assert phases(outages_of(log)[0]) == {
+        "detect": 0.516,
+        "storage": 1.5,
+        "vip": 1.0,
+        "service": 0.5,
+        "first reply": 0.504,
+    }
 
 
 def test_events_of_other_nodes_and_services_are_ignored():
     """Reports of another outage, another node, another address, and a fencing that failed."""
     log = failover(base())
-    log.mount(.6, B).mount(1, B, False).vip(.6, B).vip(1, B, False).listen(.6, B).listen(1, B, False)  # long before
+    log.mount(0.6, B).mount(1, B, False).vip(0.6, B).vip(1, B, False).listen(0.6, B).listen(1, B, False)  # long before
     log.quorum(5.0, SAN, True, B).off(4.5, B, "crash").power(4.6, B, "on").agent(4.7, B).quorum(4.9, B, True, A, B)
-    log.bmc(4.5, B, "off", took=.1).bmc(4.4, A, "off", took=.1, ok=False).bmc(4.6, A, "status")
+    log.bmc(4.5, B, "off", took=0.1).bmc(4.4, A, "off", took=0.1, ok=False).bmc(4.6, A, "status")
     log.add(7, "wire", B, "arp", ip="192.168.98.7", mac="0", how="gratuitous").arp(7.1, None, "gratuitous")
     log.arp(7.2, A, "gratuitous").arp(7.3, B, "reply").arp(10, B, "gratuitous")
     log.mount(8, A).listen(8.4, A).mount(9, B).listen(11, B)
     log.mount(13, B, False).mount(14, B).listen(13, B, False).listen(14, B)  # after it
-    assert phases(outages_of(log)[0]) == {"detect": 1.216, "fence": 1.3, "storage": 2.5, "vip": 1.0, "service": 1.0,
-                                  "first reply": 1.004}
+    assert phases(outages_of(log)[0]) == {
+        "detect": 1.216,
+        "fence": 1.3,
+        "storage": 2.5,
+        "vip": 1.0,
+        "service": 1.0,
+        "first reply": 1.004,
+    }
 
 
 def test_the_loss_of_an_unrelated_member_is_not_the_detection():
-    log = base().good(0, 4, A).bad(4, 8, took=.001).good(8, 9, B)
+    log = base().good(0, 4, A).bad(4, 8, took=0.001).good(8, 9, B)
     log.quorum(4.2, B, True, A, B).vip(5, A, False).vip(7, B)
     assert phases(outages_of(log)[0])["detect"] == 1.016
 
 
 def test_a_late_report_can_be_the_first_reaction():
-    log = base().good(0, 4, A).listen(4.05, A, False).bad(4, 7, took=.001).listen(7.06, A).good(7, 9, A)
+    log = base().good(0, 4, A).listen(4.05, A, False).bad(4, 7, took=0.001).listen(7.06, A).good(7, 9, A)
     assert phases(outages_of(log)[0]) == {"detect": 3.02}
 
 
 def test_a_step_at_the_outage_boundary_takes_all_or_none_of_the_time():
-    log = base().good(0, 4, A).bad(4, 8, took=.001).good(8, 9, B).off(3.984, A).mount(8.004, B, late=0)
+    log = base().good(0, 4, A).bad(4, 8, took=0.001).good(8, 9, B).off(3.984, A).mount(8.004, B, late=0)
     assert phases(outages_of(log)[0]) == {"detect": 4.02}
 
 
 def test_a_gap_of_a_quarter_second_needs_a_request_that_took_too_long():
-    quick = base().good(0, 4, A).request(4, .2, True, A).good(4.2, 9, A)
+    quick = base().good(0, 4, A).request(4, 0.2, True, A).good(4.2, 9, A)
     slow = base().good(0, 4, A).request(3.99, 1.1, True, A).good(5.1, 9, A)
     assert (len(outages_of(quick)), len(outages_of(slow))) == (0, 1)
 
@@ -221,6 +256,7 @@ def test_a_long_log_is_processed_quickly():
 def test_an_outage_within_its_error_bound_is_not_reported():
     from fenceline.judge import certain_outages
     from fenceline.model.verdict import Outage
+
     candidates = [Outage("web", 0, 7, seconds, error) for seconds, error in ((0.016, 0.02), (0.5, 0.5), (0.5, 0.4999))]
     open_one = Outage("web", 0, None, 0.1, 5.0)
     assert certain_outages([*candidates, open_one]) == (candidates[2], open_one)
@@ -233,11 +269,12 @@ def test_the_last_reply_may_coincide_with_the_power_cut_of_its_director():
 
     def address(log: Log, t: float, node: str) -> None:
         log.add(t, "guest", node, "address", 0, ip="192.168.70.200", device="eth1", present=True)
+
     log = Log(about).power(0, first, "on", baseline=True).ready(0.5)
     address(log, 0.1, first)
     log.good(0.2, 2, "www1", took=0.02).power(2, first, "off", why="power_off").bad(2, 2.5, took=0.001)
     address(log, 2.5, second)
-    lost, = outages_of(log.good(2.52, 5, "www1"))
+    (lost,) = outages_of(log.good(2.52, 5, "www1"))
     assert (lost.owner_before, lost.owner_after) == (first, second)
 
 

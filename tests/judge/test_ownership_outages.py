@@ -20,8 +20,9 @@ class Two(Log):
         return self.add(t, "guest", node, "address", 0.02, ip=OTHER, device="eth1", present=present)
 
     def data(self, t: float, node: str) -> Two:
-        return self.add(t, "guest", node, "mount", 0.02, source="/dev/sdb", mountpoint="/srv/data", fstype="ext4",
-                        mounted=True)
+        return self.add(
+            t, "guest", node, "mount", 0.02, source="/dev/sdb", mountpoint="/srv/data", fstype="ext4", mounted=True
+        )
 
 
 def taken_over(again: float | None, data: float | None = 0.01) -> Two:
@@ -32,8 +33,10 @@ def taken_over(again: float | None, data: float | None = 0.01) -> Two:
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["group"].insert(1, {"kind": "vip", "address": OTHER})
     raw["storage"]["iscsi"]["luns"].append({"name": "data"})
-    raw["services"]["data"] = {"group": [{"kind": "filesystem", "lun": "data", "mountpoint": "/srv/data"}],
-                               "failover_budget": 10}
+    raw["services"]["data"] = {
+        "group": [{"kind": "filesystem", "lun": "data", "mountpoint": "/srv/data"}],
+        "failover_budget": 10,
+    }
     log = Two(parse_topology(raw, "a test")).baseline().other(0.01, A).ready(1).good(0.1, 10, A, every=0.1)
     if data is not None:
         log.data(data, B)
@@ -42,11 +45,18 @@ def taken_over(again: float | None, data: float | None = 0.01) -> Two:
     return log.other(again, B) if again is not None else log
 
 
-@pytest.mark.parametrize(("log", "end", "verdict"), [
-    (taken_over(12.1), 40, PASS), (taken_over(35), 40, FAIL), (taken_over(None), 40, FAIL),
-    (taken_over(None), 18, UNKNOWN),  # its budget is not used up yet
-    (taken_over(12.1, data=5), 40, PASS), (taken_over(12.1, data=30), 40, FAIL),
-    (taken_over(12.1, data=None), 40, FAIL)])
+@pytest.mark.parametrize(
+    ("log", "end", "verdict"),
+    [
+        (taken_over(12.1), 40, PASS),
+        (taken_over(35), 40, FAIL),
+        (taken_over(None), 40, FAIL),
+        (taken_over(None), 18, UNKNOWN),  # its budget is not used up yet
+        (taken_over(12.1, data=5), 40, PASS),
+        (taken_over(12.1, data=30), 40, FAIL),
+        (taken_over(12.1, data=None), 40, FAIL),
+    ],
+)
 def test_unprobed_resources_must_run_too(log, end, verdict):
     result = log.end(end).check(LIVENESS)
     assert result.verdict is verdict, result.reason
@@ -56,7 +66,15 @@ def test_a_loss_at_the_moment_of_readiness_counts():
     """In virtual time the first fault has the same timestamp as readiness. The service had started half a second
     before.
     """
-    log = Log(topology(budget=30)).baseline(B).listen(0.02, B, False).listen(0.7, B).ready(1).fault(
-        1, "power-cut", B, cost=Impact(lost=frozenset({B}))).off(1, B, "power_off").quorum(2, A, True, A)
+    log = (
+        Log(topology(budget=30))
+        .baseline(B)
+        .listen(0.02, B, False)
+        .listen(0.7, B)
+        .ready(1)
+        .fault(1, "power-cut", B, cost=Impact(lost=frozenset({B})))
+        .off(1, B, "power_off")
+        .quorum(2, A, True, A)
+    )
     log.power(3, B, "on").agent(5, B).quorum(8, B, True, A, B).mount(9, B).vip(9, B).listen(9, B)
     assert log.end(40).check("standby takes over").verdict is FAIL

@@ -11,13 +11,16 @@ from tests.judge.logs import A, B, Log
 PASS, FAIL = Verdict.PASS, Verdict.FAIL
 
 
-@pytest.mark.parametrize(("what", "until", "share", "cost", "verdict"), [
-    ("a real server is dead, and clients are sent to it on and on", 40, 8, Impact(lost=frozenset({"real"})), FAIL),
-    ("it is found out in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
-    ("one in a hundred fails", 40, 100, Impact(lost=frozenset({"real"})), PASS),
-    ("things are slower", 40, 8, Impact(slower_s=0.3), PASS),
-    ("something is wrong with who has it", 40, 8, Impact(victims=frozenset({A})), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "until", "share", "cost", "verdict"),
+    [
+        ("a real server is dead, and clients are sent to it on and on", 40, 8, Impact(lost=frozenset({"real"})), FAIL),
+        ("it is found out in time", 13, 2, Impact(lost=frozenset({"real"})), PASS),
+        ("one in a hundred fails", 40, 100, Impact(lost=frozenset({"real"})), PASS),
+        ("things are slower", 40, 8, Impact(slower_s=0.3), PASS),
+        ("something is wrong with who has it", 40, 8, Impact(victims=frozenset({A})), PASS),
+    ],
+)
 def test_a_persistent_share_of_failures_violates_liveness(what, until, share, cost, verdict):
     log = Log().baseline().ready(1).fault(5, "a fault", B, cost=cost)
     for step in range(1200):

@@ -16,19 +16,39 @@ APART = [("heartbeat", A, B), ("heartbeat", B, A)]
 def pending_at(log: Log, at: float) -> list[tuple[str, float]]:
     """Return the items that are pending at ``at`` seconds, with their deadlines in seconds."""
     events = [event for event in log.events if event.t_ns <= ns(at) and event.kind != "scenario.end"]
-    return [(matter.description, round((matter.due_ns - ns(0)) / 1e9, 2))
-            for matter in pending_items(build_history(events, log.topology), ns(at))]
+    return [
+        (matter.description, round((matter.due_ns - ns(0)) / 1e9, 2))
+        for matter in pending_items(build_history(events, log.topology), ns(at))
+    ]
 
 
 def base(about=None) -> Log:
     return Log(about).baseline().ready(0.5)
 
 
-def add_fault(log: Log, t: float, name: str, *targets: str, healed: float | None = None, lasts_s: float | None = None,
-          id: int = 1, **cost) -> Log:
+def add_fault(
+    log: Log,
+    t: float,
+    name: str,
+    *targets: str,
+    healed: float | None = None,
+    lasts_s: float | None = None,
+    id: int = 1,
+    **cost,
+) -> Log:
     """Add a fault at ``t`` with the impact ``cost``."""
-    log.add(t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params={},
-            cost=cost, **({"lasts_s": lasts_s} if lasts_s else {}))
+    log.add(
+        t,
+        "fault",
+        None,
+        "fault.begin",
+        id=id,
+        fault=name,
+        targets=list(targets),
+        params={},
+        cost=cost,
+        **({"lasts_s": lasts_s} if lasts_s else {}),
+    )
     log.add(t + 0.02, "fault", None, "fault.injected", id=id).add(t + 0.4, "fault", None, "fault.confirmed", id=id)
     return log.add(healed, "fault", None, "fault.healed", id=id) if healed else log
 
@@ -50,70 +70,153 @@ def test_a_failover_that_is_over_has_settled():
     assert pending_at(green(), 24.9) == []
 
 
-@pytest.mark.parametrize(("what", "log", "at", "wanted"), [
-    # Regression: PASS with "no outage was seen", 40 ms after the active node was fenced.
-    ("the active node was shot a moment ago", add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(
-        5.01, A, "power_off"), 5.5,
-     [("power-off on rs-01, which may not have shown yet", 9.22),
-      ("the stop of rs-01, which may not have shown yet", 6.51), ("an answer of web, which rs-01 had", 15.02)]),
-    # Regression: a script got the node fenced, which violated the invariant, and the log was closed 1 s later during an
-    # outage.
-    ("it was shot for nothing", base().good(0, 11.5, A).off(11.5, A), 12,
-     [("the stop of rs-01, which may not have shown yet", 13.0)]),
-    ("and another one has answered", base().good(0, 11.5, A).off(11.5, A).good(11.6, 12, B), 12, []),
-    ("who was shot did not serve", base().good(0, 12, A).off(11.5, B), 12, []),
-    # Regression: the log was closed 0.3 s after an address was added by hand, too early to see an announcement.
-    ("an address was taken a moment ago", base().good(0, 12, A).vip(11.5, B), 12,
-     [(f"the announcement of {VIP} by rs-02", 13.5)]),
-    ("and announced", base().good(0, 12, A).vip(11.5, B).sent(11.6, B), 12, []),
-    ("and given up again", base().good(0, 12, A).vip(11.5, B).vip(11.8, B, False), 12, []),
-    ("nobody has answered since, long after", add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(
-        5.01, A, "power_off"), 12, [("an answer of web, which rs-01 had", 15.02)]),
-    ("the lost one itself has answered", add_fault(base().good(0, 12, A), 5, "cut-off", A, lost=[A]), 12,
-     [("an answer of web, which rs-01 had", 15.02)]),
-    ("another one has answered", add_fault(base().good(0, 5, A), 5, "cut-off", A, lost=[A]).off(7, A).good(8, 12, B), 12,
-     []),
-    ("the standby was cut off a moment ago", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]), 8,
-     [("cut-off on rs-02, which may not have shown yet", 9.22)]),
-    ("and is fenced already", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]).off(7, B), 8, []),
-    ("and nothing came of it", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]), 9.3, []),
-    ("an even split that nobody has decided yet",
-     add_fault(base().good(0, 12, A), 5, "network-cut", A, B, unheard=APART), 8,
-     [("network-cut on rs-01, rs-02, which may not have shown yet", 9.22)]),
-    # Regression on emulated machines: half a minute of waiting for the node that had fenced its peer.
-    ("and the one that is left need not be", add_fault(base().good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(
-        7, A).good(7.5, 12, B), 8, []),
-    ("healed at once, before it was noticed", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B], healed=5.6), 7,
-     [("cut-off on rs-02, which may not have shown yet", 9.22)]),
-    ("a daemon of the standby dies", add_fault(base().good(0, 12, A), 5, "daemon-kill", B, victims=[B]), 7,
-     [("daemon-kill on rs-02, which may not have shown yet", 9.22)]),
-    ("what takes nothing away is not waited for", add_fault(base().good(0, 12, A), 5, "config-change"), 5.5, []),
-    ("nor the loss of a machine that is no member", add_fault(base().good(0, 12, A), 5, "hang", SAN, lost=[SAN]), 5.5, []),
-    ("a disturbed service shows within a client's patience", add_fault(base().good(0, 12, A), 5, "service-kill", A,
-                                                                    disturbed=["web"]), 6,
-     [("service-kill on rs-01, which may not have shown yet", 6.52)]),
-    ("and no longer", add_fault(base().good(0, 12, A), 5, "service-kill", A, disturbed=["web"]), 6.6, []),
-    ("a fault that ends by itself", add_fault(base().good(0, 12, A), 5, "io-load", A, lasts_s=20), 12,
-     [("io-load on rs-01, which lasts 20 s", 25.02)]),
-    ("and has been healed before", add_fault(base().good(0, 12, A), 5, "io-load", A, lasts_s=20, healed=9), 12, []),
-    ("or went with its machine's power", add_fault(base().good(0, 12, B), 5, "io-load", A, lasts_s=20).off(7, A), 12, []),
-    ("a fencing device was asked", base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="reset"), 12,
-     [("the fencing of rs-02", 71.5)]),
-    ("only for its state", base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="status"), 12, []),
-    ("and has done it", base().good(0, 12, A).bmc(11.5, B), 12, []),
-    ("one that is known not to work", add_fault(base().good(0, 12, A), 2, "fence-device-dead", B, unfenceable=[B]).add(
-        11.5, "bmc", B, "bmc.request", action="reset"), 12, []),
-])
+@pytest.mark.parametrize(
+    ("what", "log", "at", "wanted"),
+    [
+        # Regression: PASS with "no outage was seen", 40 ms after the active node was fenced.
+        (
+            "the active node was shot a moment ago",
+            add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off"),
+            5.5,
+            [
+                ("power-off on rs-01, which may not have shown yet", 9.22),
+                ("the stop of rs-01, which may not have shown yet", 6.51),
+                ("an answer of web, which rs-01 had", 15.02),
+            ],
+        ),
+        # Regression: a script got the node fenced, which violated the invariant, and the log was closed 1 s later during an
+        # outage.
+        (
+            "it was shot for nothing",
+            base().good(0, 11.5, A).off(11.5, A),
+            12,
+            [("the stop of rs-01, which may not have shown yet", 13.0)],
+        ),
+        ("and another one has answered", base().good(0, 11.5, A).off(11.5, A).good(11.6, 12, B), 12, []),
+        ("who was shot did not serve", base().good(0, 12, A).off(11.5, B), 12, []),
+        # Regression: the log was closed 0.3 s after an address was added by hand, too early to see an announcement.
+        (
+            "an address was taken a moment ago",
+            base().good(0, 12, A).vip(11.5, B),
+            12,
+            [(f"the announcement of {VIP} by rs-02", 13.5)],
+        ),
+        ("and announced", base().good(0, 12, A).vip(11.5, B).sent(11.6, B), 12, []),
+        ("and given up again", base().good(0, 12, A).vip(11.5, B).vip(11.8, B, False), 12, []),
+        (
+            "nobody has answered since, long after",
+            add_fault(base().good(0, 5, A), 5, "power-off", A, lost=[A]).off(5.01, A, "power_off"),
+            12,
+            [("an answer of web, which rs-01 had", 15.02)],
+        ),
+        (
+            "the lost one itself has answered",
+            add_fault(base().good(0, 12, A), 5, "cut-off", A, lost=[A]),
+            12,
+            [("an answer of web, which rs-01 had", 15.02)],
+        ),
+        (
+            "another one has answered",
+            add_fault(base().good(0, 5, A), 5, "cut-off", A, lost=[A]).off(7, A).good(8, 12, B),
+            12,
+            [],
+        ),
+        (
+            "the standby was cut off a moment ago",
+            add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]),
+            8,
+            [("cut-off on rs-02, which may not have shown yet", 9.22)],
+        ),
+        ("and is fenced already", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]).off(7, B), 8, []),
+        ("and nothing came of it", add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B]), 9.3, []),
+        (
+            "an even split that nobody has decided yet",
+            add_fault(base().good(0, 12, A), 5, "network-cut", A, B, unheard=APART),
+            8,
+            [("network-cut on rs-01, rs-02, which may not have shown yet", 9.22)],
+        ),
+        # Regression on emulated machines: half a minute of waiting for the node that had fenced its peer.
+        (
+            "and the one that is left need not be",
+            add_fault(base().good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A).good(7.5, 12, B),
+            8,
+            [],
+        ),
+        (
+            "healed at once, before it was noticed",
+            add_fault(base().good(0, 12, A), 5, "cut-off", B, lost=[B], healed=5.6),
+            7,
+            [("cut-off on rs-02, which may not have shown yet", 9.22)],
+        ),
+        (
+            "a daemon of the standby dies",
+            add_fault(base().good(0, 12, A), 5, "daemon-kill", B, victims=[B]),
+            7,
+            [("daemon-kill on rs-02, which may not have shown yet", 9.22)],
+        ),
+        ("what takes nothing away is not waited for", add_fault(base().good(0, 12, A), 5, "config-change"), 5.5, []),
+        (
+            "nor the loss of a machine that is no member",
+            add_fault(base().good(0, 12, A), 5, "hang", SAN, lost=[SAN]),
+            5.5,
+            [],
+        ),
+        (
+            "a disturbed service shows within a client's patience",
+            add_fault(base().good(0, 12, A), 5, "service-kill", A, disturbed=["web"]),
+            6,
+            [("service-kill on rs-01, which may not have shown yet", 6.52)],
+        ),
+        ("and no longer", add_fault(base().good(0, 12, A), 5, "service-kill", A, disturbed=["web"]), 6.6, []),
+        (
+            "a fault that ends by itself",
+            add_fault(base().good(0, 12, A), 5, "io-load", A, lasts_s=20),
+            12,
+            [("io-load on rs-01, which lasts 20 s", 25.02)],
+        ),
+        ("and has been healed before", add_fault(base().good(0, 12, A), 5, "io-load", A, lasts_s=20, healed=9), 12, []),
+        (
+            "or went with its machine's power",
+            add_fault(base().good(0, 12, B), 5, "io-load", A, lasts_s=20).off(7, A),
+            12,
+            [],
+        ),
+        (
+            "a fencing device was asked",
+            base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="reset"),
+            12,
+            [("the fencing of rs-02", 71.5)],
+        ),
+        ("only for its state", base().good(0, 12, A).add(11.5, "bmc", B, "bmc.request", action="status"), 12, []),
+        ("and has done it", base().good(0, 12, A).bmc(11.5, B), 12, []),
+        (
+            "one that is known not to work",
+            add_fault(base().good(0, 12, A), 2, "fence-device-dead", B, unfenceable=[B]).add(
+                11.5, "bmc", B, "bmc.request", action="reset"
+            ),
+            12,
+            [],
+        ),
+    ],
+)
 def test_pending_items(what, log, at, wanted):
     assert pending_at(log, at) == wanted
 
 
-@pytest.mark.parametrize(("what", "waits", "later", "due"), [
-    ("it boots for 20 s at most, is alone for 20 s, and may have fenced 4.2 s later", False, lambda log: log, 51.2),
-    ("it has booted", False, lambda log: log.power(9, A, "on").agent(10, A), 34.2),
-    ("it has fenced: the same again and again", False, lambda log: log.power(9, A, "on").agent(10, A).off(11, B), None),
-    ("alone it has no quorum", True, lambda log: log, None),
-])
+@pytest.mark.parametrize(
+    ("what", "waits", "later", "due"),
+    [
+        ("it boots for 20 s at most, is alone for 20 s, and may have fenced 4.2 s later", False, lambda log: log, 51.2),
+        ("it has booted", False, lambda log: log.power(9, A, "on").agent(10, A), 34.2),
+        (
+            "it has fenced: the same again and again",
+            False,
+            lambda log: log.power(9, A, "on").agent(10, A).off(11, B),
+            None,
+        ),
+        ("alone it has no quorum", True, lambda log: log, None),
+    ],
+)
 def test_a_fenced_node_may_fence_when_it_is_back(what, waits, later, due):
     """From a real run without wait_for_all and with a 30 s boot: it passed half a minute before the second fencing."""
     log = add_fault(base(topology(wait_for_all=waits)).good(0, 5, A), 5, "network-cut", A, B, unheard=APART).off(7, A)
@@ -124,7 +227,7 @@ def test_a_fenced_node_may_fence_when_it_is_back(what, waits, later, due):
 def test_an_open_outage_is_waited_for_until_its_budget_is_used_up():
     """The log must not end a fraction of a second before liveness can be decided."""
     log = base().good(0, 5, A).bad(5, 20, took=0.001).end(20)
-    (description, due), = pending_at(log, 12)
+    ((description, due),) = pending_at(log, 12)
     assert description == "web, which does not answer"
     assert 15 < due < 16  # the budget, its error bound, and half a second
     assert pending_at(log, 17) == []
@@ -155,8 +258,7 @@ def test_delays_of_fencing_and_sbds_own_time_are_added():
     assert pending_at(log, 8)[0][1] == pytest.approx(5.02 + detection_s(sbd) + sbd.fencing.sbd.message_wait)
 
 
-@pytest.mark.parametrize(("name", "seconds"), [
-    ("web-iscsi", 4.2), ("web-nfs-heartbeat", 5.0), ("lvs-keepalived", 3.6)])
+@pytest.mark.parametrize(("name", "seconds"), [("web-iscsi", 4.2), ("web-nfs-heartbeat", 5.0), ("lvs-keepalived", 3.6)])
 def test_the_detection_time_of_each_stack(name, seconds):
     assert detection_s(load_topology(name)) == pytest.approx(seconds)
 
@@ -175,6 +277,7 @@ def test_replies_of_real_servers_count_only_through_a_new_director():
         if taken:
             log.add(6, "guest", second, "address", 0.02, ip=vip, device="eth1", present=True)
         return log
+
     assert ("an answer of web, which lb1 had", 15.02) in pending_at(log(False), 11)
     assert pending_at(log(True), 11) == []
 
@@ -191,8 +294,13 @@ def test_the_time_that_a_fault_adds_is_waited_for_too():
 
 
 def test_slow_machines_get_longer_deadlines():
-    log = add_fault(Log().baseline().add(0.5, "scenario", None, "ready", service="web", slowdown=5.0).good(0, 12, A),
-                5, "hang", B, lost=[B])
+    log = add_fault(
+        Log().baseline().add(0.5, "scenario", None, "ready", service="web", slowdown=5.0).good(0, 12, A),
+        5,
+        "hang",
+        B,
+        lost=[B],
+    )
     assert pending_at(log, 8) == [("hang on rs-02, which may not have shown yet", 26.02)]
 
 
@@ -203,8 +311,18 @@ def test_detection_time_applies_without_fencing_too():
 
 def test_events_that_may_change_what_is_pending():
     events = {event.kind: event for event in green().events if event.data.get("ok", True)}
-    always = {"power.on", "power.off", "mount", "address", "listen", "quorum", "agent.start", "bmc.request", "bmc.done",
-              "fault.healed"}
+    always = {
+        "power.on",
+        "power.off",
+        "mount",
+        "address",
+        "listen",
+        "quorum",
+        "agent.start",
+        "bmc.request",
+        "bmc.done",
+        "fault.healed",
+    }
     for service, kinds in ((None, always), ("another", always), ("web", {*always, "reply"})):
         waited = [PendingItem("what is waited for", ns(9), service)]
         assert {kind for kind, event in events.items() if may_change_pending(event, waited)} == kinds

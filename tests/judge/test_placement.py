@@ -25,8 +25,12 @@ def log(**bond) -> Two:
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["group"] = raw["services"]["web"]["group"][1:]
     raw["services"]["web"]["group"][1]["document_root"] = "/var/www/html"
-    raw["services"]["app"] = {"group": [{"kind": "vip", "address": APP_VIP}, {
-        "kind": "daemon", "name": "nginx", "port": APP_PORT, "document_root": "/var/www/html"}]} | bond
+    raw["services"]["app"] = {
+        "group": [
+            {"kind": "vip", "address": APP_VIP},
+            {"kind": "daemon", "name": "nginx", "port": APP_PORT, "document_root": "/var/www/html"},
+        ]
+    } | bond
     run_log = Two(parse_topology(raw, "a test"))
     run_log.add(-5, "scenario", None, "begin")
     for node in (A, B):
@@ -50,36 +54,54 @@ def beside() -> Two:
     return web_up(log(colocated_with=["web"]), 1)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("first one, then the other", lambda: web_up(after(), 1).app(3, A), PASS),
-    ("on another node", lambda: web_up(after(), 1).app(3, B), PASS),
-    ("before it", lambda: web_up(after().app(1, A), 3), FAIL),
-    ("while its daemon starts", lambda: after().vip(1, A).app(1.5, A).listen(3, A), FAIL),
-    ("the other never", lambda: after().app(3, A), FAIL),
-    ("the other had stopped", lambda: web_up(after(), 1).listen(3, A, False).vip(4, A, False).app(6, B), FAIL),
-    ("at once, as the agent tells it in order", lambda: after().vip(1, A).listen(3, A, late=0.12).app(
-        3.007, A, late=0.02), PASS),
-    ("at once, as two agents tell it", lambda: after().vip(1, A).listen(3, A, late=0.12).app(3.007, B, late=0.02),
-     UNKNOWN),
-    ("too close to tell", lambda: after().vip(1, A).listen(3, A, late=2).app(2, A, late=1.5), UNKNOWN),
-    ("stopped in reverse", lambda: web_up(after(), 1).app(3, A).app(5, A, False).listen(6, A, False)
-        .vip(7, A, False), PASS),
-    ("stopped in the wrong order", lambda: web_up(after(), 1).app(3, A).listen(6, A, False).vip(7, A, False)
-        .app(9, A, False), FAIL),
-    ("both lost with their node", lambda: web_up(after(), 1).app(3, A).off(5, A), PASS),
-    ("there when the log began", lambda: web_up(log(after=["web"]).app(-4.9, A), -4.8), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("first one, then the other", lambda: web_up(after(), 1).app(3, A), PASS),
+        ("on another node", lambda: web_up(after(), 1).app(3, B), PASS),
+        ("before it", lambda: web_up(after().app(1, A), 3), FAIL),
+        ("while its daemon starts", lambda: after().vip(1, A).app(1.5, A).listen(3, A), FAIL),
+        ("the other never", lambda: after().app(3, A), FAIL),
+        ("the other had stopped", lambda: web_up(after(), 1).listen(3, A, False).vip(4, A, False).app(6, B), FAIL),
+        (
+            "at once, as the agent tells it in order",
+            lambda: after().vip(1, A).listen(3, A, late=0.12).app(3.007, A, late=0.02),
+            PASS,
+        ),
+        (
+            "at once, as two agents tell it",
+            lambda: after().vip(1, A).listen(3, A, late=0.12).app(3.007, B, late=0.02),
+            UNKNOWN,
+        ),
+        ("too close to tell", lambda: after().vip(1, A).listen(3, A, late=2).app(2, A, late=1.5), UNKNOWN),
+        (
+            "stopped in reverse",
+            lambda: web_up(after(), 1).app(3, A).app(5, A, False).listen(6, A, False).vip(7, A, False),
+            PASS,
+        ),
+        (
+            "stopped in the wrong order",
+            lambda: web_up(after(), 1).app(3, A).listen(6, A, False).vip(7, A, False).app(9, A, False),
+            FAIL,
+        ),
+        ("both lost with their node", lambda: web_up(after(), 1).app(3, A).off(5, A), PASS),
+        ("there when the log began", lambda: web_up(log(after=["web"]).app(-4.9, A), -4.8), PASS),
+    ],
+)
 def test_order_constraint(what, build, verdict):
     result = build().end(60).check("placement")
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("on two nodes", lambda: apart().app(3, B), PASS),
-    ("on one", lambda: apart().app(3, A), FAIL),
-    ("one after the other", lambda: apart().listen(5, A, False).vip(6, A, False).app(8, A), PASS),
-    ("at the same moment", lambda: apart().vip(6, A, False, late=2).app(5.5, A, late=1.5), UNKNOWN),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("on two nodes", lambda: apart().app(3, B), PASS),
+        ("on one", lambda: apart().app(3, A), FAIL),
+        ("one after the other", lambda: apart().listen(5, A, False).vip(6, A, False).app(8, A), PASS),
+        ("at the same moment", lambda: apart().vip(6, A, False, late=2).app(5.5, A, late=1.5), UNKNOWN),
+    ],
+)
 def test_anti_colocation(what, build, verdict):
     result = build().end(60).check("placement")
     assert result.verdict is verdict, result.reason
@@ -88,20 +110,32 @@ def test_anti_colocation(what, build, verdict):
 def test_anti_colocation_may_stop_a_service_on_the_last_node():
     about, lost = apart().topology, Impact(lost=frozenset({A}))
     assert exemption_reason(about, "app", Impact()) is None
-    assert exemption_reason(about, "app", lost) == f"only {B} is left, and is needed for web, which must run on a different node"
+    assert (
+        exemption_reason(about, "app", lost)
+        == f"only {B} is left, and is needed for web, which must run on a different node"
+    )
     assert exemption_reason(about, "app", lost | Impact(stopped=frozenset({"web"}))) is None, "nobody else wants it"
     assert exemption_reason(about, "web", lost) is None
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("on one node", lambda: beside().app(3, A), PASS),
-    ("on two", lambda: beside().app(3, B), FAIL),
-    ("moved together", lambda: web_up(beside().app(3, A).app(8, A, False).listen(8, A, False).vip(9, A, False), 10, B)
-        .app(11, B), PASS),
-    ("left behind", lambda: web_up(beside().app(3, A).listen(8, A, False).vip(9, A, False), 10, B), FAIL),
-    ("left behind for a moment", lambda: web_up(beside().app(3, A).listen(8, A, False).vip(9, A, False), 10, B)
-        .app(12, A, False).app(13, B), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("on one node", lambda: beside().app(3, A), PASS),
+        ("on two", lambda: beside().app(3, B), FAIL),
+        (
+            "moved together",
+            lambda: web_up(beside().app(3, A).app(8, A, False).listen(8, A, False).vip(9, A, False), 10, B).app(11, B),
+            PASS,
+        ),
+        ("left behind", lambda: web_up(beside().app(3, A).listen(8, A, False).vip(9, A, False), 10, B), FAIL),
+        (
+            "left behind for a moment",
+            lambda: web_up(beside().app(3, A).listen(8, A, False).vip(9, A, False), 10, B).app(12, A, False).app(13, B),
+            PASS,
+        ),
+    ],
+)
 def test_colocation(what, build, verdict):
     result = build().end(60).check("placement")
     assert result.verdict is verdict, result.reason
@@ -117,7 +151,9 @@ def test_the_reason_names_the_violated_constraint():
 def test_a_service_must_stay_in_its_restricted_domain(restricted, to, verdict):
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["domain"] = {"nodes": [A, B], "restricted": restricted}
-    run_log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, cost=Impact(unfit=frozenset({B})))
+    run_log = (
+        Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, cost=Impact(unfit=frozenset({B})))
+    )
     run_log.off(10, A).mount(12, to).vip(13, to).listen(14, to)
     result = run_log.end(60).check("placement")
     assert result.verdict is verdict, result.reason
@@ -138,46 +174,89 @@ def rebooted(run_log: Log, at: float) -> Log:
     return run_log.quorum(at + 6, B, True, A, B, C)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("the next of its domain", lambda: taken_over(B), PASS),
-    ("another one", lambda: taken_over(C), FAIL),
-    ("another one, where that one comes first", lambda: taken_over(C, {"domain": {"nodes": [A, C, B]}}), PASS),
-    ("one of several that are as good", lambda: taken_over(C, {"domain": {"nodes": [A, B, C], "ordered": False}}),
-     PASS),
-    ("one outside of its domain", lambda: taken_over(C, {"domain": {"nodes": [A, B], "ordered": False}}), FAIL),
-    ("the next one is in standby", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "standby", B, id=2, cost=Impact(unfit=frozenset({B})))), PASS),
-    ("the next one was, and is not any more", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "standby", B, id=2, healed=25, cost=Impact(unfit=frozenset({B})))), FAIL),
-    ("it could not be started on the next one", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "agent-fails", B, id=2, healed=25, cost=Impact(unfit_for=frozenset({("web", B)})))), PASS),
-    ("the next one tried", lambda: taken_over(C, before=lambda log: log.vip(62.5, B).vip(63, B, False)), PASS),
-    ("the next one has only just joined", lambda: taken_over(C, before=lambda log: rebooted(log, 50)), PASS),
-    ("the next one was let in again a moment ago", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "network-cut", B, id=2, healed=58, cost=Impact(unfit=frozenset({B})))), PASS),
-    ("the next one joined long ago", lambda: taken_over(C, before=lambda log: rebooted(log, 10)), FAIL),
-    ("the next one is not heard by the other", lambda: taken_over(C, before=lambda log: log.quorum(63, C, True, C)),
-     PASS),
-    ("an administrator has sent it there", lambda: taken_over(C, before=lambda log: log.fault(
-        20, "ban", B, id=2, cost=Impact(disturbed=frozenset({"web"})))), PASS)])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("the next of its domain", lambda: taken_over(B), PASS),
+        ("another one", lambda: taken_over(C), FAIL),
+        ("another one, where that one comes first", lambda: taken_over(C, {"domain": {"nodes": [A, C, B]}}), PASS),
+        (
+            "one of several that are as good",
+            lambda: taken_over(C, {"domain": {"nodes": [A, B, C], "ordered": False}}),
+            PASS,
+        ),
+        ("one outside of its domain", lambda: taken_over(C, {"domain": {"nodes": [A, B], "ordered": False}}), FAIL),
+        (
+            "the next one is in standby",
+            lambda: taken_over(
+                C, before=lambda log: log.fault(20, "standby", B, id=2, cost=Impact(unfit=frozenset({B})))
+            ),
+            PASS,
+        ),
+        (
+            "the next one was, and is not any more",
+            lambda: taken_over(
+                C, before=lambda log: log.fault(20, "standby", B, id=2, healed=25, cost=Impact(unfit=frozenset({B})))
+            ),
+            FAIL,
+        ),
+        (
+            "it could not be started on the next one",
+            lambda: taken_over(
+                C,
+                before=lambda log: log.fault(
+                    20, "agent-fails", B, id=2, healed=25, cost=Impact(unfit_for=frozenset({("web", B)}))
+                ),
+            ),
+            PASS,
+        ),
+        ("the next one tried", lambda: taken_over(C, before=lambda log: log.vip(62.5, B).vip(63, B, False)), PASS),
+        ("the next one has only just joined", lambda: taken_over(C, before=lambda log: rebooted(log, 50)), PASS),
+        (
+            "the next one was let in again a moment ago",
+            lambda: taken_over(
+                C,
+                before=lambda log: log.fault(20, "network-cut", B, id=2, healed=58, cost=Impact(unfit=frozenset({B}))),
+            ),
+            PASS,
+        ),
+        ("the next one joined long ago", lambda: taken_over(C, before=lambda log: rebooted(log, 10)), FAIL),
+        (
+            "the next one is not heard by the other",
+            lambda: taken_over(C, before=lambda log: log.quorum(63, C, True, C)),
+            PASS,
+        ),
+        (
+            "an administrator has sent it there",
+            lambda: taken_over(
+                C, before=lambda log: log.fault(20, "ban", B, id=2, cost=Impact(disturbed=frozenset({"web"})))
+            ),
+            PASS,
+        ),
+    ],
+)
 def test_a_service_must_move_to_the_preferred_node_of_its_domain(what, build, verdict):
     result = build().check("placement")
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("group", "left", "verdict"), [
-    (["web", "shop"], None, PASS), (["web", "shop"], "shop", FAIL), (None, "shop", PASS)])
+@pytest.mark.parametrize(
+    ("group", "left", "verdict"), [(["web", "shop"], None, PASS), (["web", "shop"], "shop", FAIL), (None, "shop", PASS)]
+)
 def test_the_addresses_of_a_sync_group_are_on_one_director(group, left, verdict):
     """If each director has one side of a router, no traffic passes although both addresses answer."""
     raw = load_topology("lvs-keepalived").model_dump(mode="json", exclude_unset=True)
-    raw["services"]["shop"] = {**raw["services"]["web"], "group": [
-        {"kind": "vip", "address": "192.168.70.201"}, *raw["services"]["web"]["group"][1:]]}
+    raw["services"]["shop"] = {
+        **raw["services"]["web"],
+        "group": [{"kind": "vip", "address": "192.168.70.201"}, *raw["services"]["web"]["group"][1:]],
+    }
     raw["stack"]["sync_groups"] = {"front": group} if group else {}
     run_log = Log(parse_topology(raw, "a test"))
 
     def has(t: float, service: str, node: str, present: bool = True) -> None:
         ip = str(run_log.topology.services[service].vip.address)
         run_log.add(t, "guest", node, "address", 0.02, ip=ip, device="eth1", present=present)
+
     for service in ("web", "shop"):
         has(1, service, "lb1")
         if service != left:

@@ -22,78 +22,174 @@ def starting(log: Log, t: float, resource: str = "web-vip", node: str = B) -> Lo
     return log.add(t, "guest", node, "start.begin", 0.27, resource=resource).quorum(10, B, False, B)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("always quorate", lambda log: log, PASS),
-    ("lost, and stopped in time", lambda log: log.quorum(10, A, False, A).listen(12, A, False).vip(13, A, False)
-        .mount(14, A, False), PASS),
-    ("lost, and one part kept", lambda log: log.quorum(10, A, False, A).listen(12, A, False).vip(13, A, False), FAIL),
-    ("lost, and stopped too late", lambda log: log.quorum(10, A, False, A).listen(12, A, False).vip(13, A, False)
-        .mount(31, A, False), FAIL),
-    ("just in time, within the bounds", lambda log: log.quorum(10, A, False, A).listen(12, A, False)
-        .vip(13, A, False).mount(30.3, A, False, late=.5), PASS),
-    ("lost and regained in time", lambda log: log.quorum(10, A, False, A).quorum(20, A, True, A, B, C), PASS),
-    ("lost and regained too late", lambda log: log.quorum(10, A, False, A).quorum(40, A, True, A, B, C), FAIL),
-    ("lost and fenced in time", lambda log: log.quorum(10, A, False, A).off(15, A), PASS),
-    ("lost and fenced too late", lambda log: log.quorum(10, A, False, A).off(35, A), FAIL),
-    ("the time that it was paused does not count", lambda log: log.quorum(10, A, False, A).power(12, A, "paused")
-        .power(50, A, "resumed").listen(52, A, False).vip(53, A, False).mount(54, A, False), PASS),
-    ("resumed, and then too slow", lambda log: log.quorum(10, A, False, A).power(12, A, "paused")
-        .power(30, A, "resumed").mount(54, A, False), FAIL),
-    ("the log ends before it is due", lambda log: log.quorum(45, A, False, A), PASS),
-    ("started without quorum", lambda log: log.quorum(10, B, False, B).listen(12, B), FAIL),
-    ("mounted without quorum", lambda log: log.quorum(10, B, False, B).mount(12, B), FAIL),
-    ("started and stopped at once", lambda log: log.quorum(10, B, False, B).vip(12, B).vip(12.1, B, False), FAIL),
-    ("started after it was regained", lambda log: log.quorum(10, B, False, B).quorum(11, B, True, A, B, C)
-        .listen(12, B), PASS),
-    ("started just before it was seen to be regained", lambda log: log.quorum(10, B, False, B).listen(11.9, B)
-        .quorum(12, B, True, A, B, C, late=1), UNKNOWN),
-    ("started as it was lost", lambda log: log.quorum(10, B, False, B).listen(10.05, B).listen(14, B, False), PASS),
-    ("started as it was lost, and kept", lambda log: log.quorum(10, B, False, B).listen(10.05, B), FAIL),
-    ("one of three that takes itself for quorate", lambda log: log.quorum(10, A, True, A), FAIL),
-    ("one of three that does so, and starts something", lambda log: log.quorum(10, B, True, B).vip(12, B), FAIL),
-    ("one of three, now without quorum, now taking itself for quorate", lambda log: log.quorum(10, A, False, A).quorum(
-        22, A, True, A).quorum(24, A, False, A).quorum(36, A, True, A, B, C), FAIL),
-    ("two of three", lambda log: log.quorum(10, A, True, A, B), PASS),
-    ("another node lacks it", lambda log: log.quorum(10, B, False, B), PASS),
-    ("booted, waiting for quorum", lambda log: log.off(10, B).power(11, B, "on").agent(15, B).quorum(16, B, False),
-        PASS),
-    ("booted, and started without", lambda log: log.off(10, B).power(11, B, "on").agent(15, B)
-        .quorum(16, B, False).mount(20, B), FAIL),
-    ("started within the bounds of the loss", lambda log: log.quorum(10, B, False, B, late=2).listen(9.9, B, late=.1)
-        .listen(14, B, False), PASS),
-    ("started after it, by a little", lambda log: log.quorum(10, B, False, B, late=2).vip(10.2, B, late=.1)
-        .vip(14, B, False), FAIL),
-    ("a start that was under way", lambda log: starting(log, 10.15).vip(10.05, B).vip(10.2, B, False), PASS),
-    ("one that took long", lambda log: starting(log, 9).vip(29, B).vip(33, B, False), PASS),
-    ("one that is not taken back", lambda log: starting(log, 9).vip(11, B), FAIL),
-    ("one that was begun without", lambda log: starting(log, 10.5).vip(11, B).vip(12, B, False), FAIL),
-    ("that of another part", lambda log: starting(log, 9, "web-filesystem").vip(11, B).vip(12, B, False), FAIL),
-    ("that of another node", lambda log: starting(log, 9, node=C).vip(11, B).vip(12, B, False), FAIL),
-    ("one that was under way, and one more", lambda log: starting(log, 9).vip(11, B).vip(12, B, False).vip(13, B)
-        .vip(14, B, False), FAIL),
-    ("one that has timed out long since", lambda log: starting(log, 2).vip(50, B).vip(51, B, False), FAIL),
-    ("due 20 s after the latest moment of the loss", lambda log: log.quorum(10, A, False, A, late=5)
-        .listen(29, A, False).vip(29, A, False).mount(29, A, False), PASS),
-    ("gone when it was lost", lambda log: log.mount(9, A, False).vip(9, A, False).listen(9.5, A, False)
-        .quorum(10, A, False, A), PASS),
-    ("gone as it was lost", lambda log: log.mount(9, A, False).vip(9, A, False).listen(10.05, A, False)
-        .quorum(10, A, False, A), PASS),
-    ("a pause whose begin is not known counts as little", lambda log: log.quorum(10, A, False, A)
-        .power(40, A, "paused", 15), PASS),
-    ("a pause whose begin is known", lambda log: log.quorum(10, A, False, A).power(40, A, "paused", 5), FAIL),
-    ("a resume whose moment is not known counts late", lambda log: log.quorum(10, A, False, A).power(11, A, "paused")
-        .power(40, A, "resumed", 10).listen(55, A, False).vip(55, A, False).mount(55, A, False), PASS),
-    ("an agent's restart starts nothing", lambda log: log.quorum(10, A, False, A).agent(11, A).mount(11.02, A)
-        .vip(11.02, A).listen(11.1, A).quorum(11.1, A, False, A).off(15, A), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("always quorate", lambda log: log, PASS),
+        (
+            "lost, and stopped in time",
+            lambda log: log.quorum(10, A, False, A).listen(12, A, False).vip(13, A, False).mount(14, A, False),
+            PASS,
+        ),
+        (
+            "lost, and one part kept",
+            lambda log: log.quorum(10, A, False, A).listen(12, A, False).vip(13, A, False),
+            FAIL,
+        ),
+        (
+            "lost, and stopped too late",
+            lambda log: log.quorum(10, A, False, A).listen(12, A, False).vip(13, A, False).mount(31, A, False),
+            FAIL,
+        ),
+        (
+            "just in time, within the bounds",
+            lambda log: (
+                log.quorum(10, A, False, A).listen(12, A, False).vip(13, A, False).mount(30.3, A, False, late=0.5)
+            ),
+            PASS,
+        ),
+        ("lost and regained in time", lambda log: log.quorum(10, A, False, A).quorum(20, A, True, A, B, C), PASS),
+        ("lost and regained too late", lambda log: log.quorum(10, A, False, A).quorum(40, A, True, A, B, C), FAIL),
+        ("lost and fenced in time", lambda log: log.quorum(10, A, False, A).off(15, A), PASS),
+        ("lost and fenced too late", lambda log: log.quorum(10, A, False, A).off(35, A), FAIL),
+        (
+            "the time that it was paused does not count",
+            lambda log: (
+                log.quorum(10, A, False, A)
+                .power(12, A, "paused")
+                .power(50, A, "resumed")
+                .listen(52, A, False)
+                .vip(53, A, False)
+                .mount(54, A, False)
+            ),
+            PASS,
+        ),
+        (
+            "resumed, and then too slow",
+            lambda log: log.quorum(10, A, False, A).power(12, A, "paused").power(30, A, "resumed").mount(54, A, False),
+            FAIL,
+        ),
+        ("the log ends before it is due", lambda log: log.quorum(45, A, False, A), PASS),
+        ("started without quorum", lambda log: log.quorum(10, B, False, B).listen(12, B), FAIL),
+        ("mounted without quorum", lambda log: log.quorum(10, B, False, B).mount(12, B), FAIL),
+        ("started and stopped at once", lambda log: log.quorum(10, B, False, B).vip(12, B).vip(12.1, B, False), FAIL),
+        (
+            "started after it was regained",
+            lambda log: log.quorum(10, B, False, B).quorum(11, B, True, A, B, C).listen(12, B),
+            PASS,
+        ),
+        (
+            "started just before it was seen to be regained",
+            lambda log: log.quorum(10, B, False, B).listen(11.9, B).quorum(12, B, True, A, B, C, late=1),
+            UNKNOWN,
+        ),
+        ("started as it was lost", lambda log: log.quorum(10, B, False, B).listen(10.05, B).listen(14, B, False), PASS),
+        ("started as it was lost, and kept", lambda log: log.quorum(10, B, False, B).listen(10.05, B), FAIL),
+        ("one of three that takes itself for quorate", lambda log: log.quorum(10, A, True, A), FAIL),
+        ("one of three that does so, and starts something", lambda log: log.quorum(10, B, True, B).vip(12, B), FAIL),
+        (
+            "one of three, now without quorum, now taking itself for quorate",
+            lambda log: (
+                log.quorum(10, A, False, A).quorum(22, A, True, A).quorum(24, A, False, A).quorum(36, A, True, A, B, C)
+            ),
+            FAIL,
+        ),
+        ("two of three", lambda log: log.quorum(10, A, True, A, B), PASS),
+        ("another node lacks it", lambda log: log.quorum(10, B, False, B), PASS),
+        (
+            "booted, waiting for quorum",
+            lambda log: log.off(10, B).power(11, B, "on").agent(15, B).quorum(16, B, False),
+            PASS,
+        ),
+        (
+            "booted, and started without",
+            lambda log: log.off(10, B).power(11, B, "on").agent(15, B).quorum(16, B, False).mount(20, B),
+            FAIL,
+        ),
+        (
+            "started within the bounds of the loss",
+            lambda log: log.quorum(10, B, False, B, late=2).listen(9.9, B, late=0.1).listen(14, B, False),
+            PASS,
+        ),
+        (
+            "started after it, by a little",
+            lambda log: log.quorum(10, B, False, B, late=2).vip(10.2, B, late=0.1).vip(14, B, False),
+            FAIL,
+        ),
+        ("a start that was under way", lambda log: starting(log, 10.15).vip(10.05, B).vip(10.2, B, False), PASS),
+        ("one that took long", lambda log: starting(log, 9).vip(29, B).vip(33, B, False), PASS),
+        ("one that is not taken back", lambda log: starting(log, 9).vip(11, B), FAIL),
+        ("one that was begun without", lambda log: starting(log, 10.5).vip(11, B).vip(12, B, False), FAIL),
+        ("that of another part", lambda log: starting(log, 9, "web-filesystem").vip(11, B).vip(12, B, False), FAIL),
+        ("that of another node", lambda log: starting(log, 9, node=C).vip(11, B).vip(12, B, False), FAIL),
+        (
+            "one that was under way, and one more",
+            lambda log: starting(log, 9).vip(11, B).vip(12, B, False).vip(13, B).vip(14, B, False),
+            FAIL,
+        ),
+        ("one that has timed out long since", lambda log: starting(log, 2).vip(50, B).vip(51, B, False), FAIL),
+        (
+            "due 20 s after the latest moment of the loss",
+            lambda log: log.quorum(10, A, False, A, late=5).listen(29, A, False).vip(29, A, False).mount(29, A, False),
+            PASS,
+        ),
+        (
+            "gone when it was lost",
+            lambda log: log.mount(9, A, False).vip(9, A, False).listen(9.5, A, False).quorum(10, A, False, A),
+            PASS,
+        ),
+        (
+            "gone as it was lost",
+            lambda log: log.mount(9, A, False).vip(9, A, False).listen(10.05, A, False).quorum(10, A, False, A),
+            PASS,
+        ),
+        (
+            "a pause whose begin is not known counts as little",
+            lambda log: log.quorum(10, A, False, A).power(40, A, "paused", 15),
+            PASS,
+        ),
+        ("a pause whose begin is known", lambda log: log.quorum(10, A, False, A).power(40, A, "paused", 5), FAIL),
+        (
+            "a resume whose moment is not known counts late",
+            lambda log: (
+                log.quorum(10, A, False, A)
+                .power(11, A, "paused")
+                .power(40, A, "resumed", 10)
+                .listen(55, A, False)
+                .vip(55, A, False)
+                .mount(55, A, False)
+            ),
+            PASS,
+        ),
+        (
+            "an agent's restart starts nothing",
+            lambda log: (
+                log.quorum(10, A, False, A)
+                .agent(11, A)
+                .mount(11.02, A)
+                .vip(11.02, A)
+                .listen(11.1, A)
+                .quorum(11.1, A, False, A)
+                .off(15, A)
+            ),
+            PASS,
+        ),
+    ],
+)
 def test_no_service_without_quorum(what, build, verdict):
     result = build(base()).end(60).check(QUORUM)
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("cost", "healed", "verdict"), [
-    (Impact(unmanaged=frozenset({"web"})), None, PASS), (Impact(unmanaged_on=frozenset({("web", A)})), None, PASS),
-    (Impact(unmanaged_on=frozenset({("web", B)})), None, FAIL), (Impact(unmanaged=frozenset({"web"})), 30, FAIL)])
+@pytest.mark.parametrize(
+    ("cost", "healed", "verdict"),
+    [
+        (Impact(unmanaged=frozenset({"web"})), None, PASS),
+        (Impact(unmanaged_on=frozenset({("web", A)})), None, PASS),
+        (Impact(unmanaged_on=frozenset({("web", B)})), None, FAIL),
+        (Impact(unmanaged=frozenset({"web"})), 30, FAIL),
+    ],
+)
 def test_an_unmanaged_resource_need_not_stop_without_quorum(cost, healed, verdict):
     """The cluster software is updated while the services keep running."""
     log = base().fault(5, "maintenance", healed=healed, cost=cost).quorum(10, A, False).end(60)
@@ -133,10 +229,17 @@ def test_a_starting_node_of_two_must_wait_for_the_other(waits, seen, verdict):
 
 
 def test_the_latest_possible_time_is_used():
-    result = base().quorum(10, A, False, A, late=1).mount(39, A, False, late=.5).vip(12, A, False).listen(
-        12, A, False).end(60).check(QUORUM)
+    result = (
+        base()
+        .quorum(10, A, False, A, late=1)
+        .mount(39, A, False, late=0.5)
+        .vip(12, A, False)
+        .listen(12, A, False)
+        .end(60)
+        .check(QUORUM)
+    )
     assert result.at_ns == ns(30) and "until 39.000 s" in result.reason
-    result = base().quorum(10, B, False, B).mount(12, B, late=.5).end(60).check(QUORUM)
+    result = base().quorum(10, B, False, B).mount(12, B, late=0.5).end(60).check(QUORUM)
     assert result.at_ns == ns(12)
 
 
@@ -145,25 +248,28 @@ def test_the_reason_names_node_resource_and_times():
     assert "rs-02 mounted /srv/www at 12.000 s" in reason and "10.000 s" in reason
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nothing happens", lambda log: log, PASS),
-    ("a fence without a fault", lambda log: log.off(10, A), FAIL),
-    ("a watchdog without a fault", lambda log: log.off(10, A, "watchdog"), FAIL),
-    ("a poison pill without a fault", lambda log: log.off(10, A, "sysrq"), FAIL),
-    ("a request without a fault", lambda log: log.bmc(10, A, "off", ok=False), FAIL),
-    ("asking for the status is harmless", lambda log: log.bmc(10, A, "status"), PASS),
-    ("a power cut of our own", lambda log: log.off(10, A, "power_off"), PASS),
-    ("a fence after a fault", lambda log: log.fault(9, "network-cut", A).off(10, A), PASS),
-    ("a fence after a fault that was healed", lambda log: log.fault(5, "hang", A, healed=8).off(10, A), PASS),
-    ("a fence between two faults", lambda log: log.fault(5, "hang", A).off(10, A).fault(15, "hang", A, id=2), PASS),
-    ("a fence before the fault", lambda log: log.off(10, A).fault(11, "hang", A), FAIL),
-    ("a move without a fault", lambda log: log.vip(10, A, False).vip(11, B), FAIL),
-    ("a move of the mount alone", lambda log: log.mount(10, A, False).mount(11, B), FAIL),
-    ("a move on request", lambda log: log.fault(9, "move", B).vip(10, A, False).vip(11, B), PASS),
-    ("a restart in place", lambda log: log.vip(10, A, False).vip(11, A), PASS),
-    ("while it forms", lambda log: log.off(.2, B), FAIL),
-    ("switched off before it was ready, by who plays", lambda log: log.off(.2, B, "power_off"), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nothing happens", lambda log: log, PASS),
+        ("a fence without a fault", lambda log: log.off(10, A), FAIL),
+        ("a watchdog without a fault", lambda log: log.off(10, A, "watchdog"), FAIL),
+        ("a poison pill without a fault", lambda log: log.off(10, A, "sysrq"), FAIL),
+        ("a request without a fault", lambda log: log.bmc(10, A, "off", ok=False), FAIL),
+        ("asking for the status is harmless", lambda log: log.bmc(10, A, "status"), PASS),
+        ("a power cut of our own", lambda log: log.off(10, A, "power_off"), PASS),
+        ("a fence after a fault", lambda log: log.fault(9, "network-cut", A).off(10, A), PASS),
+        ("a fence after a fault that was healed", lambda log: log.fault(5, "hang", A, healed=8).off(10, A), PASS),
+        ("a fence between two faults", lambda log: log.fault(5, "hang", A).off(10, A).fault(15, "hang", A, id=2), PASS),
+        ("a fence before the fault", lambda log: log.off(10, A).fault(11, "hang", A), FAIL),
+        ("a move without a fault", lambda log: log.vip(10, A, False).vip(11, B), FAIL),
+        ("a move of the mount alone", lambda log: log.mount(10, A, False).mount(11, B), FAIL),
+        ("a move on request", lambda log: log.fault(9, "move", B).vip(10, A, False).vip(11, B), PASS),
+        ("a restart in place", lambda log: log.vip(10, A, False).vip(11, A), PASS),
+        ("while it forms", lambda log: log.off(0.2, B), FAIL),
+        ("switched off before it was ready, by who plays", lambda log: log.off(0.2, B, "power_off"), PASS),
+    ],
+)
 def test_a_healthy_cluster_fences_nobody(what, build, verdict):
     result = build(base().ready(0.5)).end(60).check(HEALTHY)
     assert result.verdict is verdict, result.reason
@@ -188,18 +294,47 @@ def test_a_poison_pill_written_before_the_first_fault_has_no_cause():
     assert result.verdict is FAIL, result.reason
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("only one has it", lambda log: log.quorum(12, A, True, A).quorum(12, B, False, B).quorum(80, B, True, A, B), PASS),
-    ("both, and the other one has nothing to run", lambda log: log.quorum(12, A, True, A).quorum(12, B, True, B), PASS),
-    ("both, and the other one starts something", lambda log: log.quorum(12, A, True, A).quorum(12, B, True, B).vip(
-        20, B), FAIL),
-    ("both, and each keeps what it had", lambda log: log.listen(5, B).quorum(12, A, True, A).quorum(12, B, True, B),
-     FAIL),
-    ("both, until one is told otherwise", lambda log: log.listen(5, B).quorum(12, A, True, A).quorum(12, B, True, B)
-        .quorum(13, B, False, B).listen(15, B, False), PASS),
-    ("one after the other", lambda log: log.quorum(12, A, True, A).off(15, A).quorum(15.5, B, True, B).vip(17, B),
-     PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        (
+            "only one has it",
+            lambda log: log.quorum(12, A, True, A).quorum(12, B, False, B).quorum(80, B, True, A, B),
+            PASS,
+        ),
+        (
+            "both, and the other one has nothing to run",
+            lambda log: log.quorum(12, A, True, A).quorum(12, B, True, B),
+            PASS,
+        ),
+        (
+            "both, and the other one starts something",
+            lambda log: log.quorum(12, A, True, A).quorum(12, B, True, B).vip(20, B),
+            FAIL,
+        ),
+        (
+            "both, and each keeps what it had",
+            lambda log: log.listen(5, B).quorum(12, A, True, A).quorum(12, B, True, B),
+            FAIL,
+        ),
+        (
+            "both, until one is told otherwise",
+            lambda log: (
+                log.listen(5, B)
+                .quorum(12, A, True, A)
+                .quorum(12, B, True, B)
+                .quorum(13, B, False, B)
+                .listen(15, B, False)
+            ),
+            PASS,
+        ),
+        (
+            "one after the other",
+            lambda log: log.quorum(12, A, True, A).off(15, A).quorum(15.5, B, True, B).vip(17, B),
+            PASS,
+        ),
+    ],
+)
 def test_a_quorum_device_has_one_vote(what, build, verdict):
     log = build(Log(topology(policy="qdevice", algorithm="ffsplit")).baseline().ready(1))
     result = log.end(60).check(QUORUM)

@@ -17,8 +17,13 @@ def closed(log: Log | None = None, problems: list[str] | None = None, **told) ->
     """Return ``log`` (by default the passing run), healed at 21 s and checked until 22 s."""
     log = log or green()
     log.add(21, "scenario", None, "healing", faults=[])
-    return log.add(22, "scenario", None, "whole", **{
-        "seconds": 1.0, "within": 240.0, "problems": problems or [], "switched_on": [], "cleaned": []} | told)
+    return log.add(
+        22,
+        "scenario",
+        None,
+        "whole",
+        **{"seconds": 1.0, "within": 240.0, "problems": problems or [], "switched_on": [], "cleaned": []} | told,
+    )
 
 
 def test_a_recovered_cluster_passes():
@@ -27,11 +32,14 @@ def test_a_recovered_cluster_passes():
 
 
 def test_remaining_problems_are_a_violation_and_are_named():
-    judgement = judge(closed(problems=["rs-01 is not online", "r0 on rs-02 is StandAlone"], seconds=240.1).events,
-                      topology())
+    judgement = judge(
+        closed(problems=["rs-01 is not online", "r0 on rs-02 is StandAlone"], seconds=240.1).events, topology()
+    )
     assert judgement.verdict is FAIL
-    assert judgement.reason == ("whole again: not recovered 240.1 s after the faults were healed, 240 s are allowed: "
-                                "rs-01 is not online; r0 on rs-02 is StandAlone")
+    assert judgement.reason == (
+        "whole again: not recovered 240.1 s after the faults were healed, 240 s are allowed: "
+        "rs-01 is not online; r0 on rs-02 is StandAlone"
+    )
 
 
 def test_a_fencing_for_an_old_fault_after_the_recovery():
@@ -45,14 +53,16 @@ def test_a_fencing_for_an_old_fault_after_the_recovery():
 def test_the_reason_lists_manual_actions():
     result = closed(switched_on=[A], cleaned=["web-nginx_monitor_0 on rs-01: error"]).check("whole again")
     assert result.verdict is PASS
-    assert result.reason.endswith("rs-01 was left off and switched on by hand; failures were cleaned up: "
-                                   "web-nginx_monitor_0 on rs-01: error")
+    assert result.reason.endswith(
+        "rs-01 was left off and switched on by hand; failures were cleaned up: web-nginx_monitor_0 on rs-01: error"
+    )
 
 
 def test_a_failed_heal_leaves_recovery_undecided_and_hides_no_violation():
     def unhealed(log: Log) -> Log:
         log.fault(20.5, "standby", B, id=7).add(21, "scenario", None, "healing", faults=["standby"])
         return log.add(21.5, "fault", None, "fault.unhealed", id=7, reason="rs-02 does not answer")
+
     result = unhealed(green()).check("whole again")
     assert result.verdict is UNKNOWN
     assert "the fault standby on rs-02 could not be healed: rs-02 does not answer" in result.reason
@@ -74,9 +84,16 @@ def test_a_log_that_ends_during_recovery_leaves_it_undecided():
     assert result.verdict is UNKNOWN and "does not say" in result.reason
 
 
-@pytest.mark.parametrize(("log", "why"), [
-    (green(), "the log was closed before anything was healed"),
-    (green().add(22, "scenario", None, "whole", skipped="the run was FAIL before (steps)"), "the run was FAIL before")])
+@pytest.mark.parametrize(
+    ("log", "why"),
+    [
+        (green(), "the log was closed before anything was healed"),
+        (
+            green().add(22, "scenario", None, "whole", skipped="the run was FAIL before (steps)"),
+            "the run was FAIL before",
+        ),
+    ],
+)
 def test_the_reason_says_why_the_check_was_skipped(log, why):
     result = log.check("whole again")
     assert result.verdict is PASS and result.reason.startswith(f"not checked: {why}")
@@ -94,8 +111,9 @@ def test_an_outage_during_healing_has_a_budget_but_is_not_a_failover():
         log = Log(topology(budget=budget)).baseline().ready(0.5).good(0, 22, A)
         log.add(20, "scenario", None, "healing", faults=[])
         return log.bad(22, until, took=0.001).good(until, 45, A).end(45)
+
     judgement = judge(log(24).events, topology())
-    outage, = judgement.outages
+    (outage,) = judgement.outages
     assert outage.healing and judgement.failovers == ()
     assert judgement.figures["longest_outage_s"] == 0.0 and judgement.figures["outages"] == 0
     assert judgement.figures["healing_outage_s"] == pytest.approx(2, abs=0.1)
@@ -104,9 +122,14 @@ def test_an_outage_during_healing_has_a_budget_but_is_not_a_failover():
 
 
 def test_the_figures_include_the_recovery_time():
-    figures = judge(closed(green().add(20.9, "scenario", None, "settled", seconds=0.7, waited_for=[])
-                          .add(23, "scenario", None, "settled", seconds=5.0, waited_for=[], after="healing")).events,
-                    topology()).figures
+    figures = judge(
+        closed(
+            green()
+            .add(20.9, "scenario", None, "settled", seconds=0.7, waited_for=[])
+            .add(23, "scenario", None, "settled", seconds=5.0, waited_for=[], after="healing")
+        ).events,
+        topology(),
+    ).figures
     assert (figures["settled_s"], figures["whole_again_s"]) == (0.7, 1.0)
     assert judge(green().events, topology()).figures["settled_s"] is None
     assert judge(closed(problems=["x"]).events, topology()).figures["whole_again_s"] is None
@@ -130,8 +153,13 @@ def test_redundancy_that_was_never_lost():
 
 def test_redundancy_is_lost_from_the_fault_until_full_membership():
     figures = redundancy_of(green())
-    assert figures == {"lost_s": pytest.approx(5.02), "restored_s": 15.0, "seconds": pytest.approx(9.98),
-                     "plus_minus": pytest.approx(0.02), "after_heal_s": pytest.approx(3.0)}
+    assert figures == {
+        "lost_s": pytest.approx(5.02),
+        "restored_s": 15.0,
+        "seconds": pytest.approx(9.98),
+        "plus_minus": pytest.approx(0.02),
+        "after_heal_s": pytest.approx(3.0),
+    }
 
 
 def test_a_cluster_that_was_never_ready_has_no_redundancy_figures():
@@ -181,10 +209,19 @@ def test_the_longest_loss_of_redundancy_counts():
     assert redundancy_of(log)["lost_s"] == 10
 
 
-@pytest.mark.parametrize(("since", "verdict"), [
-    (lambda log: log, UNKNOWN), (lambda log: log.add(21.5, "storage", B, "scsi.key", lun="www", registered=True,
-                                                     writes=True, preempted=False), PASS),
-    (lambda log: log.off(20.2, B, "reset").power(20.5, B, "on"), PASS)])
+@pytest.mark.parametrize(
+    ("since", "verdict"),
+    [
+        (lambda log: log, UNKNOWN),
+        (
+            lambda log: log.add(
+                21.5, "storage", B, "scsi.key", lun="www", registered=True, writes=True, preempted=False
+            ),
+            PASS,
+        ),
+        (lambda log: log.off(20.2, B, "reset").power(20.5, B, "on"), PASS),
+    ],
+)
 def test_a_node_locked_out_of_its_disk_provides_no_redundancy(since, verdict):
     log = green().add(20, "storage", B, "scsi.key", lun="www", registered=False, writes=False, preempted=True)
     assert closed(since(log)).check("whole again").verdict is verdict

@@ -29,8 +29,13 @@ def coffee(monkeypatch):
     """Register one more safety invariant."""
     INVARIANTS.load()
     monkeypatch.setattr(INVARIANTS, "_items", dict(INVARIANTS._items))
-    invariant("no second coffee", order=15, safety=True, step_text="nobody had a second coffee",
-            violated_when="somebody had two cups")(no_second_coffee)
+    invariant(
+        "no second coffee",
+        order=15,
+        safety=True,
+        step_text="nobody had a second coffee",
+        violated_when="somebody had two cups",
+    )(no_second_coffee)
 
 
 def verdict(log):

@@ -21,8 +21,7 @@ def log(holder: str | None, cut: str = SECOND) -> Log:
     about = load_topology("web-remote")
     resource = {"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}
     cost = make_fault("one-way", sender=REMOTE, receiver=cut, networks="heartbeat").impact(about)
-    return Log(about).add(5, "stack", FIRST, "state", resources=[resource]).fault(
-        10, "one-way", REMOTE, cut, cost=cost)
+    return Log(about).add(5, "stack", FIRST, "state", resources=[resource]).fault(10, "one-way", REMOTE, cut, cost=cost)
 
 
 def victims(log: Log) -> frozenset[str]:
@@ -31,22 +30,32 @@ def victims(log: Log) -> frozenset[str]:
     return impairment_timeline(history)[-1][1].victims
 
 
-@pytest.mark.parametrize(("what", "build", "may_be_fenced"), [
-    ("the member with the connection reaches it", lambda: log(FIRST), False),
-    ("that one does not", lambda: log(FIRST, FIRST), True),
-    ("nobody knows who has the connection", lambda: log(None), True),
-    ("the connection has to move, as its member is lost", lambda: log(FIRST).off(20, FIRST), True),
-    ("or leaves the cluster", lambda: log(FIRST).quorum(20, FIRST, False), True),
-    ("it had moved already", lambda: standby_before(), True),
-    ("it has to move, as its member is put into standby", lambda: standby(log(FIRST), 20), False),
-], ids=lambda value: value if isinstance(value, str) else "")
+@pytest.mark.parametrize(
+    ("what", "build", "may_be_fenced"),
+    [
+        ("the member with the connection reaches it", lambda: log(FIRST), False),
+        ("that one does not", lambda: log(FIRST, FIRST), True),
+        ("nobody knows who has the connection", lambda: log(None), True),
+        ("the connection has to move, as its member is lost", lambda: log(FIRST).off(20, FIRST), True),
+        ("or leaves the cluster", lambda: log(FIRST).quorum(20, FIRST, False), True),
+        ("it had moved already", lambda: standby_before(), True),
+        ("it has to move, as its member is put into standby", lambda: standby(log(FIRST), 20), False),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
 def test_legitimate_victims(what, build, may_be_fenced):
     assert (REMOTE in victims(build())) == may_be_fenced
 
 
-@pytest.mark.parametrize(("build", "is_open"), [
-    (lambda: log(FIRST), False), (lambda: standby(log(FIRST), 20), True),
-    (lambda: standby(log(FIRST), 20).off(50, REMOTE), False)], ids=["it stays", "it has to move", "it was fenced"])
+@pytest.mark.parametrize(
+    ("build", "is_open"),
+    [
+        (lambda: log(FIRST), False),
+        (lambda: standby(log(FIRST), 20), True),
+        (lambda: standby(log(FIRST), 20).off(50, REMOTE), False),
+    ],
+    ids=["it stays", "it has to move", "it was fenced"],
+)
 def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
     """From a real run: it passed a minute before the remote node would have been fenced."""
     history = build_history(build().events, load_topology("web-remote"))
@@ -54,15 +63,19 @@ def test_a_connection_move_that_cannot_succeed_is_pending(build, is_open):
     assert due == ([ns(140.02)] if is_open else [])
 
 
-@pytest.mark.parametrize(("what", "build", "is_open"), [
-    ("nobody has it", lambda: add_status(add_status(moving(), 25, None), 26, None), True),
-    ("another one has", lambda: add_status(add_status(moving(), 25, None), 28, SECOND), False),
-    # From a real run: the connection could not be moved, and was briefly Started on the standby node again.
-    ("the one in standby has it still", lambda: add_status(add_status(moving(), 25, None), 28, FIRST), True),
-    ("nobody was asked since", lambda: moving(), False),
-    ("it was fenced", lambda: add_status(moving(), 25, None).off(50, REMOTE), False),
-    ("it hangs", lambda: add_status(moving(), 25, None).power(30, REMOTE, "paused"), False),
-], ids=lambda value: value if isinstance(value, str) else "")
+@pytest.mark.parametrize(
+    ("what", "build", "is_open"),
+    [
+        ("nobody has it", lambda: add_status(add_status(moving(), 25, None), 26, None), True),
+        ("another one has", lambda: add_status(add_status(moving(), 25, None), 28, SECOND), False),
+        # From a real run: the connection could not be moved, and was briefly Started on the standby node again.
+        ("the one in standby has it still", lambda: add_status(add_status(moving(), 25, None), 28, FIRST), True),
+        ("nobody was asked since", lambda: moving(), False),
+        ("it was fenced", lambda: add_status(moving(), 25, None).off(50, REMOTE), False),
+        ("it hangs", lambda: add_status(moving(), 25, None).power(30, REMOTE, "paused"), False),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
 def test_a_missing_connection_is_pending(what, build, is_open):
     """From a real run: a firewall on a member, which no fault declared, got the remote node fenced after 110 s."""
     history = build_history(build().events, load_topology("web-remote"))
@@ -78,8 +91,14 @@ def moving() -> Log:
 def add_status(log: Log, t: float, holder: str | None) -> Log:
     """The cluster reports which member holds the connection."""
     members = [{"name": name, "standby": name == FIRST and t > 20} for name in (FIRST, SECOND, REMOTE)]
-    return log.add(t, "stack", FIRST, "state", members=members, resources=[
-        {"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}])
+    return log.add(
+        t,
+        "stack",
+        FIRST,
+        "state",
+        members=members,
+        resources=[{"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}],
+    )
 
 
 def standby(log: Log, t: float) -> Log:
@@ -104,17 +123,28 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
     return log.add(t, "guest", REMOTE, "address", 0.02, ip="192.168.78.200", device="eth1", present=present)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("it goes on", lambda: partitioned(FIRST), Verdict.FAIL),
-    ("it is stopped in time", lambda: serving(partitioned(FIRST), 25, False), Verdict.PASS),
-    ("it is started", lambda: serving(partitioned(FIRST, since=12), 20, False), Verdict.FAIL),
-    ("nobody knows who has the connection, and all were there", lambda: partitioned(None), Verdict.FAIL),
-    ("nobody does, and one was off by then", lambda: partitioned(None).off(9, SECOND, "power_off"), Verdict.PASS),
-    ("the one with the connection lost its power", lambda: partitioned(FIRST).off(11, FIRST, "power_off"), Verdict.PASS),
-    ("the other one has quorum", lambda: partitioned(FIRST).quorum(11, SECOND, True, FIRST, SECOND), Verdict.PASS),
-    ("nobody reaches it", lambda: partitioned(FIRST).fault(9, "network-cut", REMOTE, cost=Impact(unfit=frozenset({REMOTE}))),
-     Verdict.PASS),
-], ids=lambda value: value if isinstance(value, str) else "")
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("it goes on", lambda: partitioned(FIRST), Verdict.FAIL),
+        ("it is stopped in time", lambda: serving(partitioned(FIRST), 25, False), Verdict.PASS),
+        ("it is started", lambda: serving(partitioned(FIRST, since=12), 20, False), Verdict.FAIL),
+        ("nobody knows who has the connection, and all were there", lambda: partitioned(None), Verdict.FAIL),
+        ("nobody does, and one was off by then", lambda: partitioned(None).off(9, SECOND, "power_off"), Verdict.PASS),
+        (
+            "the one with the connection lost its power",
+            lambda: partitioned(FIRST).off(11, FIRST, "power_off"),
+            Verdict.PASS,
+        ),
+        ("the other one has quorum", lambda: partitioned(FIRST).quorum(11, SECOND, True, FIRST, SECOND), Verdict.PASS),
+        (
+            "nobody reaches it",
+            lambda: partitioned(FIRST).fault(9, "network-cut", REMOTE, cost=Impact(unfit=frozenset({REMOTE}))),
+            Verdict.PASS,
+        ),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
 def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verdict):
     result = build().end(60).check("no service without quorum")
     assert result.verdict is verdict, result.reason
@@ -134,38 +164,61 @@ def fenced_before() -> Log:
 CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_topology("web-remote"))
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nobody fences it", lambda: lost(), Verdict.FAIL),
-    ("nobody fences it, whom no member reaches", lambda: lost(CUT), Verdict.FAIL),
-    ("it is fenced", lambda: lost().bmc(20, REMOTE).off(20.1, REMOTE), Verdict.PASS),
-    ("its device refuses", lambda: lost().bmc(20, REMOTE, ok=False), Verdict.FAIL),
-    ("it is off, and its device says so", lambda: lost().off(10, REMOTE, "power_off").bmc(20, REMOTE, "status"),
-     Verdict.PASS),
-    ("it is off, and nobody asks", lambda: lost().off(10, REMOTE, "power_off"), Verdict.FAIL),
-    # Regression: this was a false alarm.
-    ("it was fenced a moment before", lambda: fenced_before(), Verdict.PASS),
-    ("and had a connection again", lambda: add_status(fenced_before(), 9.5, SECOND), Verdict.FAIL),
-    ("and had the service again", lambda: serving(fenced_before(), 9.5), Verdict.FAIL),
-    ("it goes on before it has to be", lambda: lost(healed=100), Verdict.PASS),
-    ("it goes on after that", lambda: lost(healed=300), Verdict.FAIL),
-    ("the cluster is to leave it alone", lambda: lost().fault(9, "maintenance", id=2, cost=Impact(
-        unmanaged=frozenset({"web"}))), Verdict.PASS),
-    ("it was switched off in order", lambda: lost(Impact(left=frozenset({REMOTE}))), Verdict.PASS),
-    ("it had been fenced for another fault, and is lost again", lambda: lost(ending={"gone_with": [REMOTE]}).bmc(
-        15, REMOTE).off(15.1, REMOTE).power(16, REMOTE, "on").add(20, "guest", REMOTE, "agent.start").fault(
-        60, "hang", REMOTE, id=2, cost=Impact(lost=frozenset({REMOTE}))), Verdict.FAIL),
-], ids=lambda value: value if isinstance(value, str) else "")
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nobody fences it", lambda: lost(), Verdict.FAIL),
+        ("nobody fences it, whom no member reaches", lambda: lost(CUT), Verdict.FAIL),
+        ("it is fenced", lambda: lost().bmc(20, REMOTE).off(20.1, REMOTE), Verdict.PASS),
+        ("its device refuses", lambda: lost().bmc(20, REMOTE, ok=False), Verdict.FAIL),
+        (
+            "it is off, and its device says so",
+            lambda: lost().off(10, REMOTE, "power_off").bmc(20, REMOTE, "status"),
+            Verdict.PASS,
+        ),
+        ("it is off, and nobody asks", lambda: lost().off(10, REMOTE, "power_off"), Verdict.FAIL),
+        # Regression: this was a false alarm.
+        ("it was fenced a moment before", lambda: fenced_before(), Verdict.PASS),
+        ("and had a connection again", lambda: add_status(fenced_before(), 9.5, SECOND), Verdict.FAIL),
+        ("and had the service again", lambda: serving(fenced_before(), 9.5), Verdict.FAIL),
+        ("it goes on before it has to be", lambda: lost(healed=100), Verdict.PASS),
+        ("it goes on after that", lambda: lost(healed=300), Verdict.FAIL),
+        (
+            "the cluster is to leave it alone",
+            lambda: lost().fault(9, "maintenance", id=2, cost=Impact(unmanaged=frozenset({"web"}))),
+            Verdict.PASS,
+        ),
+        ("it was switched off in order", lambda: lost(Impact(left=frozenset({REMOTE}))), Verdict.PASS),
+        (
+            "it had been fenced for another fault, and is lost again",
+            lambda: (
+                lost(ending={"gone_with": [REMOTE]})
+                .bmc(15, REMOTE)
+                .off(15.1, REMOTE)
+                .power(16, REMOTE, "on")
+                .add(20, "guest", REMOTE, "agent.start")
+                .fault(60, "hang", REMOTE, id=2, cost=Impact(lost=frozenset({REMOTE})))
+            ),
+            Verdict.FAIL,
+        ),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
 def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
     """A remote node is in no membership, so no membership change shows its loss."""
     result = build().end(400).check("lost member is fenced")
     assert result.verdict is verdict, result.reason
 
 
-@pytest.mark.parametrize(("given_up", "verdict"), [
-    (lambda night: night, Verdict.PASS),  # Regression: a false alarm with "had noticed at 0.000 s".
-    (lambda night: night.add(12, "guest", FIRST, "unclean", target=REMOTE, why="unrecoverable"), Verdict.FAIL),
-    (lambda night: night.bmc(12, REMOTE), Verdict.FAIL),
-], ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"])
+@pytest.mark.parametrize(
+    ("given_up", "verdict"),
+    [
+        (lambda night: night, Verdict.PASS),  # Regression: a false alarm with "had noticed at 0.000 s".
+        (lambda night: night.add(12, "guest", FIRST, "unclean", target=REMOTE, why="unrecoverable"), Verdict.FAIL),
+        (lambda night: night.bmc(12, REMOTE), Verdict.FAIL),
+    ],
+    ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"],
+)
 def test_a_service_must_leave_a_powered_off_remote_node_once_it_is_declared_lost(given_up, verdict):
     night = Episode(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
     result = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).over(40).check("standby takes over")

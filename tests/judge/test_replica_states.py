@@ -14,56 +14,111 @@ CUT = Impact(disturbed=frozenset({"ledger"}))
 
 
 def disk(log: Log, t: float, state: str, node: str = OTHER, peer: str = "DUnknown") -> Log:
-    return log.add(t, "guest", node, "drbd.disk", 0.02, resource="r0", disk=state, peer_disk=peer,
-                   replication="Off" if peer in ("DUnknown", "Outdated") else "Established")
+    return log.add(
+        t,
+        "guest",
+        node,
+        "drbd.disk",
+        0.02,
+        resource="r0",
+        disk=state,
+        peer_disk=peer,
+        replication="Off" if peer in ("DUnknown", "Outdated") else "Established",
+    )
 
 
 def lost(log: Log, back: float) -> Log:
     """The source loses its power at 20 s, is on again at 60 s, and the service answers from ``back`` on."""
-    log.fault(20, "power-off", ONE, id=9, healed=60, cost=Impact(lost=frozenset({ONE})),
-              ending={"gone_with": [ONE]}).off(20, ONE, "power_off").power(60, ONE, "on").agent(63, ONE)
+    log.fault(
+        20, "power-off", ONE, id=9, healed=60, cost=Impact(lost=frozenset({ONE})), ending={"gone_with": [ONE]}
+    ).off(20, ONE, "power_off").power(60, ONE, "on").agent(63, ONE)
     log.add(70, "guest", ONE, "quorum", 0.02, quorate=True, members=[ONE, OTHER])
     for step in range(4000):
         t = step / 10
         ok = t < 20 or t >= back
-        log.add(t + 0.005, "client", ONE if ok else None, "reply", 0.001, service="ledger", ok=ok, sent_ns=ns(t),
-                status=None, error=None if ok else "no connection", **{"from": ONE if ok else None})
+        log.add(
+            t + 0.005,
+            "client",
+            ONE if ok else None,
+            "reply",
+            0.001,
+            service="ledger",
+            ok=ok,
+            sent_ns=ns(t),
+            status=None,
+            error=None if ok else "no connection",
+            **{"from": ONE if ok else None},
+        )
     return log.end(400)
 
 
 def base() -> Log:
     log = Log(drbd()).add(0, "scenario", None, "ready", service="ledger")
     for node in (ONE, OTHER):
-        log.power(0, node, "on", baseline=True).add(0.1, "guest", node, "quorum", 0.02, quorate=True,
-                                                    members=[ONE, OTHER])
+        log.power(0, node, "on", baseline=True).add(
+            0.1, "guest", node, "quorum", 0.02, quorate=True, members=[ONE, OTHER]
+        )
         disk(log, 0.1, "UpToDate", node)
     return log
 
 
 def returned(log: Log, t: float) -> Log:
     """The other node was off, and is a member again at ``t``, before its replica has caught up."""
-    log.fault(5, "power-cut", OTHER, id=2, healed=8, cost=Impact(lost=frozenset({OTHER})), ending={"gone_with": [OTHER]})
+    log.fault(
+        5, "power-cut", OTHER, id=2, healed=8, cost=Impact(lost=frozenset({OTHER})), ending={"gone_with": [OTHER]}
+    )
     disk(log.off(5, OTHER, "power_off"), 6, "UpToDate", ONE, "Outdated").power(8, OTHER, "on").agent(11, OTHER)
     return disk(log, 11.5, "Outdated").add(t, "guest", OTHER, "quorum", 0.02, quorate=True, members=[ONE, OTHER])
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("the other one is up to date", lambda log: log, FAIL),
-    ("half filled", lambda log: disk(log, 10, "Inconsistent"), PASS),
-    ("filled just before", lambda log: disk(disk(log, 10, "Inconsistent"), 18, "UpToDate"), FAIL),
-    ("invalidated, and filled long ago", lambda log: disk(disk(log.fault(
-        5, "drbd-resync", OTHER, cost=Impact(), ending={"once": True}), 5.1, "Inconsistent"), 15, "UpToDate"), FAIL),
-    ("behind, as its link is cut", lambda log: disk(log.fault(10, "drbd-link-cut", cost=CUT), 12, "Outdated"), PASS),
-    # as DRBD 8.4 reports it: a disconnected replica considers itself up to date
-    ("behind, as only the source knows", lambda log: disk(disk(log.fault(10, "drbd-link-cut", cost=CUT),
-        12, "UpToDate"), 12.1, "UpToDate", ONE, "Outdated"), PASS),
-    ("behind, as the source said, and filled since", lambda log: disk(disk(log.fault(10, "drbd-link-cut", cost=CUT),
-        12, "UpToDate", ONE, "Outdated"), 16, "UpToDate", OTHER, "UpToDate"), FAIL),
-    ("behind, and its link was mended", lambda log: disk(log.fault(
-        10, "drbd-link-cut", healed=15, cost=CUT), 12, "Outdated"), FAIL),
-    ("behind, as it was off until just now", lambda log: returned(log, 18), PASS),
-    ("behind, though it had the time to catch up", lambda log: returned(log, 12), FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("the other one is up to date", lambda log: log, FAIL),
+        ("half filled", lambda log: disk(log, 10, "Inconsistent"), PASS),
+        ("filled just before", lambda log: disk(disk(log, 10, "Inconsistent"), 18, "UpToDate"), FAIL),
+        (
+            "invalidated, and filled long ago",
+            lambda log: disk(
+                disk(log.fault(5, "drbd-resync", OTHER, cost=Impact(), ending={"once": True}), 5.1, "Inconsistent"),
+                15,
+                "UpToDate",
+            ),
+            FAIL,
+        ),
+        (
+            "behind, as its link is cut",
+            lambda log: disk(log.fault(10, "drbd-link-cut", cost=CUT), 12, "Outdated"),
+            PASS,
+        ),
+        # as DRBD 8.4 reports it: a disconnected replica considers itself up to date
+        (
+            "behind, as only the source knows",
+            lambda log: disk(
+                disk(log.fault(10, "drbd-link-cut", cost=CUT), 12, "UpToDate"), 12.1, "UpToDate", ONE, "Outdated"
+            ),
+            PASS,
+        ),
+        (
+            "behind, as the source said, and filled since",
+            lambda log: disk(
+                disk(log.fault(10, "drbd-link-cut", cost=CUT), 12, "UpToDate", ONE, "Outdated"),
+                16,
+                "UpToDate",
+                OTHER,
+                "UpToDate",
+            ),
+            FAIL,
+        ),
+        (
+            "behind, and its link was mended",
+            lambda log: disk(log.fault(10, "drbd-link-cut", healed=15, cost=CUT), 12, "Outdated"),
+            FAIL,
+        ),
+        ("behind, as it was off until just now", lambda log: returned(log, 18), PASS),
+        ("behind, though it had the time to catch up", lambda log: returned(log, 12), FAIL),
+    ],
+)
 def test_whether_the_other_node_is_required_to_run_the_service(what, build, verdict):
     result = lost(build(base()), 90).check("liveness at the end")
     assert result.verdict is verdict, result.reason

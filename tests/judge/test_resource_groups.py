@@ -31,22 +31,25 @@ def with_service_settings(**service) -> Log:
     return Log(parse_topology(raw, "a test")).baseline().ready(1)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nothing moved", lambda: base(), PASS),
-    ("in order", lambda: fenced().mount(12, B).vip(13, B).listen(14, B), PASS),
-    ("the address first", lambda: fenced().vip(12, B).mount(13, B).listen(14, B), FAIL),
-    ("the daemon first", lambda: fenced().listen(12, B).mount(13, B).vip(14, B), FAIL),
-    ("the address alone, and no more", lambda: fenced().vip(12, B), PASS),
-    ("the address, given up before the mount", lambda: fenced().vip(12, B).vip(12.5, B, False).mount(13, B), PASS),
-    ("too close to tell", lambda: fenced().vip(12, B).mount(12.01, B), PASS),
-    ("the agent was starved", lambda: fenced().vip(12, B).mount(13, B, late=2), UNKNOWN),
-    ("starved, and yet certain", lambda: fenced().vip(12, B).mount(15, B, late=2), FAIL),
-    ("a port that is told late", lambda: fenced().mount(12, B).vip(12.05, B).listen(12.1, B, late=.6), PASS),
-    ("the disk mended in place", lambda: base().mount(20, A, False).mount(21, A), PASS),
-    ("the address mended in place", lambda: base().vip(20, A, False).vip(21, A), PASS),
-    ("on the other node only", lambda: base().vip(20, B).listen(21, B), PASS),
-    ("the whole failover of the heartbeat cut", green, PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nothing moved", lambda: base(), PASS),
+        ("in order", lambda: fenced().mount(12, B).vip(13, B).listen(14, B), PASS),
+        ("the address first", lambda: fenced().vip(12, B).mount(13, B).listen(14, B), FAIL),
+        ("the daemon first", lambda: fenced().listen(12, B).mount(13, B).vip(14, B), FAIL),
+        ("the address alone, and no more", lambda: fenced().vip(12, B), PASS),
+        ("the address, given up before the mount", lambda: fenced().vip(12, B).vip(12.5, B, False).mount(13, B), PASS),
+        ("too close to tell", lambda: fenced().vip(12, B).mount(12.01, B), PASS),
+        ("the agent was starved", lambda: fenced().vip(12, B).mount(13, B, late=2), UNKNOWN),
+        ("starved, and yet certain", lambda: fenced().vip(12, B).mount(15, B, late=2), FAIL),
+        ("a port that is told late", lambda: fenced().mount(12, B).vip(12.05, B).listen(12.1, B, late=0.6), PASS),
+        ("the disk mended in place", lambda: base().mount(20, A, False).mount(21, A), PASS),
+        ("the address mended in place", lambda: base().vip(20, A, False).vip(21, A), PASS),
+        ("on the other node only", lambda: base().vip(20, B).listen(21, B), PASS),
+        ("the whole failover of the heartbeat cut", green, PASS),
+    ],
+)
 def test_start_order(what, build, verdict):
     result = end_and_check(build(), ORDER)
     assert result.verdict is verdict, result.reason
@@ -59,19 +62,30 @@ def test_a_wrong_order_is_named():
     assert [(event["kind"], event["t_ns"]) for event in result.evidence][:1] == [("address", 5_012_000_000_000)]
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nothing moved", lambda: base(), PASS),
-    ("a clean relocate", lambda: base().listen(10, A, False).vip(11, A, False).mount(12, A, False).mount(13, B)
-        .vip(14, B).listen(15, B), PASS),
-    ("the daemon moves alone", lambda: base().listen(10, A, False).listen(12, B), FAIL),
-    ("the daemon moves alone, for a moment", lambda: base().listen(10, A, False).listen(12, B).listen(12.5, B, False)
-        .listen(14, A), PASS),
-    ("the address moves alone", lambda: base().vip(10, A, False).vip(12, B), FAIL),
-    ("the address is on both", lambda: base().vip(12, B), PASS),
-    ("the old node was cut off", lambda: base().listen(10, A, False).off(11, A).listen(12, B), PASS),
-    ("a split: both have all", lambda: base().mount(10, B).vip(11, B).listen(12, B), PASS),
-    ("the whole failover of the heartbeat cut", green, PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nothing moved", lambda: base(), PASS),
+        (
+            "a clean relocate",
+            lambda: (
+                base().listen(10, A, False).vip(11, A, False).mount(12, A, False).mount(13, B).vip(14, B).listen(15, B)
+            ),
+            PASS,
+        ),
+        ("the daemon moves alone", lambda: base().listen(10, A, False).listen(12, B), FAIL),
+        (
+            "the daemon moves alone, for a moment",
+            lambda: base().listen(10, A, False).listen(12, B).listen(12.5, B, False).listen(14, A),
+            PASS,
+        ),
+        ("the address moves alone", lambda: base().vip(10, A, False).vip(12, B), FAIL),
+        ("the address is on both", lambda: base().vip(12, B), PASS),
+        ("the old node was cut off", lambda: base().listen(10, A, False).off(11, A).listen(12, B), PASS),
+        ("a split: both have all", lambda: base().mount(10, B).vip(11, B).listen(12, B), PASS),
+        ("the whole failover of the heartbeat cut", green, PASS),
+    ],
+)
 def test_group_together(what, build, verdict):
     result = end_and_check(build(), TOGETHER)
     assert result.verdict is verdict, result.reason
@@ -94,9 +108,13 @@ def test_keepalived_has_no_groups():
 
 def test_a_port_shared_by_two_services_is_ignored():
     raw = topology().model_dump(mode="json", exclude_unset=True)
-    raw["services"]["other"] = {"group": [{"kind": "vip", "address": "192.168.98.245"},
-                                          {"kind": "daemon", "name": "nginx", "port": 80, "document_root": "/srv"}],
-                                "apart_from": ["web"]}
+    raw["services"]["other"] = {
+        "group": [
+            {"kind": "vip", "address": "192.168.98.245"},
+            {"kind": "daemon", "name": "nginx", "port": 80, "document_root": "/srv"},
+        ],
+        "apart_from": ["web"],
+    }
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).listen(5, B)
     fine = end_and_check(log.off(10, A).mount(12, B).vip(13, B), ORDER)
     assert fine.verdict is PASS, fine.reason
@@ -105,8 +123,9 @@ def test_a_port_shared_by_two_services_is_ignored():
 def test_a_service_that_is_active_on_all_nodes_has_only_an_order():
     def log() -> Log:
         log = fenced().mount(12, B).vip(13, B).listen(14, B).listen(30, A, False).listen(31, B)
-        log.topology = log.topology.model_copy(update={"services": {
-            "web": log.topology.services["web"].model_copy(update={"active": "all"})}})
+        log.topology = log.topology.model_copy(
+            update={"services": {"web": log.topology.services["web"].model_copy(update={"active": "all"})}}
+        )
         return log
 
     assert "not judged" in end_and_check(log(), TOGETHER).reason

@@ -21,16 +21,27 @@ def moved(budget: float = 10.0) -> Log:
     return log.good(0.1, 10, A).bad(10, 14).good(14, 60, B).routed_replies(0.1, 10, A)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("served again with the others", lambda log: log.routed_replies(10, 14, None).routed_replies(14.2, 60, B), PASS),
-    ("a second later", lambda log: log.routed_replies(10, 15, None).routed_replies(15.2, 60, B), PASS),
-    ("within the budget", lambda log: log.routed_replies(10, 19, None).routed_replies(19.2, 60, B), PASS),
-    ("minutes later", lambda log: log.routed_replies(10, 59, None), FAIL),
-    ("after its time", lambda log: log.routed_replies(10, 22, None).routed_replies(22, 60, B), FAIL),
-    ("so that the error decides", lambda log: log.routed_replies(10, 20, None).routed_replies(20.01, 60, B), UNKNOWN),
-    ("never away", lambda log: log.routed_replies(10, 60, A), PASS),
-    ("no client probed", lambda log: log, FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        (
+            "served again with the others",
+            lambda log: log.routed_replies(10, 14, None).routed_replies(14.2, 60, B),
+            PASS,
+        ),
+        ("a second later", lambda log: log.routed_replies(10, 15, None).routed_replies(15.2, 60, B), PASS),
+        ("within the budget", lambda log: log.routed_replies(10, 19, None).routed_replies(19.2, 60, B), PASS),
+        ("minutes later", lambda log: log.routed_replies(10, 59, None), FAIL),
+        ("after its time", lambda log: log.routed_replies(10, 22, None).routed_replies(22, 60, B), FAIL),
+        (
+            "so that the error decides",
+            lambda log: log.routed_replies(10, 20, None).routed_replies(20.01, 60, B),
+            UNKNOWN,
+        ),
+        ("never away", lambda log: log.routed_replies(10, 60, A), PASS),
+        ("no client probed", lambda log: log, FAIL),
+    ],
+)
 def test_routed_clients_must_be_answered_after_a_takeover(what, build, verdict):
     log = build(moved())
     if what == "no client probed":
@@ -47,14 +58,31 @@ def test_a_log_without_a_routed_client_is_not_judged():
 
 def test_a_longer_direct_outage_extends_the_deadline_slightly():
     def log():
-        return (Log(topology(budget=5)).watched(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 40)
-                .good(40, 60, B).routed_replies(0.1, 10, A))
+        return (
+            Log(topology(budget=5))
+            .watched(0.05)
+            .baseline()
+            .ready(2)
+            .good(0.1, 10, A)
+            .bad(10, 40)
+            .good(40, 60, B)
+            .routed_replies(0.1, 10, A)
+        )
+
     assert log().routed_replies(10, 40.5, None).routed_replies(41, 60, B).end(60).check(CHECK).verdict is PASS
     assert log().routed_replies(10, 46, None).routed_replies(46, 60, B).end(60).check(CHECK).verdict is FAIL
 
 
 def test_the_direct_outage_decides_if_no_client_is_served():
-    log = Log(topology(budget=5)).watched(0.05).baseline().ready(2).good(0.1, 10, A).bad(10, 60).routed_replies(0.1, 10, A)
+    log = (
+        Log(topology(budget=5))
+        .watched(0.05)
+        .baseline()
+        .ready(2)
+        .good(0.1, 10, A)
+        .bad(10, 60)
+        .routed_replies(0.1, 10, A)
+    )
     result = log.routed_replies(10, 60, None).end(60).check(CHECK)
     assert result.verdict is PASS
     # Regression: the reason was "was back within 60.5 s".
@@ -85,9 +113,9 @@ def test_routed_outages_have_separate_figures():
     assert first.outages == second.outages
     for name in ("requests", "requests_failed", "outages", "longest_outage_s"):
         assert first.figures[name] == second.figures[name]
-    figure, = second.figures["routed_outages"]
+    (figure,) = second.figures["routed_outages"]
     assert figure["service"] == "web" and figure["is_over"] and 5 < figure["seconds"] < 5.7
-    outage, = routed_outages(build_history(with_it.events, with_it.topology))
+    (outage,) = routed_outages(build_history(with_it.events, with_it.topology))
     assert outage.owner_before == A and outage.owner_after == B
     assert 0.25 <= outage.plus_minus < 0.8
 
@@ -95,6 +123,7 @@ def test_routed_outages_have_separate_figures():
 def test_host_delay_makes_an_overrun_unknown_only_if_it_explains_it():
     def waited(log, seconds):
         return log.add(20, "host", None, "host.waited", over=9.0, seconds={B: seconds})
+
     late = moved().routed_replies(10, 25, None).routed_replies(25, 60, B)
     assert waited(late, 8.0).end(60).check(CHECK).verdict is UNKNOWN
     late = moved().routed_replies(10, 25, None).routed_replies(25, 60, B)
@@ -105,8 +134,12 @@ def test_host_delay_makes_an_overrun_unknown_only_if_it_explains_it():
 def test_an_open_outage_is_waited_for_until_it_is_due_and_no_longer():
     def waits(log, now=31):
         history = build_history(log.events, log.topology)
-        return [(matter.description, round((matter.due_ns - history.start_ns) / 1e9))
-                for matter in pending_items(history, ns(now)) if "router" in matter.description]
+        return [
+            (matter.description, round((matter.due_ns - history.start_ns) / 1e9))
+            for matter in pending_items(history, ns(now))
+            if "router" in matter.description
+        ]
+
     assert waits(moved(30).routed_replies(10, 30, None)) == [("web, which does not answer clients behind a router", 41)]
     assert waits(moved(30).routed_replies(10, 15, None).routed_replies(15.2, 60, B)) == []
     assert waits(moved(30).routed_replies(10, 60, None), 42) == []

@@ -28,6 +28,7 @@ def test_a_saved_run_reproduces_its_verdict(saved, tmp_path):
 
 if __name__ == "__main__":
     import tempfile
+
     for one in SAVED:
         with tempfile.TemporaryDirectory() as made:
             (one / "verdict.json").write_text(verdict_json(one, Path(made)))

@@ -76,7 +76,9 @@ def test_a_write_after_the_fence_device_reported_success():
 
 
 def test_a_fencing_device_that_failed_proves_nothing():
-    assert_holds(Log().baseline().ready(1).ticks(0.1, 25, A, B).bmc(6, A, "off", ok=False).write(5, A).write(8, A).end(25))
+    assert_holds(
+        Log().baseline().ready(1).ticks(0.1, 25, A, B).bmc(6, A, "off", ok=False).write(5, A).write(8, A).end(25)
+    )
 
 
 def test_a_node_that_was_reset_may_write_again_when_it_has_the_disk_again():
@@ -95,9 +97,11 @@ def test_a_write_long_after_the_mount_was_gone():
 
 def test_a_slow_disk_may_be_written_long_after_the_unmount():
     """Regression: with a disk latency of 1 s, the last writes came 8 s after the unmount, and the verdict was FAIL."""
+
     def unmounted(late_s: float) -> Log:
         log = Log().baseline().ready(1).ticks(0.1, 30, A, B).fault(3, "disk-delay", cost=Impact(slower_s=late_s))
         return log.mount(5, A, False).write(13, A)
+
     assert_holds(unmounted(100).end(30))
     assert_violated(unmounted(2).end(30), "without having it mounted")
     assert_violated(unmounted(100).mount(12, B).end(30), f"while {B} had it mounted")
@@ -130,7 +134,9 @@ def dies_while_it_mounts() -> Log:
 
 
 def test_a_node_that_dies_while_mounting_may_be_the_only_writer():
-    assert_holds(dies_while_it_mounts().power(10, A, "on").agent(20, A).ticks(20, 25, A).mount(22, A).write(22.1, A).end(25))
+    assert_holds(
+        dies_while_it_mounts().power(10, A, "on").agent(20, A).ticks(20, 25, A).mount(22, A).write(22.1, A).end(25)
+    )
 
 
 def test_a_node_that_dies_while_mounting_when_another_may_have_the_mount():
@@ -157,10 +163,13 @@ def test_a_disk_without_a_file_system_of_a_service_may_have_many_writers(lun):
     assert_holds(double_mount().write(5, A, lun=lun).write(6, B, lun=lun).write(7, A, lun=lun))
 
 
-def add_registered_keys(t: float, log: Log, node: str, registered: bool, preempted: bool = False, lun: str = "www") -> Log:
+def add_registered_keys(
+    t: float, log: Log, node: str, registered: bool, preempted: bool = False, lun: str = "www"
+) -> Log:
     """The target of a reserved disk reports whose key is registered."""
-    return log.add(t, "storage", node, "scsi.key", 0.12, lun=lun, registered=registered, writes=registered,
-                   preempted=preempted)
+    return log.add(
+        t, "storage", node, "scsi.key", 0.12, lun=lun, registered=registered, writes=registered, preempted=preempted
+    )
 
 
 def fenced_from_the_disk() -> Log:
@@ -178,10 +187,15 @@ def test_a_node_locked_out_of_the_disk_does_no_harm_with_its_mount():
         assert log.check(check).verdict is Verdict.PASS, (check, log.check(check).reason)
 
 
-@pytest.mark.parametrize("harm", [
-    lambda log: add_registered_keys(12, log, A, True).write(13, A),                        # it may write again, and does
-    lambda log: log.add(12, "storage", A, "scsi.key", 0.12, lun="www", registered=False, writes=True,
-                        preempted=False).write(13, A)])                      # the target forgot the reservation
+@pytest.mark.parametrize(
+    "harm",
+    [
+        lambda log: add_registered_keys(12, log, A, True).write(13, A),  # it may write again, and does
+        lambda log: log.add(
+            12, "storage", A, "scsi.key", 0.12, lun="www", registered=False, writes=True, preempted=False
+        ).write(13, A),
+    ],
+)  # the target forgot the reservation
 def test_a_node_that_regains_write_access_counts_again(harm):
     log = harm(fenced_from_the_disk()).write(14, B).end(25)
     assert log.check(CHECK).verdict is Verdict.FAIL

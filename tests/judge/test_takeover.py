@@ -35,36 +35,108 @@ def end_and_check(log: Log):
     return log.end(60).check(TAKES_OVER)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("nothing was lost", base, PASS),
-    ("the whole failover of the heartbeat cut", green, PASS),
-    ("the standby takes over", lambda: start_service(power_lost(base()), B, 14), PASS),
-    ("it waits for the node that it was lost with", lambda: start_service(power_lost(base()), A), FAIL),
-    ("it was fenced, and got it again", lambda: start_service(base().fault(10, "hang", A, cost=LOST_A).quorum(11, B, True, B).off(
-        12, A).power(12.1, A, "on").agent(15, A).quorum(17, A, True, A, B).quorum(17, B, True, A, B), A), FAIL),
-    ("the standby had it in between", lambda: start_service(start_service(power_lost(base()), B, 14).listen(18, B, False).vip(18, B, False).mount(
-        18, B, False), A), PASS),
-    ("it never came back", lambda: power_lost(base()), PASS),
-    ("the standby was off", lambda: start_service(power_lost(base().off(5, B, "power_off")), A), PASS),
-    ("the standby was lost, too", lambda: start_service(power_lost(base().fault(
-        5, "hang", B, id=2, cost=Impact(lost=frozenset({B})))), A), PASS),
-    ("the standby was unfit for some of the time", lambda: start_service(power_lost(base().fault(
-        5, "standby", B, id=2, healed=12, cost=Impact(unfit=frozenset({B})))), A), PASS),
-    ("the standby was unfit before", lambda: start_service(power_lost(base().fault(
-        5, "standby", B, id=2, healed=8, cost=Impact(unfit=frozenset({B})))), A), FAIL),
-    ("the standby was paused", lambda: start_service(power_lost(base().power(9, B, "paused").power(11, B, "resumed")), A), PASS),
-    ("the standby had no quorum", lambda: start_service(power_lost(base().quorum(10.5, B, False, B)), A), PASS),
-    ("the standby noticed nothing", lambda: start_service(power_lost(base(), noticed=False), A), PASS),
-    ("a third one was eligible", lambda: start_service(power_lost(base(3).off(5, B, "power_off").quorum(11, C, True, C)), A), PASS),
-    ("of three, one was eligible", lambda: start_service(power_lost(base(3).fault(5, "standby", C, id=2, cost=Impact(unfit=frozenset({C})))), A),
-     FAIL),
-    ("its node can't be fenced", lambda: start_service(power_lost(base().fault(
-        5, "fence-refuse", A, id=2, cost=Impact(unfenceable=frozenset({A})))), A), PASS),
-    ("its node paused for a moment", lambda: base().fault(10, "hang", A, healed=15, cost=LOST_A).power(
-        10, A, "paused").quorum(11, B, True, B).power(15, A, "resumed").quorum(16, B, True, A, B), PASS),
-    ("its node paused for long", lambda: base().fault(10, "hang", A, healed=45, cost=LOST_A).power(
-        10, A, "paused").quorum(11, B, True, B).power(45, A, "resumed").quorum(46, B, True, A, B), FAIL),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("nothing was lost", base, PASS),
+        ("the whole failover of the heartbeat cut", green, PASS),
+        ("the standby takes over", lambda: start_service(power_lost(base()), B, 14), PASS),
+        ("it waits for the node that it was lost with", lambda: start_service(power_lost(base()), A), FAIL),
+        (
+            "it was fenced, and got it again",
+            lambda: start_service(
+                base()
+                .fault(10, "hang", A, cost=LOST_A)
+                .quorum(11, B, True, B)
+                .off(12, A)
+                .power(12.1, A, "on")
+                .agent(15, A)
+                .quorum(17, A, True, A, B)
+                .quorum(17, B, True, A, B),
+                A,
+            ),
+            FAIL,
+        ),
+        (
+            "the standby had it in between",
+            lambda: start_service(
+                start_service(power_lost(base()), B, 14).listen(18, B, False).vip(18, B, False).mount(18, B, False), A
+            ),
+            PASS,
+        ),
+        ("it never came back", lambda: power_lost(base()), PASS),
+        ("the standby was off", lambda: start_service(power_lost(base().off(5, B, "power_off")), A), PASS),
+        (
+            "the standby was lost, too",
+            lambda: start_service(power_lost(base().fault(5, "hang", B, id=2, cost=Impact(lost=frozenset({B})))), A),
+            PASS,
+        ),
+        (
+            "the standby was unfit for some of the time",
+            lambda: start_service(
+                power_lost(base().fault(5, "standby", B, id=2, healed=12, cost=Impact(unfit=frozenset({B})))), A
+            ),
+            PASS,
+        ),
+        (
+            "the standby was unfit before",
+            lambda: start_service(
+                power_lost(base().fault(5, "standby", B, id=2, healed=8, cost=Impact(unfit=frozenset({B})))), A
+            ),
+            FAIL,
+        ),
+        (
+            "the standby was paused",
+            lambda: start_service(power_lost(base().power(9, B, "paused").power(11, B, "resumed")), A),
+            PASS,
+        ),
+        ("the standby had no quorum", lambda: start_service(power_lost(base().quorum(10.5, B, False, B)), A), PASS),
+        ("the standby noticed nothing", lambda: start_service(power_lost(base(), noticed=False), A), PASS),
+        (
+            "a third one was eligible",
+            lambda: start_service(power_lost(base(3).off(5, B, "power_off").quorum(11, C, True, C)), A),
+            PASS,
+        ),
+        (
+            "of three, one was eligible",
+            lambda: start_service(
+                power_lost(base(3).fault(5, "standby", C, id=2, cost=Impact(unfit=frozenset({C})))), A
+            ),
+            FAIL,
+        ),
+        (
+            "its node can't be fenced",
+            lambda: start_service(
+                power_lost(base().fault(5, "fence-refuse", A, id=2, cost=Impact(unfenceable=frozenset({A})))), A
+            ),
+            PASS,
+        ),
+        (
+            "its node paused for a moment",
+            lambda: (
+                base()
+                .fault(10, "hang", A, healed=15, cost=LOST_A)
+                .power(10, A, "paused")
+                .quorum(11, B, True, B)
+                .power(15, A, "resumed")
+                .quorum(16, B, True, A, B)
+            ),
+            PASS,
+        ),
+        (
+            "its node paused for long",
+            lambda: (
+                base()
+                .fault(10, "hang", A, healed=45, cost=LOST_A)
+                .power(10, A, "paused")
+                .quorum(11, B, True, B)
+                .power(45, A, "resumed")
+                .quorum(46, B, True, A, B)
+            ),
+            FAIL,
+        ),
+    ],
+)
 def test_standby_takes_over(what, build, verdict):
     result = end_and_check(build())
     assert result.verdict is verdict, result.reason
@@ -84,37 +156,78 @@ def out_of_service(log: Log, healed: float = 40, **cost) -> Log:
     return log.listen(11, A, False).vip(11, A, False).mount(11, A, False)
 
 
-@pytest.mark.parametrize(("what", "build", "verdict"), [
-    ("the standby takes over", lambda: start_service(out_of_service(base()), B, 14), PASS),
-    ("it waits for the node that was put into standby", lambda: start_service(out_of_service(base()), A, 42), FAIL),
-    ("or whose cluster software was stopped", lambda: start_service(out_of_service(base(), left=frozenset({A})), A, 42), FAIL),
-    ("that one was out for a moment", lambda: start_service(out_of_service(base(), healed=15), A, 17), PASS),
-    ("it never came back", lambda: out_of_service(base()), PASS),
-    ("it was mended slowly, by a cluster that does not know of it", lambda: base().fault(
-        10, "network-cut", A, healed=40, cost=Impact(unfit=frozenset({A}))).listen(11, A, False).listen(42, A), PASS),
-    ("the cluster was to leave it alone", lambda: start_service(out_of_service(
-        base(), unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)})), A, 42), PASS),
-    ("the standby was out, too", lambda: start_service(out_of_service(base().fault(
-        5, "standby", B, id=2, cost=Impact(unfit=frozenset({B})))), A, 42), PASS),
-    ("it had failed on the standby", lambda: start_service(out_of_service(base().fault(
-        2, "agent-fails", B, id=2, healed=8, cost=Impact(unfit_for=frozenset({("web", B)})))), A, 42), PASS),
-])
+@pytest.mark.parametrize(
+    ("what", "build", "verdict"),
+    [
+        ("the standby takes over", lambda: start_service(out_of_service(base()), B, 14), PASS),
+        ("it waits for the node that was put into standby", lambda: start_service(out_of_service(base()), A, 42), FAIL),
+        (
+            "or whose cluster software was stopped",
+            lambda: start_service(out_of_service(base(), left=frozenset({A})), A, 42),
+            FAIL,
+        ),
+        ("that one was out for a moment", lambda: start_service(out_of_service(base(), healed=15), A, 17), PASS),
+        ("it never came back", lambda: out_of_service(base()), PASS),
+        (
+            "it was mended slowly, by a cluster that does not know of it",
+            lambda: (
+                base()
+                .fault(10, "network-cut", A, healed=40, cost=Impact(unfit=frozenset({A})))
+                .listen(11, A, False)
+                .listen(42, A)
+            ),
+            PASS,
+        ),
+        (
+            "the cluster was to leave it alone",
+            lambda: start_service(
+                out_of_service(base(), unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)})), A, 42
+            ),
+            PASS,
+        ),
+        (
+            "the standby was out, too",
+            lambda: start_service(
+                out_of_service(base().fault(5, "standby", B, id=2, cost=Impact(unfit=frozenset({B})))), A, 42
+            ),
+            PASS,
+        ),
+        (
+            "it had failed on the standby",
+            lambda: start_service(
+                out_of_service(
+                    base().fault(2, "agent-fails", B, id=2, healed=8, cost=Impact(unfit_for=frozenset({("web", B)})))
+                ),
+                A,
+                42,
+            ),
+            PASS,
+        ),
+    ],
+)
 def test_a_service_does_not_wait_for_a_node_that_is_out_of_service(what, build, verdict):
     result = end_and_check(build())
     assert result.verdict is verdict, result.reason
 
 
 def test_with_sbd_a_standby_that_had_the_time_is_not_exempt():
-    sbd_topology = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("sbd",), watchdog_timeout=1))})
-    log = Log(sbd_topology).baseline().ready(1).fault(10, "power-cut", A, healed=12, cost=LOST_A).off(10, A, "power_off")
+    sbd_topology = topology().model_copy(
+        update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("sbd",), watchdog_timeout=1))}
+    )
+    log = (
+        Log(sbd_topology).baseline().ready(1).fault(10, "power-cut", A, healed=12, cost=LOST_A).off(10, A, "power_off")
+    )
     log.quorum(11, B, True, B).power(20, A, "on").agent(22, A).quorum(24, A, True, A, B).quorum(24, B, True, A, B)
     assert end_and_check(start_service(log, A, 30)).verdict is FAIL
 
 
 def test_the_reason_names_the_eligible_standby():
     result = end_and_check(start_service(power_lost(base()), A))
-    for word in (f"web was lost with {A} at 10.000 s and came back only with it, at 20.000 s", f"{B} was eligible",
-                 "had detected the loss at 11.000 s"):
+    for word in (
+        f"web was lost with {A} at 10.000 s and came back only with it, at 20.000 s",
+        f"{B} was eligible",
+        "had detected the loss at 11.000 s",
+    ):
         assert word in result.reason
 
 
@@ -129,18 +242,30 @@ def test_an_outage_that_the_scenario_expects_is_not_judged():
     assert end_and_check(start_service(power_lost(log), A)).verdict is PASS
 
 
-@pytest.mark.parametrize(("what", "nodes", "failback", "begun", "gave_up", "verdict"), [
-    ("its preferred node was back before it was up", [A, B], True, 12, 18, Verdict.UNKNOWN),
-    ("nothing sends it back", [A, B], False, 12, 18, FAIL),
-    ("it is sent away from there, not back", [B, A], True, 12, 18, FAIL),
-    ("it had given up before", [A, B], True, 12, 16, FAIL),
-    ("it began just after, as it had been told to", [A, B], True, 17.4, 18.5, Verdict.UNKNOWN),
-])
+@pytest.mark.parametrize(
+    ("what", "nodes", "failback", "begun", "gave_up", "verdict"),
+    [
+        ("its preferred node was back before it was up", [A, B], True, 12, 18, Verdict.UNKNOWN),
+        ("nothing sends it back", [A, B], False, 12, 18, FAIL),
+        ("it is sent away from there, not back", [B, A], True, 12, 18, FAIL),
+        ("it had given up before", [A, B], True, 12, 16, FAIL),
+        ("it began just after, as it had been told to", [A, B], True, 17.4, 18.5, Verdict.UNKNOWN),
+    ],
+)
 def test_the_preferred_node_returns_during_a_takeover(what, nodes, failback, begun, gave_up, verdict):
-    log = power_lost(with_service_settings(domain={"nodes": nodes, "failback": failback})).mount(begun, B).vip(begun + 0.2, B)
+    log = (
+        power_lost(with_service_settings(domain={"nodes": nodes, "failback": failback}))
+        .mount(begun, B)
+        .vip(begun + 0.2, B)
+    )
     log.vip(gave_up, B, False).mount(gave_up + 0.5, B, False)
     assert end_and_check(start_service(log, A)).verdict is verdict
 
 
 def test_failback_does_not_exempt_an_idle_standby():
-    assert end_and_check(start_service(power_lost(with_service_settings(domain={"nodes": [A, B], "failback": True})), A)).verdict is FAIL
+    assert (
+        end_and_check(
+            start_service(power_lost(with_service_settings(domain={"nodes": [A, B], "failback": True})), A)
+        ).verdict
+        is FAIL
+    )

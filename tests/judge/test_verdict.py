@@ -27,8 +27,7 @@ def verdicts(judgement: Judgement) -> dict[str, Verdict]:
 
 
 def without(log: Log, *kinds: str, node: str | None = None) -> Log:
-    log.events = [event for event in log.events
-                  if event.kind not in kinds or (node is not None and event.node != node)]
+    log.events = [event for event in log.events if event.kind not in kinds or (node is not None and event.node != node)]
     return log
 
 
@@ -41,15 +40,20 @@ def changed(log: Log, kind: str, node: str | None, t: float, /, **change) -> Log
 
 
 def no_replies(log: Log, begin: float, end: float) -> Log:
-    log.events = [event for event in log.events if event.kind != "reply"
-                  or not ns(begin) <= event.data["sent_ns"] < ns(end)]
+    log.events = [
+        event for event in log.events if event.kind != "reply" or not ns(begin) <= event.data["sent_ns"] < ns(end)
+    ]
     return log
 
 
 def failing(log: Log, begin: float) -> Log:
     """Make every request from ``begin`` on fail."""
-    log.events = [replace(event, data=event.data | {"ok": False, "from": None})
-                  if event.kind == "reply" and event.data["sent_ns"] >= ns(begin) else event for event in log.events]
+    log.events = [
+        replace(event, data=event.data | {"ok": False, "from": None})
+        if event.kind == "reply" and event.data["sent_ns"] >= ns(begin)
+        else event
+        for event in log.events
+    ]
     return log
 
 
@@ -70,47 +74,105 @@ def in_place_of(log: Log, new: str, old: str) -> Log:
 
 MUTATIONS: list[tuple[str, Callable[[Log], Log], str, Verdict]] = [
     ("the power cut never came", lambda log: without(log, "power.off"), "fence before takeover", FAIL),
-    ("it came after the takeover", lambda log: changed(log, "power.off", A, 7.1, t_ns=ns(9.2)),
-     "fence before takeover", FAIL),
+    (
+        "it came after the takeover",
+        lambda log: changed(log, "power.off", A, 7.1, t_ns=ns(9.2)),
+        "fence before takeover",
+        FAIL,
+    ),
     ("mounted before the fence", lambda log: changed(log, "mount", B, 9.0, t_ns=ns(7.0)), "single mount", FAIL),
     ("address before the fence", lambda log: changed(log, "address", B, 9.5, t_ns=ns(7.0)), "single VIP owner", FAIL),
     ("the old owner mounts again", lambda log: log.mount(16, A), "single mount", FAIL),
     ("the old owner takes the address again", lambda log: log.vip(16, A), "single VIP owner", FAIL),
     ("the old owner answers ARP again", lambda log: log.arp(16.5, A), "single VIP owner", FAIL),
     ("a stranger answers ARP", lambda log: log.arp(16.5, None), "single VIP owner", FAIL),
-    ("paused instead of off", lambda log: changed(log, "power.off", A, 7.1, kind="power.paused", data={}),
-     "fence before takeover", FAIL),
+    (
+        "paused instead of off",
+        lambda log: changed(log, "power.off", A, 7.1, kind="power.paused", data={}),
+        "fence before takeover",
+        FAIL,
+    ),
     ("a BMC lies", lambda log: log.bmc(18, B, "off"), "fence before takeover", FAIL),
-    ("the survivor had no quorum", lambda log: changed(log, "quorum", B, 6.2, data={"quorate": False, "members": [B]}),
-     "no service without quorum", FAIL),
-    ("the returning node starts the daemon too early", lambda log: log.listen(14, A).listen(14.5, A, False),
-     "no service without quorum", FAIL),
-    ("there was no fault", lambda log: without(log, "fault.begin", "fault.injected", "fault.confirmed",
-                                               "fault.healed"), "healthy cluster fences nobody", FAIL),
-    ("the fence came before the fault", lambda log: changed(log, "bmc.request", A, 7.0, t_ns=ns(4.5)),
-     "healthy cluster fences nobody", FAIL),
+    (
+        "the survivor had no quorum",
+        lambda log: changed(log, "quorum", B, 6.2, data={"quorate": False, "members": [B]}),
+        "no service without quorum",
+        FAIL,
+    ),
+    (
+        "the returning node starts the daemon too early",
+        lambda log: log.listen(14, A).listen(14.5, A, False),
+        "no service without quorum",
+        FAIL,
+    ),
+    (
+        "there was no fault",
+        lambda log: without(log, "fault.begin", "fault.injected", "fault.confirmed", "fault.healed"),
+        "healthy cluster fences nobody",
+        FAIL,
+    ),
+    (
+        "the fence came before the fault",
+        lambda log: changed(log, "bmc.request", A, 7.0, t_ns=ns(4.5)),
+        "healthy cluster fences nobody",
+        FAIL,
+    ),
     ("the survivor is fenced, too", lambda log: log.bmc(24.2, B).off(24.3, B), "one fault, one fencing", FAIL),
     ("who was fenced is fenced once more", lambda log: log.bmc(24.2, A).off(24.3, A), "one fault, one fencing", FAIL),
-    ("a harmless fault, and somebody is fenced", lambda log: changed(log, "fault.begin", None, 5, data={
-        "id": 1, "fault": "config-change", "targets": [], "params": {}, "cost": {}}), "fenced only for cause", FAIL),
-    ("the service is restarted for nothing", lambda log: log.listen(20, B, False).listen(22, B),
-     "moved only for cause", FAIL),
+    (
+        "a harmless fault, and somebody is fenced",
+        lambda log: changed(
+            log,
+            "fault.begin",
+            None,
+            5,
+            data={"id": 1, "fault": "config-change", "targets": [], "params": {}, "cost": {}},
+        ),
+        "fenced only for cause",
+        FAIL,
+    ),
+    (
+        "the service is restarted for nothing",
+        lambda log: log.listen(20, B, False).listen(22, B),
+        "moved only for cause",
+        FAIL,
+    ),
     ("the node that was lost had it again", lambda log: in_place_of(log, B, A), "standby takes over", FAIL),
     ("the service did not come back", lambda log: failing(log, 10.2), "liveness at the end", FAIL),
     ("it came back too late", lambda log: failing(log, 7.1).good(18, 25, B), "liveness at the end", FAIL),
-    ("a step failed", lambda log: log.add(21, "scenario", None, "step", text="the VIP stays", status="failed",
-                                          error="it moved", seconds=1), "steps", FAIL),
-    ("a step was too late to tell", lambda log: log.add(21, "scenario", None, "step", text="it rejoins", error="so now",
-                                                        status="undecided", seconds=1), "steps", UNKNOWN),
+    (
+        "a step failed",
+        lambda log: log.add(
+            21, "scenario", None, "step", text="the VIP stays", status="failed", error="it moved", seconds=1
+        ),
+        "steps",
+        FAIL,
+    ),
+    (
+        "a step was too late to tell",
+        lambda log: log.add(
+            21, "scenario", None, "step", text="it rejoins", error="so now", status="undecided", seconds=1
+        ),
+        "steps",
+        UNKNOWN,
+    ),
     ("an expected break did not come", lambda log: log.expect_break("single mount"), "single mount", FAIL),
-    ("the mount was told very late", lambda log: changed(log, "mount", B, 9.0, late_ns=3_000_000_000),
-     "single mount", UNKNOWN),
+    (
+        "the mount was told very late",
+        lambda log: changed(log, "mount", B, 9.0, late_ns=3_000_000_000),
+        "single mount",
+        UNKNOWN,
+    ),
     ("nobody watched the end", lambda log: no_replies(log, 21, 25), "liveness at the end", UNKNOWN),
     ("never ready", lambda log: without(log, "ready"), "evidence", INVALID),
     ("the fault was not confirmed", lambda log: without(log, "fault.confirmed"), "evidence", INVALID),
     ("nobody asked", lambda log: without(log, "reply"), "evidence", INVALID),
-    ("an agent was never heard", lambda log: without(log, *(
-        "tick", "mount", "address", "listen", "quorum", "agent.start"), node=B), "evidence", INVALID),
+    (
+        "an agent was never heard",
+        lambda log: without(log, *("tick", "mount", "address", "listen", "quorum", "agent.start"), node=B),
+        "evidence",
+        INVALID,
+    ),
     ("the harness broke", lambda log: log.add(30, "scenario", None, "broken", reason="x"), "evidence", BROKEN),
     ("the client stalled", lambda log: no_replies(log, 12, 19), "evidence", BROKEN),
 ]
@@ -145,20 +207,23 @@ def unknown(log: Log) -> Log:
     return changed(log, "mount", B, 9.0, late_ns=3_000_000_000)
 
 
-@pytest.mark.parametrize(("mutations", "verdict", "reason"), [
-    ((), PASS, "all invariants"),
-    ((unknown,), UNKNOWN, "single mount"),
-    ((unknown, step), FAIL, "steps"),
-    ((unknown, invalid), INVALID, "evidence"),
-    ((invalid, step), INVALID, "evidence"),
-    ((broken, step), BROKEN, "evidence"),
-    ((broken, invalid), BROKEN, "the disk is full"),
-    ((violated,), FAIL, "single mount"),
-    ((violated, step), FAIL, "single mount"),
-    ((violated, unknown), FAIL, "single mount"),
-    ((violated, invalid), FAIL, "single mount"),
-    ((violated, broken, invalid), FAIL, "single mount"),
-])
+@pytest.mark.parametrize(
+    ("mutations", "verdict", "reason"),
+    [
+        ((), PASS, "all invariants"),
+        ((unknown,), UNKNOWN, "single mount"),
+        ((unknown, step), FAIL, "steps"),
+        ((unknown, invalid), INVALID, "evidence"),
+        ((invalid, step), INVALID, "evidence"),
+        ((broken, step), BROKEN, "evidence"),
+        ((broken, invalid), BROKEN, "the disk is full"),
+        ((violated,), FAIL, "single mount"),
+        ((violated, step), FAIL, "single mount"),
+        ((violated, unknown), FAIL, "single mount"),
+        ((violated, invalid), FAIL, "single mount"),
+        ((violated, broken, invalid), FAIL, "single mount"),
+    ],
+)
 def test_precedence(mutations, verdict, reason):
     log = green()
     for mutate in mutations:
@@ -192,8 +257,11 @@ def test_an_undecided_expected_violation_stays_undecided():
 
 def test_an_undecided_step_makes_a_missing_violation_unknown():
     """A starved host ends the scenario at the step's deadline, so neither the step nor the violation was decided."""
-    left_open = green().expect_break("single mount").add(21, "scenario", None, "step", text="x", status="undecided",
-                                                         error="the host took it", seconds=1)
+    left_open = (
+        green()
+        .expect_break("single mount")
+        .add(21, "scenario", None, "step", text="x", status="undecided", error="the host took it", seconds=1)
+    )
     judgement = judged(left_open)
     assert judgement.verdict is UNKNOWN and verdicts(judgement)["single mount"] is UNKNOWN
     assert "had not occurred when a step was left undecided" in judgement.reason
@@ -227,8 +295,9 @@ def test_the_figures():
     assert (figures["requests"], figures["requests_failed"], figures["outages"]) == (1150, 155, 1)
     assert figures["longest_outage_s"] == pytest.approx(3.12)
     assert figures["fenced"] == [{"node": A, "at_s": 7.1}]
-    assert figures["faults"] == [{"id": "1", "fault": "network-cut", "targets": [A], "begin_s": 5.0,
-                                  "confirmed_s": 5.4, "healed_s": 12.0}]
+    assert figures["faults"] == [
+        {"id": "1", "fault": "network-cut", "targets": [A], "begin_s": 5.0, "confirmed_s": 5.4, "healed_s": 12.0}
+    ]
 
 
 # --- saved runs -----------------------------------------------------------------------------------------------
@@ -240,6 +309,7 @@ def saved(tmp_path):
         (tmp_path / "topology.yaml").write_text(dump_topology(log.topology))
         (tmp_path / "events.jsonl").write_text("".join(event.to_json() + "\n" for event in log.events) + tail)
         return tmp_path
+
     return save
 
 
@@ -292,9 +362,15 @@ def test_a_hundred_thousand_events_are_judged_quickly():
     log = green()
     about = log.events[:]
     for second in range(1, 80):  # repeat the replies and ticks of the passing run
-        log.events += [replace(event, t_ns=event.t_ns + second * 25_000_000_000,
-                               data=event.data | {"sent_ns": event.data["sent_ns"] + second * 25_000_000_000})
-                       for event in about if event.kind == "reply"]
+        log.events += [
+            replace(
+                event,
+                t_ns=event.t_ns + second * 25_000_000_000,
+                data=event.data | {"sent_ns": event.data["sent_ns"] + second * 25_000_000_000},
+            )
+            for event in about
+            if event.kind == "reply"
+        ]
     log.events = [event for event in log.events if event.kind != "scenario.end"]
     assert len(log.events) > 99_000
     begun = time.process_time()

@@ -19,6 +19,7 @@ def test_a_call_runs_on_the_main_thread_and_raises_in_the_caller():
         with pytest.raises(ZeroDivisionError):
             main.call(lambda: 1 / 0)
         main.end()
+
     caller = threading.Thread(target=make_calls)
     caller.start()
     main.serve()

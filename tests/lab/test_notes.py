@@ -65,7 +65,9 @@ def test_manual_changes_during_a_note_are_exempt():
 
 
 def test_a_double_mount_fails_even_during_a_note():
-    assert "single mount" in failed_checks(with_note(manual_fencing_log().mount(20, A).mount(21, B).ticks(20, 30, A, B), 5, 42))
+    assert "single mount" in failed_checks(
+        with_note(manual_fencing_log().mount(20, A).mount(21, B).ticks(20, 30, A, B), 5, 42)
+    )
 
 
 def test_the_exemption_ends_some_time_after_the_note():

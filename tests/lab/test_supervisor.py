@@ -154,6 +154,7 @@ def test_a_long_step_does_not_keep_a_cluster_from_being_taken_down():
     def sleep(seconds: float) -> None:
         wait(seconds)
         supervisor._end.set()
+
     supervisor._cluster.clock.sleep = sleep
     with pytest.raises(ClusterError, match="web is being taken down"):
         supervisor._step(86400, supervisor._end.is_set)
@@ -189,9 +190,7 @@ def up_process(tmp_path: Path, behaviour: str) -> tuple[subprocess.Popen, contro
         preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL),
     )
     spec = cluster_spec(tmp_path, behaviour=behaviour)
-    json.dump(
-        {"name": spec.name, "topology": spec.topology, "run": spec.run, "driver": "uml"}, child.stdin
-    )
+    json.dump({"name": spec.name, "topology": spec.topology, "run": spec.run, "driver": "uml"}, child.stdin)
     child.stdin.close()
     eventually(lambda: control.running_clusters() and (Path(spec.run) / "consoles").exists(), "it to come up")
     return child, control.running_clusters()[0]

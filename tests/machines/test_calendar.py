@@ -117,6 +117,7 @@ def with_device(world, number, wishes, kicked):
             kicked(number)
         finally:
             ours.sendall(b"a")
+
     world.watch(ours, heard, number)
     Kicking(world.path, number, wishes).start()
     return world.start(number, f"node-{number}")
@@ -157,9 +158,12 @@ def test_a_busy_machine_runs_ahead_and_is_interrupted_at_its_own_time(world):
     class Busy(Kernel):
         def rest(self):
             machine.words[NOW_WORD] = machine.words[BUSY_UNTIL_WORD]
+
     Busy(world.path, 1, [100]).start()
     machine = world.start(1, "node-1")
-    world.at(200, lambda: (world.send_interrupt(1, lambda: seen.append(machine.words[NOW_WORD])), seen.append(world.now)))
+    world.at(
+        200, lambda: (world.send_interrupt(1, lambda: seen.append(machine.words[NOW_WORD])), seen.append(world.now))
+    )
     assert world.step() and (world.now, machine.local) == (100, 1100)
     world.run_until(300)
     assert seen == [1100, 200]
@@ -171,6 +175,7 @@ def test_a_job_scheduled_during_a_turn_lowers_the_machines_limit(world):
         world.at(400, lambda: None)
         world.at(700, lambda: None)
         seen.append(machine.words[FREE_UNTIL_WORD])
+
     seen = []
     machine = with_device(world, 1, [100], kicked)
     world.run_until(1000)
@@ -225,8 +230,11 @@ def test_a_machine_that_never_ends_its_turn_is_named(world, monkeypatch, compute
     looks = count()
     monkeypatch.setattr(subject, "cpu_seconds", lambda pids: {7: next(looks) * (9.0 if computes else 0.0)})
     begin(world, 1, [100], last=None, slow=threading.Event())
-    with pytest.raises(RunawayError, match=rf"machine node-1 did not end its turn within {took} s of real "
-                                      r"time, at 0\.000000100 s of virtual time"):
+    with pytest.raises(
+        RunawayError,
+        match=rf"machine node-1 did not end its turn within {took} s of real "
+        r"time, at 0\.000000100 s of virtual time",
+    ):
         world.run_until(200)
 
 
@@ -313,6 +321,7 @@ def test_in_parallel_mode_an_interrupt_waits_for_the_next_tick_and_for_resume(wo
 
     def interrupt():
         world.send_interrupt(1, lambda: reported.append(machine.words[NOW_WORD]))
+
     world.at(1200, interrupt)
     world.at(2200, lambda: (interrupt(), world.pause(machine)))
     world.at(4500, lambda: world.resume(machine))
@@ -327,6 +336,7 @@ def test_machines_on_two_cpus_run_at_once(world):
     def kicked(number):
         both.wait()
         cpus[number] = os.sched_getaffinity(0)
+
     for number in (1, 2):
         with_device(world, number, [100 * number], kicked)
     world.run_until(1000)
@@ -346,11 +356,13 @@ def test_the_trace_is_independent_of_cpus_and_finishing_order(tmp_path):
                 assert other_is_done.wait(WAIT_TIMEOUT_S)
             world.at(500, lambda began=world.now: done.append((number, began)))
             other_is_done.set()
+
         for number in (1, 2):
             with_device(world, number, [100 * number], kicked)
         world.run_until(2000)
         world.close()
         return done, world.steps, world.digest
+
     alone = played([], None)
     assert sorted(alone[0]) == [(1, 100), (2, 200)]
     assert played(ONE_MORE, 1) == played(ONE_MORE, 2) == alone
@@ -359,6 +371,7 @@ def test_the_trace_is_independent_of_cpus_and_finishing_order(tmp_path):
 def test_an_error_on_another_cpu_is_raised_in_the_caller_and_no_thread_is_left(world):
     def kicked(number):
         raise subject.MachineError("a ring without an end")
+
     world.side_by_side(1000, ONE_MORE)
     with_device(world, 1, [100], kicked)
     with pytest.raises(subject.MachineError, match="a ring without an end"):

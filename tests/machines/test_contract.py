@@ -110,8 +110,9 @@ while True:
 #:   text: .asciz "Kernel panic - not syncing: NMI\n"
 QEMU_CODE = bytes.fromhex(
     "fa31c08ed8c70608002a008c0e0a00baf803b042eebafd02eca82074fbbaf802b02eeeb9ffffe2feebebbe47002e8a244684e47410bafd03eca8"
-    "2074fbbaf80388e0eeebe8ebfe4b65726e656c2070616e6963202d206e6f742073796e63696e673a204e4d490a00")
-QEMU_KERNEL = bytes(0x1f1) + b"\x01" + bytes(12) + b"\x55\xaa" + QEMU_CODE.ljust(512, b"\0") + bytes(4096)
+    "2074fbbaf80388e0eeebe8ebfe4b65726e656c2070616e6963202d206e6f742073796e63696e673a204e4d490a00"
+)
+QEMU_KERNEL = bytes(0x1F1) + b"\x01" + bytes(12) + b"\x55\xaa" + QEMU_CODE.ljust(512, b"\0") + bytes(4096)
 
 
 class World:
@@ -169,10 +170,12 @@ class World:
 
     def rests(self) -> None:
         """Check that the guest is silent for a while. Earlier output may still be in transit."""
+
         def is_silent() -> bool:
             before = self.read()
             self.clock.sleep(0.3)
             return self.read() == before
+
         if self.has_guest:
             self.until(is_silent)
 
@@ -189,8 +192,10 @@ class World:
 
 def spec(folder: Path, fabric) -> MachineSpec:
     (folder / "rs-01.seed").write_bytes(bytes(2**20))
-    nics = tuple(Nic(network, fabric.mac(NODE, network), fabric.bridge(network), fabric.tap(NODE, network))
-                 for network in ("heartbeat", NETWORK))
+    nics = tuple(
+        Nic(network, fabric.mac(NODE, network), fabric.bridge(network), fabric.tap(NODE, network))
+        for network in ("heartbeat", NETWORK)
+    )
     return MachineSpec(NODE, 64 * 2**20, nics, folder / "rs-01.seed", folder / NODE, folder / "rs-01.log")
 
 
@@ -214,11 +219,13 @@ def libvirt_world(tmp_path_factory):
     skip_unless("ip", "nft", "libvirtd", "qemu-system-x86_64", "qemu-img")
     pytest.importorskip("libvirt")
     from fenceline.machines.libvirt import driver as libvirt_driver
+
     folder = tmp_path_factory.mktemp("libvirt")
     (folder / "rootfs.ext4").write_bytes(bytes(2**20))
     (folder / "vmlinuz").write_bytes(QEMU_KERNEL)
-    image = SimpleNamespace(rootfs=folder / "rootfs.ext4", qemu_kernel=folder / "vmlinuz", qemu_initrd=None,
-                            boots_itself=False)
+    image = SimpleNamespace(
+        rootfs=folder / "rootfs.ext4", qemu_kernel=folder / "vmlinuz", qemu_initrd=None, boots_itself=False
+    )
     shared = SimpleNamespace(listen=None, folder=folder)
     patch = pytest.MonkeyPatch()
     patch.setattr(libvirt_driver, "kvm_usable", lambda image: (False, "real mode is for TCG"))
@@ -249,8 +256,11 @@ def virtual_world():
         (folder / "rootfs.ext4").write_bytes(bytes(2**20))
         kernel = script(folder / "linux", VIRTUAL_KERNEL)
         environment.driver = VirtualDriver(
-            DriverContext(SimpleNamespace(rootfs=folder / "rootfs.ext4"), fabric, journal, environment.listen, folder, clock),
-            VirtualKernel(kernel, "7.2", "k"))
+            DriverContext(
+                SimpleNamespace(rootfs=folder / "rootfs.ext4"), fabric, journal, environment.listen, folder, clock
+            ),
+            VirtualKernel(kernel, "7.2", "k"),
+        )
         environment.machine = environment.driver.create(spec(folder, fabric))
         yield environment
         environment.machine.close()
@@ -362,7 +372,10 @@ def test_a_reset_is_a_power_cut_and_a_start(world):
     world.machine.reset("fence")
     assert world.machine.power() is Power.ON
     assert [(kind, data) for _, kind, _, data in world.reported] == [
-        ("power.on", {}), ("power.off", {"why": "fence"}), ("power.on", {})]
+        ("power.on", {}),
+        ("power.off", {"why": "fence"}),
+        ("power.on", {}),
+    ]
     if world.has_guest:
         world.until(lambda: world.read() is None)
     world.follow()
@@ -440,13 +453,29 @@ def test_cables_can_be_unplugged_and_plugged_in(world):
 def test_timestamps_never_go_back(world):
     begin = world.clock.now_ns()
     world.start()
-    for step in (world.machine.pause, world.machine.resume, world.machine.reset, world.machine.pause,
-                 world.machine.power_off, world.machine.start, world.machine.power_off):
+    for step in (
+        world.machine.pause,
+        world.machine.resume,
+        world.machine.reset,
+        world.machine.pause,
+        world.machine.power_off,
+        world.machine.start,
+        world.machine.power_off,
+    ):
         step()
     stamps = [begin, *(stamp for _, _, stamp, _ in world.reported), world.clock.now_ns()]
     assert all(earlier <= later for earlier, later in itertools.pairwise(stamps))
-    assert world.events_of() == ["power.on", "power.paused", "power.resumed", "power.off", "power.on", "power.paused",
-                             "power.off", "power.on", "power.off"]
+    assert world.events_of() == [
+        "power.on",
+        "power.paused",
+        "power.resumed",
+        "power.off",
+        "power.on",
+        "power.paused",
+        "power.off",
+        "power.on",
+        "power.off",
+    ]
 
 
 def with_boot_delay(world, seconds: float) -> None:
@@ -526,8 +555,14 @@ def test_a_closed_machine_leaves_nothing_behind(world):
     world.machine.close()
     world.machine.close()
     assert world.machine.power() is Power.OFF
-    assert not [pid for pid in os.listdir("/proc") if pid.isdigit() and folder is not None
-                and process.start_time(int(pid)) is not None and str(folder) in cmdline(pid)]
+    assert not [
+        pid
+        for pid in os.listdir("/proc")
+        if pid.isdigit()
+        and folder is not None
+        and process.start_time(int(pid)) is not None
+        and str(folder) in cmdline(pid)
+    ]
 
 
 def cmdline(pid: str) -> str:

@@ -137,8 +137,14 @@ REAL = ("libvirt (kvm)", "uml")
 TCG = ("libvirt (tcg)", "uml", "virtual")
 RED = [
     ("root", {"euid": 1000, "without_root": ["no tun (chmod)"]}, "missing", "not root", "fix: no tun (chmod)", NONE),
-    ("root", {"capabilities": 1 << 12, "without_root": ["no tun"]}, "missing", "without CAP_SYS_ADMIN", "--privileged",
-     NONE),
+    (
+        "root",
+        {"capabilities": 1 << 12, "without_root": ["no tun"]},
+        "missing",
+        "without CAP_SYS_ADMIN",
+        "--privileged",
+        NONE,
+    ),
     ("/dev/net/tun", {"tun": "No such file or directory"}, "missing", "No such file", "modprobe tun", NONE),
     ("/dev/net/tun", {"tun": "Permission denied", "euid": 1}, "missing", "denied", "sudo", NONE),
     ("ip", programs("ip"), "missing", "", "apt-get install iproute2", NONE),
@@ -168,8 +174,14 @@ RED = [
     ("KVM", {"kvm": (False, "does not boot")}, "note", "does not boot", "", TCG),
     ("KVM", {"image": None}, "note", "once the guest image is built", "", TCG),
     ("virtual kernel", {"kernel": None}, "missing", "compiled once", "fenceline kernel build", REAL),
-    ("virtual kernel", {"kernel": None, **programs("bison", "bc")}, "missing", "the build tools are missing",
-     "apt-get install bc bison; then: fenceline kernel build", REAL),
+    (
+        "virtual kernel",
+        {"kernel": None, **programs("bison", "bc")},
+        "missing",
+        "the build tools are missing",
+        "apt-get install bc bison; then: fenceline kernel build",
+        REAL,
+    ),
     ("sch_netem", {"modules": ()}, "note", "inside the guests", "", BOTH),
     (
         "guest image",
@@ -242,6 +254,7 @@ def test_every_missing_requirement_has_a_fix():
 
 def test_bootstrap_installs_everything_that_a_bare_host_lacks():
     """Regression: on a bare Debian 13, script/bootstrap succeeded but the kernel build lacked xz."""
+
     class BareHost(FakeHost):
         def which(self, program):
             return None

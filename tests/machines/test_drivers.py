@@ -16,11 +16,17 @@ from fenceline.machines.libvirt import kvm
 @pytest.fixture
 def plug_in(monkeypatch):
     """Register a third-party driver with the preference that the test passes."""
+
     def make(preference: int) -> SimpleNamespace:
-        kind = SimpleNamespace(name="cloud", title="a cloud", preference=lambda uri: preference,
-                               make=lambda context, uri: ("cloud", context, uri))
+        kind = SimpleNamespace(
+            name="cloud",
+            title="a cloud",
+            preference=lambda uri: preference,
+            make=lambda context, uri: ("cloud", context, uri),
+        )
         monkeypatch.setattr(DRIVERS, "_items", {**dict(DRIVERS), "cloud": kind})
         return kind
+
     return make
 
 

@@ -35,15 +35,21 @@ from tests.meanwhile import meanwhile
 from tests.test_imports import MODULES
 
 pytestmark = pytest.mark.skipif(
-    os.geteuid() != 0 or not all(map(shutil.which, ("ip", "nft"))), reason="needs root, ip and nft")
+    os.geteuid() != 0 or not all(map(shutil.which, ("ip", "nft"))), reason="needs root, ip and nft"
+)
 
 MARK = b"\x88\xb5fenceline"  # an experimental EtherType, IEEE 802
 
 
 def host_view() -> tuple[str, ...]:
     """Return a snapshot of the host's own namespace."""
-    commands = (["ip", "-o", "link"], ["ip", "-o", "address"], ["ip", "route", "show", "table", "all"],
-                ["nft", "list", "ruleset"], ["cat", "/proc/sys/net/ipv4/ip_forward"])
+    commands = (
+        ["ip", "-o", "link"],
+        ["ip", "-o", "address"],
+        ["ip", "route", "show", "table", "all"],
+        ["nft", "list", "ruleset"],
+        ["cat", "/proc/sys/net/ipv4/ip_forward"],
+    )
     return tuple(subprocess.run(command, capture_output=True, text=True, check=True).stdout for command in commands)
 
 
@@ -73,7 +79,7 @@ def receives_frame(fd, sender: bytes, within=0.3) -> bool:
     while (left := deadline - time.monotonic()) > 0:
         if select.select([fd], [], [], left)[0]:
             data = os.read(fd, 4096)
-            if data[6:12] == sender and data[12:12 + len(MARK)] == MARK:
+            if data[6:12] == sender and data[12 : 12 + len(MARK)] == MARK:
                 return True
     return False
 
@@ -99,6 +105,7 @@ def answering(fabric, node, network, as_if=None):
         while not stop.is_set():
             if select.select([fd], [], [], 0.02)[0] and (answer := arp_answer(os.read(fd, 4096), own_mac, ip)):
                 os.write(fd, answer)
+
     with plugged(fabric, node, network) as fd, meanwhile(go):
         yield
 
@@ -110,8 +117,23 @@ def links(fabric) -> dict[str, dict]:
 def test_the_queues_on_a_cable_are_reported(fabric):
     assert fabric.has_device(fabric.tap("rs-01", "service")) and not fabric.has_device("t99n99")
     assert "tbf" not in fabric.queues("rs-01", "service")
-    fabric.run(["tc", "qdisc", "add", "dev", fabric.tap("rs-01", "service"), "root", "tbf", "rate", "1000kbit", "burst",
-                "6000", "latency", "100ms"])
+    fabric.run(
+        [
+            "tc",
+            "qdisc",
+            "add",
+            "dev",
+            fabric.tap("rs-01", "service"),
+            "root",
+            "tbf",
+            "rate",
+            "1000kbit",
+            "burst",
+            "6000",
+            "latency",
+            "100ms",
+        ]
+    )
     try:
         assert fabric.queues("rs-01", "service") == {"tbf"} and "tbf" not in fabric.queues("rs-02", "service")
     finally:
@@ -127,8 +149,11 @@ def test_querying_a_missing_cable_is_an_error(fabric, monkeypatch):
 
 def test_a_bridge_for_each_network_and_a_tap_for_each_card(fabric, topology):
     interfaces = links(fabric)
-    taps = {fabric.tap(node, network): fabric.bridge(network)
-            for node in topology.nodes for network in topology.networks_of(node)}
+    taps = {
+        fabric.tap(node, network): fabric.bridge(network)
+        for node in topology.nodes
+        for network in topology.networks_of(node)
+    }
     assert set(interfaces) == {"lo", *taps, *(fabric.bridge(network) for network in topology.networks)}
     assert {name: interfaces[name]["master"] for name in taps} == taps
     assert len(taps) == 10 and max(map(len, taps)) <= 15
@@ -138,10 +163,14 @@ def test_a_bridge_for_each_network_and_a_tap_for_each_card(fabric, topology):
 
 
 def test_the_harness_has_exactly_the_planned_addresses(fabric):
-    addresses = {link["ifname"]: [address["local"] for address in link["addr_info"]]
-             for link in json.loads(fabric.run(["ip", "-j", "address"]))}
+    addresses = {
+        link["ifname"]: [address["local"] for address in link["addr_info"]]
+        for link in json.loads(fabric.run(["ip", "-j", "address"]))
+    }
     assert {name: sorted(addresses) for name, addresses in addresses.items() if addresses and name != "lo"} == {
-        "br1": ["192.168.98.9"], "br3": ["10.71.4.1", "10.71.4.111", "10.71.4.112"]}
+        "br1": ["192.168.98.9"],
+        "br3": ["10.71.4.1", "10.71.4.111", "10.71.4.112"],
+    }
 
 
 def test_the_fabric_has_no_route_to_the_outside(fabric):
@@ -150,8 +179,11 @@ def test_the_fabric_has_no_route_to_the_outside(fabric):
     assert fabric.run(["ip", "-6", "route", "show", "default"]) == ""
     assert fabric.run(["cat", "/proc/sys/net/ipv4/ip_forward"]).strip() == "0"
     assert not [link for link in links(fabric).values() if link.get("linkinfo", {}).get("info_kind") == "veth"]
-    with fabric.entered(), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock, \
-            pytest.raises(OSError, match="unreachable"):
+    with (
+        fabric.entered(),
+        socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock,
+        pytest.raises(OSError, match="unreachable"),
+    ):
         sock.connect(("192.0.2.1", 53))
 
 
@@ -170,7 +202,9 @@ def test_close_leaves_nothing_and_may_be_repeated(tmp_path, topology):
     created.create()
     place = Path("/var/run/netns") / created.namespace
     assert place.exists()
-    assert [(entry.kind, entry.undo) for entry in open_entries(journal.path)] == [("netns", {"name": created.namespace})]
+    assert [(entry.kind, entry.undo) for entry in open_entries(journal.path)] == [
+        ("netns", {"name": created.namespace})
+    ]
     created.close()
     created.close()
     assert not place.exists() and open_entries(journal.path) == []
@@ -187,6 +221,7 @@ def test_concurrent_namespace_removal_is_tolerated_but_a_failed_removal_is_an_er
         if place:
             place.unlink()
         raise HostError("no such file")
+
     monkeypatch.setattr(namespace, "run_command", refused)
     (tmp_path / name).touch()
     with pytest.raises(HostError):
@@ -198,6 +233,7 @@ def test_concurrent_namespace_removal_is_tolerated_but_a_failed_removal_is_an_er
 def test_only_the_calling_thread_enters_and_leaves_the_namespace(fabric):
     def inode():
         return os.stat(f"/proc/self/task/{threading.get_native_id()}/ns/net").st_ino
+
     outside, seen = inode(), {}
     with fabric.entered():
         thread = threading.Thread(target=lambda: seen.update(main=os.stat("/proc/self/ns/net").st_ino))
@@ -283,9 +319,14 @@ def test_answers_arp(fabric):
 def cluster(fabric, topology):
     """Return the parts of a cluster that network faults need, around the real fabric."""
     fake_cluster = SimpleNamespace(
-        fabric=fabric, topology=topology, log=EventLog(), clock=HOST_CLOCK, boot_deadline=3.0,
-            is_running=lambda node: True,
-        machine=lambda node: SimpleNamespace(link=lambda network: Cable(fake_cluster, node, network)))
+        fabric=fabric,
+        topology=topology,
+        log=EventLog(),
+        clock=HOST_CLOCK,
+        boot_deadline=3.0,
+        is_running=lambda node: True,
+        machine=lambda node: SimpleNamespace(link=lambda network: Cable(fake_cluster, node, network)),
+    )
     fake_cluster.faults = FaultControl(fake_cluster)
     return fake_cluster
 
@@ -314,6 +355,7 @@ def test_packet_drop_works_on_a_real_fabric(cluster, percent):
         def send(stop):  # continuously: a new switch port takes a moment to forward
             while not stop.wait(0.001):
                 os.write(tap, frame(fabric, "rs-01", "heartbeat"))
+
         try:
             with meanwhile(send):
                 evidence = fault.confirm(cluster, 0)
@@ -332,4 +374,6 @@ def test_cards_have_the_addresses_of_the_plan(fabric, topology):
 
 
 def test_packet_sockets_are_made_in_one_place():
-    assert [name for name, path in MODULES.items() if "AF_PACKET" in path.read_text()] == ["fenceline.machines.network.sockets"]
+    assert [name for name, path in MODULES.items() if "AF_PACKET" in path.read_text()] == [
+        "fenceline.machines.network.sockets"
+    ]

@@ -62,7 +62,11 @@ def test_a_user_supplied_disk_is_used_as_it_is(tmp_path):
         guest_image.ensure_image(print, Guest(image=str(tmp_path / "none")))
     with pytest.raises(ValueError, match="packages: cannot be combined with your own disk image"):
         Guest(image="x", packages=("nginx",))
-    assert Guest(image="x").merged_over(Guest(packages=("nginx",))) == Guest(image="x") == Guest().merged_over(Guest(image="x"))
+    assert (
+        Guest(image="x").merged_over(Guest(packages=("nginx",)))
+        == Guest(image="x")
+        == Guest().merged_over(Guest(image="x"))
+    )
     assert Guest(release="trixie").merged_over(Guest(image="x")) == Guest(release="trixie")
 
 
@@ -79,8 +83,11 @@ def test_key_follows_the_recipe(monkeypatch, tmp_path):
 
 def test_a_plug_in_kernel_changes_the_image(monkeypatch):
     before = recipe_key()
-    monkeypatch.setitem(DRIVERS._items, "coffee", SimpleNamespace(
-        recipe="9.9", install_kernel=print, kernel_packages=print, describe_kernel=print))
+    monkeypatch.setitem(
+        DRIVERS._items,
+        "coffee",
+        SimpleNamespace(recipe="9.9", install_kernel=print, kernel_packages=print, describe_kernel=print),
+    )
     assert recipe_key() != before
 
 
@@ -161,11 +168,16 @@ def test_mounts_in_a_stale_folder_are_never_removed(cache, monkeypatch):
 
 
 def test_mounts_are_found_only_below_the_folder(monkeypatch, tmp_path):
-    lines = [f"1 0 0:1 / {path} rw - tmpfs t rw" for path in
-             ("/", f"{tmp_path}/b/x", f"{tmp_path}/b/x/deep", f"{tmp_path}/b\\040c", f"{tmp_path}/bb")]
+    lines = [
+        f"1 0 0:1 / {path} rw - tmpfs t rw"
+        for path in ("/", f"{tmp_path}/b/x", f"{tmp_path}/b/x/deep", f"{tmp_path}/b\\040c", f"{tmp_path}/bb")
+    ]
     real = Path.read_text
-    monkeypatch.setattr(Path, "read_text", lambda self, *a, **k: "\n".join(lines)
-                        if str(self) == "/proc/self/mountinfo" else real(self, *a, **k))
+    monkeypatch.setattr(
+        Path,
+        "read_text",
+        lambda self, *a, **k: "\n".join(lines) if str(self) == "/proc/self/mountinfo" else real(self, *a, **k),
+    )
     assert guest_image._mounts_below(tmp_path / "b") == [tmp_path / "b/x/deep", tmp_path / "b/x"]
     assert guest_image._mounts_below(tmp_path / "b c") == [tmp_path / "b c"]
 
@@ -326,8 +338,15 @@ def test_guest_additions_change_the_key_and_empty_ones_do_not(tmp_path):
     assert recipe_key(Guest()) == recipe_key() and recipe_key(first) == recipe_key(second)
     deb = tmp_path / "x_1_all.deb"
     deb.write_bytes(b"1")
-    others = [Guest(packages=("apache2",)), first, Guest(release="trixie"), Guest(debs=(str(deb),)),
-              Guest(sources=("deb file:/x y main",)), Guest(files={"/etc/x": "y"}), Guest(run=("true",))]
+    others = [
+        Guest(packages=("apache2",)),
+        first,
+        Guest(release="trixie"),
+        Guest(debs=(str(deb),)),
+        Guest(sources=("deb file:/x y main",)),
+        Guest(files={"/etc/x": "y"}),
+        Guest(run=("true",)),
+    ]
     keys = {recipe_key(guest) for guest in others}
     assert len(keys | {recipe_key()}) == len(others) + 1
     deb.write_bytes(b"2")
@@ -343,8 +362,9 @@ def test_the_key_of_the_default_guest_is_stable():
     assert recipe_key() == digest.hexdigest()[:16]
 
 
-@pytest.mark.parametrize(("name", "words"), [("no", "no such file"), ("empty", "no Debian package"),
-                                             ("x.txt", "no Debian package")])
+@pytest.mark.parametrize(
+    ("name", "words"), [("no", "no such file"), ("empty", "no Debian package"), ("x.txt", "no Debian package")]
+)
 def test_missing_deb_files_are_one_clear_message(tmp_path, name, words):
     (tmp_path / "empty").mkdir()
     (tmp_path / "x.txt").touch()
@@ -374,7 +394,8 @@ def test_compressed_modules_of_a_newer_release_become_plain(tmp_path):
     module.write_bytes(lzma.compress(b"a module"))
     (package / "DEBIAN").mkdir()
     (package / "DEBIAN/control").write_text(
-        "Package: linux-image-6.12\nVersion: 1\nArchitecture: all\nMaintainer: x <x@y.z>\nDescription: x\n")
+        "Package: linux-image-6.12\nVersion: 1\nArchitecture: all\nMaintainer: x <x@y.z>\nDescription: x\n"
+    )
     deb = tmp_path / "fenceline-debs/linux-image-6.12_1_all.deb"
     deb.parent.mkdir()
     subprocess.run(["dpkg-deb", "-b", package, deb], check=True, capture_output=True)

@@ -40,18 +40,32 @@ Signed-By:
 
 def test_apt_sources_in_both_forms():
     (source,) = parse_sources(ONE_LINE)
-    assert (source.uri, source.suites, source.components) == ("http://m.test/debian", ("bookworm",), ("main", "contrib"))
+    assert (source.uri, source.suites, source.components) == (
+        "http://m.test/debian",
+        ("bookworm",),
+        ("main", "contrib"),
+    )
     assert source.signed_by == "/k.gpg"
     both = parse_sources(DEB822)
-    assert [s.uri for s in both] == ["http://m.test/security", "http://m.test/debian", "http://one.test/debian",
-                                     "http://two.test/debian"]
+    assert [s.uri for s in both] == [
+        "http://m.test/security",
+        "http://m.test/debian",
+        "http://one.test/debian",
+        "http://two.test/debian",
+    ]
     assert both[3].signed_by == "" and both[3].suites == ("./",)
     assert both[1].suites == ("bookworm", "bookworm-updates")
     assert debian_source(both).uri == "http://m.test/debian"
 
 
-@pytest.mark.parametrize("sources", [[], [AptSource("http://m.test/ubuntu", ("noble",), ("main",))],
-                                     [AptSource("http://m.test/x", ("trixie-security",), ("main",))]])
+@pytest.mark.parametrize(
+    "sources",
+    [
+        [],
+        [AptSource("http://m.test/ubuntu", ("noble",), ("main",))],
+        [AptSource("http://m.test/x", ("trixie-security",), ("main",))],
+    ],
+)
 def test_a_missing_debian_source_is_reported(sources):
     with pytest.raises(HostError, match="apt sources.*FENCELINE_MIRROR"):
         debian_source(sources)
@@ -63,8 +77,10 @@ def test_the_guest_release_is_independent_of_the_host(monkeypatch, tmp_path, hos
     monkeypatch.setattr(apt, "KEYRING", tmp_path / "none")
     sources = [*parse_sources(DEB822.replace("bookworm", host)), AptSource("http://own.test/x", (host,), ("extra",))]
     assert release_sources(guest, sources) == [
-        f"deb http://m.test/debian {guest} main", f"deb http://m.test/debian {guest}-updates main",
-        f"deb http://m.test/security {guest}-security main"]
+        f"deb http://m.test/debian {guest} main",
+        f"deb http://m.test/debian {guest}-updates main",
+        f"deb http://m.test/security {guest}-security main",
+    ]
     assert release_sources("sid", sources) == ["deb http://m.test/debian sid main"]
 
 
@@ -73,7 +89,8 @@ def test_a_host_without_updates_has_none_for_its_guests(monkeypatch, tmp_path):
     keyring.touch()
     monkeypatch.setattr(apt, "KEYRING", keyring)
     assert release_sources("trixie", parse_sources(ONE_LINE)) == [
-        f"deb [signed-by={keyring}] http://m.test/debian trixie main"]
+        f"deb [signed-by={keyring}] http://m.test/debian trixie main"
+    ]
 
 
 def test_the_mirror_can_be_overridden(monkeypatch):

@@ -28,6 +28,7 @@ def store(tmp_path, monkeypatch):
         (folder / "image.json").write_text(json.dumps({"key": key, **facts}))
         (folder.parent / f"{key}.log").touch()
         return fake_image(folder, key)
+
     return add
 
 
@@ -39,8 +40,10 @@ def test_wanted_images_stay_and_the_rest_is_pruned(store):
     store("new")
     store("old", guest={"release": "trixie"})
     entries = list_images(["new"])
-    assert {(entry.key, entry.release, entry.keep_reason) for entry in entries} == {("new", "bookworm", "wanted here"),
-                                                                   ("old", "trixie", "")}
+    assert {(entry.key, entry.release, entry.keep_reason) for entry in entries} == {
+        ("new", "bookworm", "wanted here"),
+        ("old", "trixie", ""),
+    }
     assert all(entry.size >= 4096 for entry in entries)
     assert [entry.key for entry in prune(entries)] == ["old"]
     assert kept() == {"new": ""} and not list(entries[0].folder.parent.glob("old*"))
@@ -58,8 +61,9 @@ def test_an_image_that_a_cluster_uses_is_never_removed(store):
 def test_an_image_that_an_orphaned_machine_has_open_is_in_use(store):
     image = store("old")
     lock = "import fcntl, sys; f = open(sys.argv[1]); fcntl.lockf(f, fcntl.LOCK_SH); print(flush=True); input()"
-    with subprocess.Popen([sys.executable, "-c", lock, image.rootfs], stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE) as machine:
+    with subprocess.Popen(
+        [sys.executable, "-c", lock, image.rootfs], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as machine:
         machine.stdout.readline()
         assert is_in_use(image.rootfs.parent)
         machine.communicate(b"\n")
@@ -96,5 +100,9 @@ def test_the_command_reports_sizes_and_removals(store, capsys, dry_run):
     image = store("0123456789abcdef")
     assert image_prune(type("Args", (), {"dry_run": dry_run})) == 0
     output = capsys.readouterr().out
-    assert output.count("wanted here") == 2 and ("would be removed" in output) is dry_run and ("  removed" in output) is not dry_run
+    assert (
+        output.count("wanted here") == 2
+        and ("would be removed" in output) is dry_run
+        and ("  removed" in output) is not dry_run
+    )
     assert ("would free: " in output) is dry_run and image.rootfs.exists() is dry_run

@@ -46,8 +46,9 @@ def host(tmp_path, monkeypatch):
     monkeypatch.setattr(kvm.shutil, "which", lambda _name: str(tmp_path / "qemu"))
     asked = []
     monkeypatch.setattr(kvm, "probe", lambda command, *_: (asked.append(command), (False, "it hangs"))[1])
-    return SimpleNamespace(folder=tmp_path, asked=asked, image=SimpleNamespace(
-        qemu_kernel=tmp_path / "vmlinuz", boots_itself=False))
+    return SimpleNamespace(
+        folder=tmp_path, asked=asked, image=SimpleNamespace(qemu_kernel=tmp_path / "vmlinuz", boots_itself=False)
+    )
 
 
 def test_the_result_is_cached(host):

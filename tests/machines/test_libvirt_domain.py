@@ -12,10 +12,24 @@ from fenceline.machines.protocol import MachineSpec, Nic
 
 HEARTBEAT = Nic("heartbeat", "52:54:00:fe:00:0b", "br0", "t0n0")
 SERVICE = Nic("service", "52:54:00:fe:01:0b", "br1", "t0n1")
-SPEC = MachineSpec("rs-01", 512 * 2**20, (HEARTBEAT, SERVICE), Path("/f/rs-01.seed"), Path("/f/rs-01"),
-                   Path("/c/rs-01.log"), (Path("/f/www.img"),))
-SETTINGS = DomainSettings("fl-0-rs-01", "6c9b4d0e-6ac5-5ac4-b9fc-000000000001", "qemu", Path("/i/vmlinuz"),
-                          Path("/i/initrd"), Path("/f/rs-01/root.qcow2"), Path("/f/rs-01/agent"))
+SPEC = MachineSpec(
+    "rs-01",
+    512 * 2**20,
+    (HEARTBEAT, SERVICE),
+    Path("/f/rs-01.seed"),
+    Path("/f/rs-01"),
+    Path("/c/rs-01.log"),
+    (Path("/f/www.img"),),
+)
+SETTINGS = DomainSettings(
+    "fl-0-rs-01",
+    "6c9b4d0e-6ac5-5ac4-b9fc-000000000001",
+    "qemu",
+    Path("/i/vmlinuz"),
+    Path("/i/initrd"),
+    Path("/f/rs-01/root.qcow2"),
+    Path("/f/rs-01/agent"),
+)
 
 
 def parsed(spec=SPEC, **changes):
@@ -57,8 +71,10 @@ def test_a_user_supplied_disk_boots_itself_and_gets_the_seed_unit():
     domain = parsed(kernel=None)
     assert domain.find("os/kernel") is None and domain.find("os/boot").get("dev") == "hd"
     assert domain.find("os/smbios").get("mode") == "sysinfo"
-    credentials = dict(entry.text.removeprefix("io.systemd.credential.binary:").split("=", 1)
-                for entry in domain.iterfind("sysinfo/oemStrings/entry"))
+    credentials = dict(
+        entry.text.removeprefix("io.systemd.credential.binary:").split("=", 1)
+        for entry in domain.iterfind("sysinfo/oemStrings/entry")
+    )
     unit = base64.b64decode(credentials["systemd.extra-unit.fenceline-seed.service"]).decode()
     assert "-f /dev/vdb" in unit and "Before=sysinit.target" in unit
     assert b"Wants=fenceline-seed.service" in base64.b64decode(credentials["systemd.unit-dropin.sysinit.target"])
@@ -67,8 +83,7 @@ def test_a_user_supplied_disk_boots_itself_and_gets_the_seed_unit():
 def test_disks_in_order_with_a_readonly_seed():
     disks = parsed().findall("devices/disk")
     assert [disk.find("target").get("dev") for disk in disks] == ["vda", "vdb", "vdc"]
-    assert [disk.find("source").get("file") for disk in disks] == [
-        "/f/rs-01/root.qcow2", "/f/rs-01.seed", "/f/www.img"]
+    assert [disk.find("source").get("file") for disk in disks] == ["/f/rs-01/root.qcow2", "/f/rs-01.seed", "/f/www.img"]
     assert [disk.find("driver").get("type") for disk in disks] == ["qcow2", "raw", "raw"]
     assert [disk.find("readonly") is not None for disk in disks] == [False, True, False]
 
@@ -77,7 +92,9 @@ def test_cards_use_the_fabrics_taps():
     cards = parsed().findall("devices/interface")
     assert [card.get("type") for card in cards] == ["ethernet", "ethernet"]
     assert [card.find("target").attrib for card in cards] == [
-        {"dev": "t0n0", "managed": "no"}, {"dev": "t0n1", "managed": "no"}]
+        {"dev": "t0n0", "managed": "no"},
+        {"dev": "t0n1", "managed": "no"},
+    ]
     assert [card.find("mac").get("address") for card in cards] == [HEARTBEAT.mac, SERVICE.mac]
 
 

@@ -39,15 +39,24 @@ def world(tmp_path, monkeypatch):
     """A driver on the test connection, the events that its listener got, and its libvirt callbacks by event id."""
     heard = {}
     register = libvirt.virConnect.domainEventRegisterAny
-    monkeypatch.setattr(libvirt.virConnect, "domainEventRegisterAny", lambda connection, domain, event, *callback: (
-        heard.setdefault(event, callback[0]), register(connection, domain, event, *callback))[1])
-    image = SimpleNamespace(rootfs=tmp_path / "rootfs", qemu_kernel=tmp_path / "vmlinuz", qemu_initrd=None,
-                            boots_itself=False)
+    monkeypatch.setattr(
+        libvirt.virConnect,
+        "domainEventRegisterAny",
+        lambda connection, domain, event, *callback: (
+            heard.setdefault(event, callback[0]),
+            register(connection, domain, event, *callback),
+        )[1],
+    )
+    image = SimpleNamespace(
+        rootfs=tmp_path / "rootfs", qemu_kernel=tmp_path / "vmlinuz", qemu_initrd=None, boots_itself=False
+    )
     events = []
     journal = Journal(tmp_path / "journal.jsonl")
     context = DriverContext(image, FakeFabric(), journal, lambda *event: events.append(event), tmp_path)
     driver = LibvirtDriver(context, FAKE)
-    yield SimpleNamespace(driver=driver, events=events, journal=journal, folder=tmp_path, context=context, callbacks=heard)
+    yield SimpleNamespace(
+        driver=driver, events=events, journal=journal, folder=tmp_path, context=context, callbacks=heard
+    )
     driver.close()
     journal.close(remove=True)
 
@@ -55,8 +64,16 @@ def world(tmp_path, monkeypatch):
 @pytest.fixture
 def machine(world):
     nic = Nic("service", "52:54:00:fe:01:0b", "br1", "t0n1")
-    return world.driver.create(MachineSpec("rs-01", 256 * 2**20, (nic,), world.folder / "rs-01.seed",
-                                           world.folder / "rs-01", world.folder / "rs-01.log"))
+    return world.driver.create(
+        MachineSpec(
+            "rs-01",
+            256 * 2**20,
+            (nic,),
+            world.folder / "rs-01.seed",
+            world.folder / "rs-01",
+            world.folder / "rs-01.log",
+        )
+    )
 
 
 def kinds(world):
@@ -70,6 +87,7 @@ def test_a_name_that_libvirt_is_about_to_release_is_waited_for(machine, monkeypa
         if next(refused):
             raise libvirt.libvirtError("operation failed: domain 'x' is already being removed")
         return real(*words)
+
     monkeypatch.setattr(libvirt.virConnect, "createXML", create)
     machine.start()
     assert machine.power() is Power.ON and next(refused, None) is None
@@ -84,7 +102,9 @@ def test_start_and_power_off_are_reported(world, machine):
     assert machine.power() is Power.OFF
     assert before <= world.events[0][2] <= stamp <= time.monotonic_ns()
     assert [(event[0], event[1], event[3]) for event in world.events] == [
-        ("rs-01", "power.on", {}), ("rs-01", "power.off", {"why": "fence"})]
+        ("rs-01", "power.on", {}),
+        ("rs-01", "power.off", {"why": "fence"}),
+    ]
 
 
 def test_power_off_twice_returns_the_first_stamp(world, machine):
@@ -140,10 +160,15 @@ def test_a_machine_that_was_shut_down_from_inside_has_not_crashed(world, machine
     assert world.events[-1][1:2] + world.events[-1][3:] == ("power.off", {"why": "poweroff"})
 
 
-@pytest.mark.parametrize(("words", "why"), [
-    # Linux 6.1's last messages on QEMU: after softdog, a clean reboot, and an SBD poison pill.
-    ("softdog: Initiating system reboot", "watchdog"), ("reboot: Restarting system", "reboot"),
-    ("sysrq: Resetting", "sysrq")])
+@pytest.mark.parametrize(
+    ("words", "why"),
+    [
+        # Linux 6.1's last messages on QEMU: after softdog, a clean reboot, and an SBD poison pill.
+        ("softdog: Initiating system reboot", "watchdog"),
+        ("reboot: Restarting system", "reboot"),
+        ("sysrq: Resetting", "sysrq"),
+    ],
+)
 def test_a_guest_that_resets_itself_is_seen_and_starts_again(world, machine, words, why):
     machine.spec.console.write_text("softdog: Initiating system reboot\n")  # from an earlier boot
     machine.start()
@@ -154,7 +179,10 @@ def test_a_guest_that_resets_itself_is_seen_and_starts_again(world, machine, wor
     world.callbacks[libvirt.VIR_DOMAIN_EVENT_ID_REBOOT](None, machine.run.domain, None)
     eventually(lambda: len(world.events) == 3)
     assert [(event[1], event[3]) for event in world.events] == [
-        ("power.on", {}), ("power.off", {"why": why}), ("power.on", {})]
+        ("power.on", {}),
+        ("power.off", {"why": why}),
+        ("power.on", {}),
+    ]
     assert machine.power() is Power.ON
     assert read_chunk(first) == b""  # the new boot has a new agent stream
     first.close()

@@ -17,18 +17,27 @@ _FABRIC_CALL = re.compile(r"\bfabric\.(\w+)\(")
 
 
 def methods(protocol):
-    return {name: list(inspect.signature(function).parameters)
-            for name, function in inspect.getmembers(protocol, inspect.isfunction) if not name.startswith("_")}
+    return {
+        name: list(inspect.signature(function).parameters)
+        for name, function in inspect.getmembers(protocol, inspect.isfunction)
+        if not name.startswith("_")
+    }
 
 
-@pytest.mark.parametrize(("kind", "protocol"), [
-    (Fabric, HostNetworks), (VirtualFabric, Networks), (StickyRouter, Router), (VirtualRouter, Router)])
+@pytest.mark.parametrize(
+    ("kind", "protocol"),
+    [(Fabric, HostNetworks), (VirtualFabric, Networks), (StickyRouter, Router), (VirtualRouter, Router)],
+)
 def test_implementations_match_their_protocols(kind, protocol):
     expected = methods(protocol)
     assert expected and {name: list(inspect.signature(getattr(kind, name)).parameters) for name in expected} == expected
 
 
 def test_code_outside_the_drivers_uses_only_protocol_methods():
-    used = {method for name, path in MODULES.items() if not name.startswith("fenceline.machines.")
-             for method in _FABRIC_CALL.findall(path.read_text())}
+    used = {
+        method
+        for name, path in MODULES.items()
+        if not name.startswith("fenceline.machines.")
+        for method in _FABRIC_CALL.findall(path.read_text())
+    }
     assert len(used) > 10 and used - methods(HostNetworks).keys() == set()

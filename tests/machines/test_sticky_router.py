@@ -23,14 +23,13 @@ A, B = "rs-01", "rs-02"
 
 
 class Card:
-    """A machine's card in the service network. It counts what it receives, and answers for the VIP if it ``owns`` it.
-    """
+    """A machine's card in the service network. It counts what it receives, and answers for the VIP if it ``owns`` it."""
 
     def __init__(self, fabric, node: str, fd: int) -> None:
         self.fd, self.mac = fd, fabric.mac(node, "service")
         self.owns = False
         self.asked = 0  # the router's ARP requests for the VIP
-        self.got = 0    # datagrams
+        self.got = 0  # datagrams
 
     def announce(self) -> None:
         os.write(self.fd, bytes(Ether(src=self.mac, dst=ALL) / ARP(op=1, hwsrc=self.mac, psrc=VIP, pdst=VIP)))

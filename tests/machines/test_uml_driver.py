@@ -68,10 +68,12 @@ def world(tmp_path, monkeypatch):
         events.append(event)
         if event[1] == "power.paused":
             environment.stopped()
+
     context = DriverContext(image, Fabric(), journal, listen, tmp_path)
     driver = UmlDriver(context)
-    environment = SimpleNamespace(driver=driver, events=events, journal=journal, context=context, image=image, kernel=kernel,
-                           stopped=lambda: None)
+    environment = SimpleNamespace(
+        driver=driver, events=events, journal=journal, context=context, image=image, kernel=kernel, stopped=lambda: None
+    )
     yield environment
     driver.close()
     journal.close(remove=True)
@@ -80,8 +82,17 @@ def world(tmp_path, monkeypatch):
 @pytest.fixture
 def machine(world, tmp_path):
     nics = (Nic("heartbeat", "52:54:00:fe:00:0b", "br0", "t0n0"), Nic("service", "52:54:00:fe:01:0b", "br1", "t0n1"))
-    return world.driver.create(MachineSpec("rs-01", 256 * 2**20, nics, tmp_path / "rs-01.seed", tmp_path / "rs-01",
-                                           tmp_path / "rs-01.log", (tmp_path / "lun.raw",)))
+    return world.driver.create(
+        MachineSpec(
+            "rs-01",
+            256 * 2**20,
+            nics,
+            tmp_path / "rs-01.seed",
+            tmp_path / "rs-01",
+            tmp_path / "rs-01.log",
+            (tmp_path / "lun.raw",),
+        )
+    )
 
 
 def reported(world):
@@ -89,19 +100,31 @@ def reported(world):
 
 
 def running_entry(world):
-    entry, = open_entries(world.journal.path)
+    (entry,) = open_entries(world.journal.path)
     return entry
 
 
 def test_the_kernels_command_line(machine, world, tmp_path):
     arguments = machine.command(7)
     assert arguments[0] == str(world.kernel)
-    assert {"mem=256M", "seccomp=on", f"ubd0={tmp_path}/rs-01/root.cow,{tmp_path}/rootfs.ext4",
-            f"ubd1r={tmp_path}/rs-01.seed", f"ubd2={tmp_path}/lun.raw", "root=/dev/ubda", "con0=fd:0,fd:1",
-            "ssl0=null,fd:7", "umid=rs-01", f"uml_dir={tmp_path}/rs-01", "net.ifnames=0"} <= set(arguments)
+    assert {
+        "mem=256M",
+        "seccomp=on",
+        f"ubd0={tmp_path}/rs-01/root.cow,{tmp_path}/rootfs.ext4",
+        f"ubd1r={tmp_path}/rs-01.seed",
+        f"ubd2={tmp_path}/lun.raw",
+        "root=/dev/ubda",
+        "con0=fd:0,fd:1",
+        "ssl0=null,fd:7",
+        "umid=rs-01",
+        f"uml_dir={tmp_path}/rs-01",
+        "net.ifnames=0",
+    } <= set(arguments)
     cards = [word for word in arguments if word.startswith("vec")]
     assert [card.partition(",depth")[0] for card in cards] == [
-        "vec0:transport=tap,ifname=t0n0,mac=52:54:00:fe:00:0b", "vec1:transport=tap,ifname=t0n1,mac=52:54:00:fe:01:0b"]
+        "vec0:transport=tap,ifname=t0n0,mac=52:54:00:fe:00:0b",
+        "vec1:transport=tap,ifname=t0n1,mac=52:54:00:fe:01:0b",
+    ]
 
 
 def test_the_compiled_kernel_is_booted_if_selected_and_recorded_in_the_run(machine, world, monkeypatch):
@@ -184,7 +207,8 @@ def test_a_machine_started_by_an_observer_thread_has_normal_priority(machine, wo
         members = process.group_members(running_entry(world).undo["pid"])
         assert len(members) == 2
         assert {os.getpriority(os.PRIO_PROCESS, pid) for pid in members} == {
-            os.getpriority(os.PRIO_PROCESS, os.getpid())}
+            os.getpriority(os.PRIO_PROCESS, os.getpid())
+        }
         loop.call(lambda: nice.append(os.getpriority(os.PRIO_PROCESS, threading.get_native_id())))
         assert nice == [-15, -15]
     finally:
@@ -282,10 +306,15 @@ exec {folder}/reset
 """
 
 
-@pytest.mark.parametrize(("words", "why"), [
-    # UML 7.2.7's last messages: after softdog, a clean reboot, and an SBD poison pill.
-    ("softdog: Initiating system reboot", "watchdog"), ("reboot: Restarting system", "reboot"),
-    ("watchdog: watchdog1: watchdog did not stop!\nsysrq: Resetting", "sysrq")])
+@pytest.mark.parametrize(
+    ("words", "why"),
+    [
+        # UML 7.2.7's last messages: after softdog, a clean reboot, and an SBD poison pill.
+        ("softdog: Initiating system reboot", "watchdog"),
+        ("reboot: Restarting system", "reboot"),
+        ("watchdog: watchdog1: watchdog did not stop!\nsysrq: Resetting", "sysrq"),
+    ],
+)
 def test_a_kernel_that_resets_itself_is_seen_and_starts_again(machine, world, tmp_path, words, why):
     machine.spec.console.write_text("softdog: Initiating system reboot\n")  # from an earlier boot
     world.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words=words, folder=tmp_path))
@@ -296,8 +325,9 @@ def test_a_kernel_that_resets_itself_is_seen_and_starts_again(machine, world, tm
 
 
 def test_a_kernel_that_panics_during_a_watchdog_reset_starts_again(machine, world, tmp_path):
-    world.kernel.write_text(RESETS.format(mark=tmp_path / "mark", words="softdog: Initiating system reboot",
-                                          folder=tmp_path / "nowhere"))
+    world.kernel.write_text(
+        RESETS.format(mark=tmp_path / "mark", words="softdog: Initiating system reboot", folder=tmp_path / "nowhere")
+    )
     machine.start()
     eventually(lambda: len(world.events) == 3)
     assert reported(world) == [("power.on", {}), ("power.off", {"why": "watchdog"}), ("power.on", {})]
@@ -331,13 +361,14 @@ def mconsole(tmp_path, monkeypatch):
         (folder / "uml_mconsole").write_text("#!/bin/sh\n" + text)
         (folder / "uml_mconsole").chmod(0o755)
         monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
+
     return go
 
 
 def test_panic(machine, world, mconsole):
     machine.start()
     pid = running_entry(world).undo["pid"]
-    watcher, = (thread for thread in threading.enumerate() if thread.name == "uml-rs-01")
+    (watcher,) = (thread for thread in threading.enumerate() if thread.name == "uml-rs-01")
     mconsole(f'echo "$@" > {machine.spec.folder}/asked; kill -9 {pid}')
     machine.panic()
     assert machine.power() is Power.OFF

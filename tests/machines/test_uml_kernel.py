@@ -20,8 +20,13 @@ PANICS = 'echo "Linux version 9.9"; exit 1'
 PTRACE = 'case "$*" in *seccomp=on*) exit 1;; esac; echo "Linux version 9.9"; echo "VFS: no root"'
 
 
-def make_kernel(folder: Path, does: str = BOOTS, modules: tuple[str, ...] = MODULES, version: str = "9.9.1",
-         config: str = "CONFIG_UML_NET_VECTOR=y") -> Path:
+def make_kernel(
+    folder: Path,
+    does: str = BOOTS,
+    modules: tuple[str, ...] = MODULES,
+    version: str = "9.9.1",
+    config: str = "CONFIG_UML_NET_VECTOR=y",
+) -> Path:
     (folder / "modules").mkdir(parents=True, exist_ok=True)
     (folder / "modules/modules.dep").write_text("".join(f"kernel/x/{name}.ko: \n" for name in modules))
     binary = folder / "linux.uml"
@@ -36,17 +41,29 @@ def test_a_kernel_that_boots_is_accepted(tmp_path, does, seccomp):
     assert "Linux version 9.9" in (tmp_path / "log").read_text()
 
 
-@pytest.mark.parametrize(("changes", "words"), [
-    ({"does": PANICS}, "does not boot within"), ({"modules": MODULES[:-1]}, f"has no {MODULES[-1]}"),
-    ({"config": ""}, "no vector network cards")])
+@pytest.mark.parametrize(
+    ("changes", "words"),
+    [
+        ({"does": PANICS}, "does not boot within"),
+        ({"modules": MODULES[:-1]}, f"has no {MODULES[-1]}"),
+        ({"config": ""}, "no vector network cards"),
+    ],
+)
 def test_a_rejected_kernel_is_reported(tmp_path, changes, words):
     with pytest.raises(UmlKernelError, match=words):
         verify_kernel(make_kernel(tmp_path, **changes), tmp_path / "modules", tmp_path / "log")
 
 
-@pytest.mark.parametrize(("told", "words"), [
-    ("E: Release file for http://m.test/unstable/InRelease is expired (invalid since 9d).", "has expired: .*MIRROR"),
-    ("E: Failed to fetch", "reading Debian unstable's package list failed")])
+@pytest.mark.parametrize(
+    ("told", "words"),
+    [
+        (
+            "E: Release file for http://m.test/unstable/InRelease is expired (invalid since 9d).",
+            "has expired: .*MIRROR",
+        ),
+        ("E: Failed to fetch", "reading Debian unstable's package list failed"),
+    ],
+)
 def test_an_outdated_mirror_is_reported(tmp_path, monkeypatch, told, words):
     (tmp_path / "bin").mkdir()
     apt = tmp_path / "bin/apt-get"
@@ -71,9 +88,11 @@ def world(tmp_path, monkeypatch):
             make_kernel(out, newest, version=version)
             (out / "lib").mkdir()
             return f"{version}um1"
+
         monkeypatch.setattr(kernel, "_from_unstable", take)
         out = tmp_path / f"out-{version}"
         return fetch_uml_kernel(out, out, tmp_path / "log", messages.append), out
+
     fetch.said = messages
     return fetch
 
@@ -95,7 +114,9 @@ def test_the_last_working_kernel_is_used_if_the_newest_does_not_boot(world):
 
 def test_all_reasons_are_reported_if_no_kernel_works(world, monkeypatch):
     monkeypatch.setattr(verification, "BOOT_TIMEOUT_S", 0.2)
-    with pytest.raises(UmlKernelError, match="unstable: .*does not boot.*kept: no earlier download worked.*host: .*user-mode-linux"):
+    with pytest.raises(
+        UmlKernelError, match="unstable: .*does not boot.*kept: no earlier download worked.*host: .*user-mode-linux"
+    ):
         world(PANICS, "9.9.1")
 
 

@@ -94,8 +94,20 @@ def test_the_build_reports_its_progress(monkeypatch, tmp_path):
     def meanwhile():
         if kernel_build.compiled_files(log) == 2:
             marker_file.touch()
-    debs.run_logged(["timeout", "60", "sh", "-c", "echo '  CC      a.o'; echo '  AR      a.a'; echo '  CC      b.o'; "
-                     f"until [ -e {marker_file} ]; do sleep 0.01; done"], log, "compiling", on_tick=meanwhile)
+
+    debs.run_logged(
+        [
+            "timeout",
+            "60",
+            "sh",
+            "-c",
+            "echo '  CC      a.o'; echo '  AR      a.a'; echo '  CC      b.o'; "
+            f"until [ -e {marker_file} ]; do sleep 0.01; done",
+        ],
+        log,
+        "compiling",
+        on_tick=meanwhile,
+    )
 
 
 def test_too_little_space_is_reported(monkeypatch):
@@ -170,6 +182,7 @@ def test_the_command_prints_the_key():
 def test_kernel_requirements_of_a_topology_are_known_before_boot(cache):
     from fenceline.machines.virtual.kind import missing_kernel_feature
     from fenceline.model.load import load_topology
+
     put(cache).joinpath("config").write_text("CONFIG_NFS_V4=y\n# CONFIG_NFS_V4_2 is not set\n")
     options = kernel_build.find_kernel().options()
     assert options == {"CONFIG_NFS_V4"}

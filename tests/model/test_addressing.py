@@ -22,11 +22,11 @@ from tests.model.sample import raw
 
 
 def _scaled_topology(name: str, others: dict, prefix: int, **roles: int) -> dict:
-    """Return the shipped topology ``name`` with the nodes ``others``, a count of machines per role, and larger subnets.
-    """
+    """Return the shipped topology ``name`` with the nodes ``others``, a count of machines per role, and larger subnets."""
     settings = yaml.safe_load((TOPOLOGY_DIR / f"{name}.yaml").read_text())
-    settings["nodes"] = others | {f"{role}-{number}": {"role": role}
-                              for role, count in roles.items() for number in range(count)}
+    settings["nodes"] = others | {
+        f"{role}-{number}": {"role": role} for role, count in roles.items() for number in range(count)
+    }
     for number, network in enumerate(settings["networks"].values()):
         network["subnet"] = f"10.{number}.4.0/{prefix}"
     settings["services"], settings["fencing"] = {}, {"method": "ipmi"}
@@ -35,11 +35,14 @@ def _scaled_topology(name: str, others: dict, prefix: int, **roles: int) -> dict
 
 
 HELPER_NODES = {"san-01": {"role": "storage"}, "san-02": {"role": "storage"}, "qd-01": {"role": "quorum-device"}}
-TOPOLOGIES = {**{path.stem: None for path in TOPOLOGY_DIR.glob("*.yaml")},
-              "as many as a /24 has room for": _scaled_topology("web-iscsi", HELPER_NODES, 24, cluster=16),
-              "one more": _scaled_topology("web-iscsi", HELPER_NODES, 23, cluster=17),
-              "remote nodes, too": _scaled_topology("web-remote", {}, 22, cluster=MAX_OF_ROLE["cluster"],
-                                         remote=MAX_OF_ROLE["remote"])}
+TOPOLOGIES = {
+    **{path.stem: None for path in TOPOLOGY_DIR.glob("*.yaml")},
+    "as many as a /24 has room for": _scaled_topology("web-iscsi", HELPER_NODES, 24, cluster=16),
+    "one more": _scaled_topology("web-iscsi", HELPER_NODES, 23, cluster=17),
+    "remote nodes, too": _scaled_topology(
+        "web-remote", {}, 22, cluster=MAX_OF_ROLE["cluster"], remote=MAX_OF_ROLE["remote"]
+    ),
+}
 
 
 @pytest.fixture(params=TOPOLOGIES)
@@ -62,8 +65,11 @@ def test_addresses_are_unique(topology):
 
 
 def test_macs_are_unique_and_map_to_their_node(topology):
-    macs = {(node, network): mac(topology, node, network)
-            for node in topology.nodes for network in topology.networks_of(node)}
+    macs = {
+        (node, network): mac(topology, node, network)
+        for node in topology.nodes
+        for network in topology.networks_of(node)
+    }
     assert len(set(macs.values())) == len(macs)
     for (node, _), node_mac in macs.items():
         assert node_of_mac(topology, node_mac) == node_of_mac(topology, node_mac.upper()) == node

@@ -16,8 +16,13 @@ from fenceline.model.load import TOPOLOGY_DIR, TopologyError, dump_topology, loa
 from fenceline.observe.probers import PROBERS
 from tests.model.sample import raw
 
-REDIS = {"kind": "resource", "agent": "systemd:redis-server", "port": 6379, "ask": {"redis": "PING"},
-         "packages": ["redis-server"]}
+REDIS = {
+    "kind": "resource",
+    "agent": "systemd:redis-server",
+    "port": 6379,
+    "ask": {"redis": "PING"},
+    "packages": ["redis-server"],
+}
 
 
 def with_redis(part=None, **changes):
@@ -35,8 +40,7 @@ def test_a_daemon_in_a_topology_needs_no_python():
 
 
 def test_every_protocol_has_a_prober():
-    requests = {"http": "/", "tcp": "", "mysql": "select 1", "pgsql": "select 1", "redis": "PING",
-            "command": "true"}
+    requests = {"http": "/", "tcp": "", "mysql": "select 1", "pgsql": "select 1", "redis": "PING", "command": "true"}
     assert set(requests) == set(PROBERS)
     for protocol, request in requests.items():
         assert with_redis({"ask": {protocol: request}}).services["web"].protocol == protocol
@@ -47,8 +51,18 @@ def test_every_protocol_has_a_prober():
 def test_a_shipped_declaration_is_found_by_name_and_can_be_overridden():
     service = load_topology("pgsql-iscsi").services["pgsql"]
     assert (service.daemon.agent, service.port, service.protocol) == ("ocf:heartbeat:pgsql", 5432, "pgsql")
-    changed = with_redis({"daemon": "postgresql", "agent": "ocf:heartbeat:pgsql", "port": 5433,
-                          "parameters": {"monitor_user": "fenceline"}}).services["web"].daemon
+    changed = (
+        with_redis(
+            {
+                "daemon": "postgresql",
+                "agent": "ocf:heartbeat:pgsql",
+                "port": 5433,
+                "parameters": {"monitor_user": "fenceline"},
+            }
+        )
+        .services["web"]
+        .daemon
+    )
     assert changed.port == 5433 and changed.parameters["monitor_user"] == "fenceline"
     assert changed.parameters["pgdata"] == "@mountpoint@/pgsql"
     with pytest.raises(TopologyError, match="no daemon 'postgresq'; the nearest: postgresql"):
@@ -79,27 +93,44 @@ def test_an_invalid_declaration_is_refused(tmp_path, text):
         declare(tmp_path / "x.yaml")
 
 
-@pytest.mark.parametrize(("part", "words"), [
-    ({"port": None}, "group.2.port: required, because clients probe it"),
-    ({"parameters": {"a": "b"}}, "group.2.parameters: only OCF agents take parameters; configure systemd:redis-server"),
-    ({"setup": ["mkdir @folder@"]}, "group.2: there is no @folder@; there are @address@"),
-    ({"extra": {"parameters": {"a": "b"}}}, "group.2.extra.parameters: only OCF agents take parameters"),
-    ({"extra": {"operations": {"monitor": {"interval": "3s"}}}}, "monitor.interval: is already set by monitor"),
-    ({"extra": {"operations": {"dance": {}}}}, "dance"),
-    ({"process": "a-name-of-sixteen"}, "process"), ({"agent": "redis"}, "agent"),
-    ({"packages": ["redis; rm"]}, "packages")])
+@pytest.mark.parametrize(
+    ("part", "words"),
+    [
+        ({"port": None}, "group.2.port: required, because clients probe it"),
+        (
+            {"parameters": {"a": "b"}},
+            "group.2.parameters: only OCF agents take parameters; configure systemd:redis-server",
+        ),
+        ({"setup": ["mkdir @folder@"]}, "group.2: there is no @folder@; there are @address@"),
+        ({"extra": {"parameters": {"a": "b"}}}, "group.2.extra.parameters: only OCF agents take parameters"),
+        ({"extra": {"operations": {"monitor": {"interval": "3s"}}}}, "monitor.interval: is already set by monitor"),
+        ({"extra": {"operations": {"dance": {}}}}, "dance"),
+        ({"process": "a-name-of-sixteen"}, "process"),
+        ({"agent": "redis"}, "agent"),
+        ({"packages": ["redis; rm"]}, "packages"),
+    ],
+)
 def test_invalid_resources_are_refused(part, words):
     with pytest.raises(TopologyError, match=re.escape(words)):
         with_redis(part)
 
 
-@pytest.mark.parametrize(("changes", "words"), [
-    ({"stack__properties": {"stonith-enabled": False}}, "stack.properties.stonith-enabled: is already set by fencing.method"),
-    ({"stack__properties": {"priority-fencing-delay": "9s"}}, "is already set by fencing.priority_delay"),
-    ({"services__web__group__0__extra": {"parameters": {"device": "/dev/sda"}}},
-     "group.0.extra.parameters.device: is already set by lun, export or drbd"),
-    ({"services__web__group__3": {"kind": "daemon"}}, "services.web.group: more than one daemon"),
-    ({"services__web__group__3": REDIS | {"port": 80}}, "services.web.group: port 80 is there twice")])
+@pytest.mark.parametrize(
+    ("changes", "words"),
+    [
+        (
+            {"stack__properties": {"stonith-enabled": False}},
+            "stack.properties.stonith-enabled: is already set by fencing.method",
+        ),
+        ({"stack__properties": {"priority-fencing-delay": "9s"}}, "is already set by fencing.priority_delay"),
+        (
+            {"services__web__group__0__extra": {"parameters": {"device": "/dev/sda"}}},
+            "group.0.extra.parameters.device: is already set by lun, export or drbd",
+        ),
+        ({"services__web__group__3": {"kind": "daemon"}}, "services.web.group: more than one daemon"),
+        ({"services__web__group__3": REDIS | {"port": 80}}, "services.web.group: port 80 is there twice"),
+    ],
+)
 def test_invalid_topologies_are_refused(changes, words):
     with pytest.raises(TopologyError, match=re.escape(words)):
         parse_topology(raw(**changes), "x")
@@ -114,12 +145,16 @@ def test_a_file_system_must_precede_resources_that_use_its_mountpoint():
         parse_topology({**group, "services": {"pgsql": {"group": parts[1:]}}}, "x")
 
 
-@pytest.mark.parametrize(("name", "words"), [
-    ("haproxy-keepalived", "keepalived only moves addresses and cannot run a resource"),
-    ("mysql-drbd-heartbeat", "heartbeat has no class systemd")])
+@pytest.mark.parametrize(
+    ("name", "words"),
+    [
+        ("haproxy-keepalived", "keepalived only moves addresses and cannot run a resource"),
+        ("mysql-drbd-heartbeat", "heartbeat has no class systemd"),
+    ],
+)
 def test_other_stacks_refuse_unsupported_resources(name, words):
     settings = yaml.safe_load((TOPOLOGY_DIR / f"{name}.yaml").read_text())
-    service, = settings["services"].values()
+    (service,) = settings["services"].values()
     service["group"] = [part for part in service["group"] if part["kind"] != "daemon"] + [dict(REDIS)]
     with pytest.raises(TopologyError, match=words):
         parse_topology(settings, "x")
@@ -131,5 +166,9 @@ def test_other_stacks_refuse_unsupported_resources(name, words):
 
 def test_a_daemon_can_set_its_probe_interval():
     assert with_redis({"every": "1s"}).services["web"].probe_interval_s == 1.0
-    assert with_redis().services["web"].probe_interval_s is load_topology("web-iscsi").services["web"].probe_interval_s is None
+    assert (
+        with_redis().services["web"].probe_interval_s
+        is load_topology("web-iscsi").services["web"].probe_interval_s
+        is None
+    )
     assert load_topology("web-16").services["web"].probe_interval_s == 0.05

@@ -20,21 +20,28 @@ def test_guests_default_to_debian_12():
 
 
 def test_a_nodes_guest_is_merged_over_the_topologys():
-    topology = changed(guest={"release": "trixie", "packages": ["a1"], "files": {"/x": "1", "/y": "1"}},
-                       nodes={"rs-01": {"guest": {"release": "bookworm", "packages": ["b1"], "files": {"/y": "2"}}},
-                              "rs-02": {"guest": {"run": ["true"]}}})
+    topology = changed(
+        guest={"release": "trixie", "packages": ["a1"], "files": {"/x": "1", "/y": "1"}},
+        nodes={
+            "rs-01": {"guest": {"release": "bookworm", "packages": ["b1"], "files": {"/y": "2"}}},
+            "rs-02": {"guest": {"run": ["true"]}},
+        },
+    )
     one, two = topology.guest_of("rs-01"), topology.guest_of("rs-02")
     assert (one.release, one.packages, one.files) == ("bookworm", ("a1", "b1"), {"/x": "1", "/y": "2"})
     assert (two.release, two.run) == ("trixie", ("true",)) and topology.guest_of("san-01").release == "trixie"
 
 
-@pytest.mark.parametrize(("name", "changes", "release"), [
-    ("web-iscsi", None, "trixie"),
-    ("web-iscsi", {"guest": {"packages": ["a1"]}}, "trixie"),
-    ("web-iscsi", {"guest": {"release": "sid"}}, "sid"),
-    ("web-iscsi", {"guest": {"image": "own.qcow2"}}, "bookworm"),
-    ("web-upgrade", None, "bookworm"),
-])
+@pytest.mark.parametrize(
+    ("name", "changes", "release"),
+    [
+        ("web-iscsi", None, "trixie"),
+        ("web-iscsi", {"guest": {"packages": ["a1"]}}, "trixie"),
+        ("web-iscsi", {"guest": {"release": "sid"}}, "sid"),
+        ("web-iscsi", {"guest": {"image": "own.qcow2"}}, "bookworm"),
+        ("web-upgrade", None, "bookworm"),
+    ],
+)
 def test_the_release_option_applies_only_if_the_topology_sets_none(name, changes, release):
     topology = load_with_overrides(name, (), changes, "the test", "trixie")
     assert {topology.guest_of(node).release for node in topology.nodes} == {release}
@@ -57,9 +64,16 @@ def test_debs_are_relative_to_the_topology_file(tmp_path):
     assert load_topology(str(tmp_path / "saved.yaml")) == topology
 
 
-@pytest.mark.parametrize(("guest", "words"), [
-    ({"release": "woody"}, "guest.release.*bookworm.*trixie.*sid"), ({"packages": ["A b"]}, "guest.packages"),
-    ({"sources": ["http://x"]}, "guest.sources"), ({"files": {"x": "y"}}, "guest.files"), ({"deb": "x"}, "guest.deb")])
+@pytest.mark.parametrize(
+    ("guest", "words"),
+    [
+        ({"release": "woody"}, "guest.release.*bookworm.*trixie.*sid"),
+        ({"packages": ["A b"]}, "guest.packages"),
+        ({"sources": ["http://x"]}, "guest.sources"),
+        ({"files": {"x": "y"}}, "guest.files"),
+        ({"deb": "x"}, "guest.deb"),
+    ],
+)
 def test_invalid_values_are_reported_with_their_field(guest, words):
     with pytest.raises(TopologyError, match=words):
         changed(guest=guest)

@@ -38,7 +38,9 @@ def with_mistake(name: str) -> dict:
 
 @pytest.mark.parametrize("name", MISTAKES)
 def test_a_mistake_is_refused_unless_it_is_listed(name):
-    with pytest.raises(TopologyError, match=re.escape(f"; to seed this defect on purpose, set mistakes: [{name}]")) as caught:
+    with pytest.raises(
+        TopologyError, match=re.escape(f"; to seed this defect on purpose, set mistakes: [{name}]")
+    ) as caught:
         parse_topology(with_mistake(name), "x")
     assert len(str(caught.value).splitlines()) == 2, "one message"
     assert parse_topology(with_mistake(name) | {"mistakes": [name]}, "x").mistakes == (name,)

@@ -19,10 +19,20 @@ def test_a_remote_node_runs_services_and_is_no_member():
     assert TOPOLOGY.networks_of("remote1") == tuple(TOPOLOGY.networks)
 
 
-@pytest.mark.parametrize(("changes", "words"), [
-    ({"stack": {"kind": "heartbeat", "quorum": None, "token": None}}, "remote"),
-    ({"nodes": {"san": {"role": "storage"}}, "networks": {"storage": {"role": "storage", "subnet": "10.78.3.0/24"}},
-      "storage": {"nfs": {"server": "san", "exports": [{"name": "x"}]}}}, "remove the storage section")])
+@pytest.mark.parametrize(
+    ("changes", "words"),
+    [
+        ({"stack": {"kind": "heartbeat", "quorum": None, "token": None}}, "remote"),
+        (
+            {
+                "nodes": {"san": {"role": "storage"}},
+                "networks": {"storage": {"role": "storage", "subnet": "10.78.3.0/24"}},
+                "storage": {"nfs": {"server": "san", "exports": [{"name": "x"}]}},
+            },
+            "remove the storage section",
+        ),
+    ],
+)
 def test_unsupported_configurations_are_refused(changes, words):
     raw = merged(BASE, changes)
     if "stack" in changes:

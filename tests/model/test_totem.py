@@ -18,8 +18,16 @@ def test_timing_matches_corosync():
     """As corosync.conf(5) and corosync-cmapctl have them for a token of 1000 ms: 238, 180, 250, 500."""
     totem = Totem(1.0)
     assert [int(1000 * value) for value in (totem.retransmit, totem.hold, totem.ping_interval, totem.ping_timeout)] == [
-        238, 180, 250, 500]
-    assert (totem.tolerated_losses(margin_s=0), totem.tolerated_losses(), totem.tolerated_losses(margin_s=2)) == (3, 2, 0)
+        238,
+        180,
+        250,
+        500,
+    ]
+    assert (totem.tolerated_losses(margin_s=0), totem.tolerated_losses(), totem.tolerated_losses(margin_s=2)) == (
+        3,
+        2,
+        0,
+    )
     assert Totem(5.0).tolerated_losses() == 3
 
 
@@ -61,7 +69,9 @@ def test_ten_percent_loss_exceeds_the_tolerated_rate():
     totem = Totem(1.0)
     assert totem.split_probability(0.1, 15) > 0.5
     share = totem.tolerated_loss_rate(15)
-    assert 0.01 <= share < 0.02 and totem.split_probability(share, 15) <= 0.005 < totem.split_probability(share + 0.001, 15)
+    assert 0.01 <= share < 0.02 and totem.split_probability(share, 15) <= 0.005 < totem.split_probability(
+        share + 0.001, 15
+    )
 
 
 def test_the_shipped_scenarios_use_clearly_intolerable_loss_rates():

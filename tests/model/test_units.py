@@ -7,22 +7,36 @@ import pytest
 from fenceline.model.units import format_duration, parse_duration, parse_size
 
 
-@pytest.mark.parametrize(("text", "seconds"), [
-    ("500ms", 0.5), ("2s", 2.0), ("1.5s", 1.5), ("1min", 60.0), ("2h", 7200.0), (" 3 s ", 3.0), ("7", 7.0),
-    (0, 0.0), (3, 3.0), (0.25, 0.25)])
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [
+        ("500ms", 0.5),
+        ("2s", 2.0),
+        ("1.5s", 1.5),
+        ("1min", 60.0),
+        ("2h", 7200.0),
+        (" 3 s ", 3.0),
+        ("7", 7.0),
+        (0, 0.0),
+        (3, 3.0),
+        (0.25, 0.25),
+    ],
+)
 def test_duration(text, seconds):
     assert parse_duration(text) == seconds
 
 
-@pytest.mark.parametrize("text", [
-    "", "s", "1 fortnight", "-1s", "1s2", "1,5s", "1e3s", None, True, [], -1, -0.5, float("inf"), float("nan")])
+@pytest.mark.parametrize(
+    "text", ["", "s", "1 fortnight", "-1s", "1s2", "1,5s", "1e3s", None, True, [], -1, -0.5, float("inf"), float("nan")]
+)
 def test_invalid_duration(text):
     with pytest.raises(ValueError):
         parse_duration(text)
 
 
-@pytest.mark.parametrize(("text", "size"), [
-    ("64M", 64 * 2**20), ("1G", 2**30), ("8k", 8192), ("2MiB", 2**21), ("2MB", 2**21), (4096, 4096)])
+@pytest.mark.parametrize(
+    ("text", "size"), [("64M", 64 * 2**20), ("1G", 2**30), ("8k", 8192), ("2MiB", 2**21), ("2MB", 2**21), (4096, 4096)]
+)
 def test_size(text, size):
     assert parse_size(text) == size
 

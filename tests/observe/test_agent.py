@@ -30,6 +30,8 @@ MOUNTINFO = """\
 36 21 0:30 / /srv/my\\040site rw - nfs 10.0.0.1:/x\\134y rw
 37 35 8:16 / /srv/www rw - xfs /dev/sdb rw
 """
+
+
 def listener(port):
     return struct.pack("=IHHII", 88, 20, 2, 0, 0) + struct.pack("!BBBBH66x", socket.AF_INET, 10, 0, 0, port)
 
@@ -56,8 +58,12 @@ def address_message(kind, ip, index=2, family=socket.AF_INET):
 
 
 def test_addresses():
-    data = (address_message(20, "192.168.98.244") + address_message(21, "10.0.0.1", 3)
-            + address_message(20, "1.1.1.1", family=socket.AF_INET6) + struct.pack("=IHHIII", 20, 3, 2, 0, 0, 0))
+    data = (
+        address_message(20, "192.168.98.244")
+        + address_message(21, "10.0.0.1", 3)
+        + address_message(20, "1.1.1.1", family=socket.AF_INET6)
+        + struct.pack("=IHHIII", 20, 3, 2, 0, 0, 0)
+    )
     assert agent.parse_addresses(data) == [("192.168.98.244", 2, True), ("10.0.0.1", 3, False), None]
 
 
@@ -164,27 +170,39 @@ def test_pacemakers_fencing_target_is_reported(tmp_path, pipe):
     path.write_text("")
     whole = agent.Agent({"lines": {"unclean": [str(path), pattern]}}, pipe[1])
     head = "Dec 21 08:00:06.100 beta pacemaker-schedulerd[146] "
-    path.write_text(f"{head}(pe_fence_node) \twarning: Cluster node alpha will be fenced: peer is no longer part of "
-                    f"the cluster\n{head}(schedule_fencing) \twarning: Scheduling node alpha for fencing\n"
-                    f"{head}(pe_fence_node) \twarning: Remote node far is unclean: connection is unrecoverable\n")
+    path.write_text(
+        f"{head}(pe_fence_node) \twarning: Cluster node alpha will be fenced: peer is no longer part of "
+        f"the cluster\n{head}(schedule_fencing) \twarning: Scheduling node alpha for fencing\n"
+        f"{head}(pe_fence_node) \twarning: Remote node far is unclean: connection is unrecoverable\n"
+    )
     whole.check_lines()
     assert [json.loads(line) for line in whole.out._lines] == [
         {"kind": "unclean", "data": {"target": "alpha", "why": "peer is no longer part of the cluster"}},
-        {"kind": "unclean", "data": {"target": "far", "why": "connection is unrecoverable"}}]
+        {"kind": "unclean", "data": {"target": "far", "why": "connection is unrecoverable"}},
+    ]
 
 
 def test_the_begin_of_a_start_or_stop_is_reported(tmp_path, pipe):
     path = tmp_path / "pacemaker.log"
     path.write_text("")
-    whole = agent.Agent({"lines": {"stop.begin": [str(path), Pacemaker.stop_log[1]],
-                                   "start.begin": [str(path), Pacemaker.start_log[1]]}}, pipe[1])
+    whole = agent.Agent(
+        {
+            "lines": {
+                "stop.begin": [str(path), Pacemaker.stop_log[1]],
+                "start.begin": [str(path), Pacemaker.start_log[1]],
+            }
+        },
+        pipe[1],
+    )
     head = "Jan 15 08:02:02.348 host-01 pacemaker-execd     [163] (log_execute) \tinfo: executing - rsc:web-resource"
-    path.write_text(f"{head} action:start call_id:31\n{head} action:monitor call_id:32\n"
-                    f"{head} action:stop call_id:41\n")
+    path.write_text(
+        f"{head} action:start call_id:31\n{head} action:monitor call_id:32\n{head} action:stop call_id:41\n"
+    )
     whole.check_lines()
     assert [json.loads(line) for line in whole.out._lines] == [
         {"kind": "start.begin", "data": {"resource": "web-resource"}},
-        {"kind": "stop.begin", "data": {"resource": "web-resource"}}]
+        {"kind": "stop.begin", "data": {"resource": "web-resource"}},
+    ]
 
 
 REGISTERED = """SPC-3 PR Registrations:
@@ -216,12 +234,17 @@ def test_a_preempted_key_is_reported(tmp_path, pipe):
     whole.check_keys()
     told = [json.loads(line)["data"] for line in whole.out._lines]
     assert [(one["node"], one["registered"], one["writes"], one["preempted"]) for one in told] == [
-        ("node1", False, True, False), ("node2", False, True, False), ("node1", True, True, False),
-        ("node2", True, True, False), ("node2", False, False, True)]
+        ("node1", False, True, False),
+        ("node2", False, True, False),
+        ("node1", True, True, False),
+        ("node2", True, True, False),
+        ("node2", False, False, True),
+    ]
 
 
 def test_a_virtual_machine_has_its_address_and_its_port_where_it_runs(pipe, monkeypatch):
     from fenceline.daemons.virtual_machine import watch
+
     monkeypatch.setitem(sys.modules, "machinewatch", watch)  # as the seed puts it beside the agent
     whole = agent.Agent({"machines": {"guest-1": {"ip": "192.168.87.201", "port": 8081}}}, pipe[1])
 
@@ -229,6 +252,7 @@ def test_a_virtual_machine_has_its_address_and_its_port_where_it_runs(pipe, monk
         lines = [json.loads(line) for line in whole.out._lines]
         whole.out._lines.clear()
         return [(line["kind"], line["data"]["present"]) for line in lines if line["kind"] in ("address", "listen")]
+
     whole.report_all()
     assert told() == [("address", False), ("listen", False)]
     whole._report_machine("guest-1", True)
@@ -268,14 +292,36 @@ class RunningAgent:
         self.mountpoint.mkdir()
         self.log.write_text("before\n")
         config = tmp_path / "agent.json"
-        config.write_text(json.dumps({
-            "device": os.ttyname(device), "mountpoints": [str(self.mountpoint)], "ports": [8080],
-            "addresses": ["192.168.98.244"], "logs": [str(self.log)], "membership": {"self": "rs-01"}}))
+        config.write_text(
+            json.dumps(
+                {
+                    "device": os.ttyname(device),
+                    "mountpoints": [str(self.mountpoint)],
+                    "ports": [8080],
+                    "addresses": ["192.168.98.244"],
+                    "logs": [str(self.log)],
+                    "membership": {"self": "rs-01"},
+                }
+            )
+        )
         program = shutil.copy(agent.__file__, tmp_path)  # as the seed lays them out
         shutil.copy(Pacemaker.membership, tmp_path)
         self.process = subprocess.Popen(
-            ["unshare", "--net", "--mount", "sh", "-c", 'ip link set lo up; exec "$@"', "sh",
-             sys.executable, "-S", program, str(config)], stderr=subprocess.PIPE)
+            [
+                "unshare",
+                "--net",
+                "--mount",
+                "sh",
+                "-c",
+                'ip link set lo up; exec "$@"',
+                "sh",
+                sys.executable,
+                "-S",
+                program,
+                str(config),
+            ],
+            stderr=subprocess.PIPE,
+        )
         os.close(device)
         os.set_blocking(self.host, False)
         self.rest, self.lines = b"", []
@@ -294,12 +340,13 @@ class RunningAgent:
         while time.monotonic() - begin < WAIT_TIMEOUT_S:
             for index, line in enumerate(self.lines):
                 if line["kind"] == kind and all(line["data"][key] == value for key, value in data.items()):
-                    del self.lines[:index + 1]
+                    del self.lines[: index + 1]
                     return time.monotonic() - begin - (self.waited() - waited)
             self.read()
             time.sleep(0.002)
-        raise AssertionError(f"no {kind} {data}; {self.lines}; "
-                             f"{self.process.stderr.read() if self.process.poll() is not None else ''}")
+        raise AssertionError(
+            f"no {kind} {data}; {self.lines}; {self.process.stderr.read() if self.process.poll() is not None else ''}"
+        )
 
     def read(self) -> None:
         try:
@@ -353,6 +400,7 @@ def test_the_complete_agent(whole):
     whole.wait("listen", port=8080, present=False)
     whole.wait("address", ip="192.168.98.244", present=False)
     whole.wait("tick")
+
     def told(command: str, kind: str, **data) -> float:
         whole.run(*shlex.split(command))
         return whole.wait(kind, **data)
@@ -364,19 +412,34 @@ def test_the_complete_agent(whole):
 
     def listened() -> float:
         server = subprocess.Popen(
-            ["nsenter", "-t", str(whole.process.pid), "--net", sys.executable, "-S", "-c",
-             "import socket, time; s = socket.create_server(('', 8080)); time.sleep(600)"])
+            [
+                "nsenter",
+                "-t",
+                str(whole.process.pid),
+                "--net",
+                sys.executable,
+                "-S",
+                "-c",
+                "import socket, time; s = socket.create_server(('', 8080)); time.sleep(600)",
+            ]
+        )
         try:
             whole.wait("listen", present=True)
         finally:
             server.kill()
             server.wait()
         return whole.wait("listen", present=False)
-    soon(0.1, lambda: told(f"mount -t tmpfs disk {whole.mountpoint}", "mount", mounted=True, source="disk",
-                           fstype="tmpfs"),
-         lambda: told(f"umount {whole.mountpoint}", "mount", mounted=False, source="disk"))
-    soon(0.1, lambda: told("ip addr add 192.168.98.244/24 dev lo", "address", present=True, device="lo"),
-         lambda: told("ip addr del 192.168.98.244/24 dev lo", "address", present=False, device="lo"))
+
+    soon(
+        0.1,
+        lambda: told(f"mount -t tmpfs disk {whole.mountpoint}", "mount", mounted=True, source="disk", fstype="tmpfs"),
+        lambda: told(f"umount {whole.mountpoint}", "mount", mounted=False, source="disk"),
+    )
+    soon(
+        0.1,
+        lambda: told("ip addr add 192.168.98.244/24 dev lo", "address", present=True, device="lo"),
+        lambda: told("ip addr del 192.168.98.244/24 dev lo", "address", present=False, device="lo"),
+    )
     soon(0.5, logged)
     soon(0.3, listened)
     assert whole.process.poll() is None

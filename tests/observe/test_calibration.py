@@ -23,7 +23,7 @@ def known(begin: float, end: float) -> KnownOutage:
 
 def test_a_known_outage_is_matched_with_its_error():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
-    found, = compare([known(3.99, 5.99)], log.events, log.topology)
+    (found,) = compare([known(3.99, 5.99)], log.events, log.topology)
     assert found.error == pytest.approx(0.02, abs=0.001)
     assert found.within_bound
     assert found.service_time == pytest.approx(0.004) and found.measurement_error == pytest.approx(0.016, abs=0.001)
@@ -32,13 +32,13 @@ def test_a_known_outage_is_matched_with_its_error():
 
 def test_a_probe_sent_before_the_end_counts_as_measurement_error():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 5.9).request(5.98, 0.4, True, A).good(6.4, 9, A)
-    found, = compare([known(3.99, 5.99)], log.events, log.topology)
+    (found,) = compare([known(3.99, 5.99)], log.events, log.topology)
     assert found.service_time == 0 and found.measurement_error == found.error
 
 
 def test_a_probes_wait_before_the_outage_counts_as_service_time():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
-    found, = compare([known(4.02, 6)], log.events, log.topology)
+    (found,) = compare([known(4.02, 6)], log.events, log.topology)
     first_in_vain = min(event.data["sent_ns"] for event in log.events if event.kind == "reply" and not event.data["ok"])
     assert first_in_vain < ns(4.02)
     assert found.service_time == pytest.approx((ns(4.02) - first_in_vain) / 1e9 + 0.004)
@@ -46,14 +46,14 @@ def test_a_probes_wait_before_the_outage_counts_as_service_time():
 
 def test_an_outage_that_was_not_reported_is_missed():
     log = Log().baseline().ready(0.5).good(0.1, 9, A)
-    found, = compare([known(4, 4.01)], log.events, log.topology)
+    (found,) = compare([known(4, 4.01)], log.events, log.topology)
     assert found.reported is None
     assert not found.within_bound
 
 
 def test_an_error_beyond_the_bound_is_reported():
     log = Log().baseline().ready(0.5).good(0.1, 4, A).bad(4, 6).good(6, 9, A)
-    found, = compare([known(4.5, 5.5)], log.events, log.topology)
+    (found,) = compare([known(4.5, 5.5)], log.events, log.topology)
     assert not found.within_bound
     figures = summary([found, Comparison(known(3.99, 5.99), found.reported)])
     assert (figures["n"], figures["missed"], figures["outside_bound"]) == (2, 0, 1)
@@ -95,7 +95,10 @@ class Net:
             self.carry(0.2, lambda: self.world.loop.later(self.chance.uniform(0.0003, 0.001), answered))
 
         def answered():
-            self.carry(0.2, lambda: asked in self.client._open_probes[target] and self.client._finish(asked, Answer(True, A)))
+            self.carry(
+                0.2, lambda: asked in self.client._open_probes[target] and self.client._finish(asked, Answer(True, A))
+            )
+
         self.carry(1.0, connected)
 
     def carry(self, again, there):
@@ -122,5 +125,5 @@ def test_the_failover_time_is_within_its_error_bound(world):
 def test_a_known_outage_in_a_real_fabric_is_seen_completely(monkeypatch):
     """A busy host makes the outage longer, but it is never shorter than its error bound allows."""
     monkeypatch.setattr(calibration, "lengths_and_pauses", lambda count, seed: ([2.0], lambda: 1.2))
-    found, = measure(1, seed=3)
+    (found,) = measure(1, seed=3)
     assert found.reported is not None and found.error >= -found.reported.plus_minus - found.known.plus_minus

@@ -39,8 +39,9 @@ class Process:
 
 
 def test_a_stuck_capture_is_reported_and_the_others_are_stopped(monkeypatch):
-    monkeypatch.setattr(tcpdump, "signal_child",
-                        lambda process, number: setattr(process, "survives", process.survives - 1))
+    monkeypatch.setattr(
+        tcpdump, "signal_child", lambda process, number: setattr(process, "survives", process.survives - 1)
+    )
     capture = Capture(None, logs.topology())
     processes = [Process(2), Process(1), Process(0)]
     for process in processes:
@@ -71,6 +72,7 @@ def test_packets_of_the_service_network(tmp_path):
                 def has_some():
                     sock.sendto(b"x" * 50, ("192.168.98.255", 9))
                     return file.stat().st_size >= 24 + 20 * 50  # its header, and the packets
+
                 # the kernel delivers packets once per second, so the most recent ones are missing from the file
                 eventually(has_some, "packets in the file")
             capture.stop()

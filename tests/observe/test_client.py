@@ -57,9 +57,16 @@ def round_trip(event):
 
 
 def topology(port: int):
-    service = Thing(vip=Thing(address="127.0.0.1"), port=port, protocol="http", probe_request=None,
-                    probe_interval_s=None, active="one",
-                    client=None, is_probed_at_vip=True)
+    service = Thing(
+        vip=Thing(address="127.0.0.1"),
+        port=port,
+        protocol="http",
+        probe_request=None,
+        probe_interval_s=None,
+        active="one",
+        client=None,
+        is_probed_at_vip=True,
+    )
     vipless = Thing(vip=None, port=None, active="one", client=None)
     return Thing(services={"web": service, "vipless": vipless}, nodes={"n1": 1, "n2": 2})
 
@@ -67,8 +74,9 @@ def topology(port: int):
 @contextlib.contextmanager
 def observing(server_or_port, log, loop):
     port = server_or_port if isinstance(server_or_port, int) else server_or_port.port
-    observer = ClientObserver(None, topology(port), log, loop,
-                              lambda: socket.socket(socket.AF_INET, socket.SOCK_STREAM))
+    observer = ClientObserver(
+        None, topology(port), log, loop, lambda: socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+    )
     observer.start()
     try:
         yield observer
@@ -93,8 +101,11 @@ def replies(log):
 def several(log, number, kind="reply"):
     """Wait until the log has this many events of ``kind``."""
     seen = []
-    log.wait_for(lambda event: event.kind == kind and (seen.append(event) or len(seen) == number), WAIT_TIMEOUT_S,
-                 f"{number} answers")
+    log.wait_for(
+        lambda event: event.kind == kind and (seen.append(event) or len(seen) == number),
+        WAIT_TIMEOUT_S,
+        f"{number} answers",
+    )
 
 
 def test_answers_one_after_the_other(log, loop, server):
@@ -123,6 +134,7 @@ def silent(world, kind, connected=True, probe_interval_s=None, asked=lambda ques
         question.connected = connected
         observer._open_probes[target].append(question)
         asked(question)
+
     observer._start_probe = ask
     return observer
 
@@ -138,6 +150,7 @@ def probes_per_second(world, kind, connected, after, probe_interval_s=None, last
         times.append(world.clock.now())
         if after is not None:
             world.loop.later(after, lambda: observer._finish(question, Answer(connected)))
+
     observer = silent(world, kind, connected, probe_interval_s, asked)
     observer.start()
 
@@ -148,11 +161,18 @@ def probes_per_second(world, kind, connected, after, probe_interval_s=None, last
     return len([one for one in times if one > last - 1])
 
 
-@pytest.mark.parametrize(("kind", "connected", "after", "wanted"), [
-    (ClientObserver, True, 0.003, 125), (ClientObserver, True, None, 50),  # a slow service is probed less often
-    # a service that is down is probed more often, which costs it nothing
-    (ClientObserver, False, 0.0005, 250), (ClientObserver, False, None, 250),
-    (RoutedClientObserver, True, 0.003, 4), (RoutedClientObserver, False, None, 4)])
+@pytest.mark.parametrize(
+    ("kind", "connected", "after", "wanted"),
+    [
+        (ClientObserver, True, 0.003, 125),
+        (ClientObserver, True, None, 50),  # a slow service is probed less often
+        # a service that is down is probed more often, which costs it nothing
+        (ClientObserver, False, 0.0005, 250),
+        (ClientObserver, False, None, 250),
+        (RoutedClientObserver, True, 0.003, 4),
+        (RoutedClientObserver, False, None, 4),
+    ],
+)
 def test_probe_rate(world, kind, connected, after, wanted):
     assert probes_per_second(world, kind, connected, after) == pytest.approx(wanted, rel=0.02)
 
@@ -188,6 +208,7 @@ def test_the_routed_client_probes_from_the_router_with_its_own_event_kind(log, l
     def inside():
         entered.append(True)
         return socket.socket()
+
     observer = RoutedClientObserver(Thing(tcp_socket=inside), topology(server.port), log, loop)
     observer.start()
     try:
@@ -248,8 +269,9 @@ def test_a_silent_server_differs_from_an_absent_one(log, loop, server, monkeypat
     monkeypatch.setattr(client_module, "PROBE_TIMEOUT_S", 0.2)
     server.answer = None
     with observing(server, log, loop):
-        event, _ = log.wait_for(lambda e: e.kind == "reply" and "no connection" not in e.data["error"], WAIT_TIMEOUT_S,
-                                "a time-out")
+        event, _ = log.wait_for(
+            lambda e: e.kind == "reply" and "no connection" not in e.data["error"], WAIT_TIMEOUT_S, "a time-out"
+        )
     assert event.data["error"] == "connected, but no answer within 0.2 s"
     assert round_trip(event) >= 0.2
 
@@ -265,7 +287,7 @@ def test_outstanding_probes_are_bounded(world, monkeypatch):
     monkeypatch.setattr(client_module, "MAX_OUTSTANDING", 5)
     monkeypatch.setattr(client_module, "PROBE_TIMEOUT_S", 600.0)
     observer = silent(world, ClientObserver)
-    target, = observer.targets_of("web")
+    (target,) = observer.targets_of("web")
     observer.start()
     world.clock.sleep(10)
     assert len(observer._open_probes[target]) == 5
@@ -284,8 +306,12 @@ def test_wait_answering_says_what_came_instead(log, loop, server):
 def test_a_service_that_is_active_on_all_nodes_is_probed_on_each(log, loop, server):
     """Nothing listens on the second node's address, and the first node's replies must not count for it."""
     farm = Thing(vip=None, port=server.port, protocol="http", probe_request=None, probe_interval_s=None, active="all")
-    both = Thing(services={"farm": farm}, nodes={"n1": 1, "n2": 2},
-                 cluster_nodes=("n1", "n2"), networks_with=lambda role: (role,))
+    both = Thing(
+        services={"farm": farm},
+        nodes={"n1": 1, "n2": 2},
+        cluster_nodes=("n1", "n2"),
+        networks_with=lambda role: (role,),
+    )
     where = {"n1": "127.0.0.1", "n2": "127.0.0.2"}
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(targets, "address", lambda topology, node, network: where[node])
@@ -307,8 +333,11 @@ def test_wait_answering_does_not_take_an_old_answer(log, loop, server):
     with observing(server, log, loop) as observer:
         observer.wait_answering("web", WAIT_TIMEOUT_S)
         server.close()
-        refused, _ = log.wait_for(lambda event: event.kind == "reply" and event.data["error"] == "Connection refused",
-                                  WAIT_TIMEOUT_S, "a refusal")
+        refused, _ = log.wait_for(
+            lambda event: event.kind == "reply" and event.data["error"] == "Connection refused",
+            WAIT_TIMEOUT_S,
+            "a refusal",
+        )
         with pytest.raises(Timeout, match="Connection refused"):
             observer.wait_answering("web", 0.05, refused.data["sent_ns"])
 
@@ -316,13 +345,17 @@ def test_wait_answering_does_not_take_an_old_answer(log, loop, server):
 def test_the_parser_takes_bytes_as_they_come():
     raw = b"HTTP/1.1 200 OK\r\nX-Node:  n2 \r\nContent-Length: 3\r\n\r\nabc"
     reply = HttpResponse()
-    assert [reply.feed(raw[index:index + 1]) for index in range(len(raw))][-1] == (200, "n2")
+    assert [reply.feed(raw[index : index + 1]) for index in range(len(raw))][-1] == (200, "n2")
     assert HttpResponse().feed(b"HTTP/1.0 200 OK\r\n\r\n") == (200, None)
 
 
-@pytest.mark.parametrize("raw", [
-    b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nX-Node: n1\r\n\r\n2\r\nok\r\n0\r\n\r\n",
-    b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nX-Node: n1\r\nContent-Length: 0\r\n\r\n"])
+@pytest.mark.parametrize(
+    "raw",
+    [
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nX-Node: n1\r\n\r\n2\r\nok\r\n0\r\n\r\n",
+        b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nX-Node: n1\r\nContent-Length: 0\r\n\r\n",
+    ],
+)
 def test_the_parser_accepts_valid_responses(raw):
     assert HttpResponse().feed(raw) == (200, "n1")
 
@@ -333,14 +366,18 @@ def test_a_large_body_is_read_only_in_part():
     assert reply.feed(b"cd") == (200, None) and reply.body == b"abcd"
 
 
-@pytest.mark.parametrize(("raw", "said"), [
-    (b"SSH-2.0-OpenSSH\r\n\r\n", "not an HTTP answer: illegal status line"),
-    (b"HTTP/1.1 abc\r\n\r\n", "not an HTTP answer: illegal status line"),
-    (b"HTTP/1.1 200 OK\r\nContent-Length: many\r\n\r\n", "not an HTTP answer: bad Content-Length"),
-    (b"x" * 70000, "not an HTTP answer: Receive buffer too long"),
-    (b"", "the connection was closed before the headers were complete"),
-    (b"HTTP/1.1 200 OK\r\n", "the connection was closed before the headers were complete"),
-    (b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", "the connection was closed after 2 of 3 bytes")])
+@pytest.mark.parametrize(
+    ("raw", "said"),
+    [
+        (b"SSH-2.0-OpenSSH\r\n\r\n", "not an HTTP answer: illegal status line"),
+        (b"HTTP/1.1 abc\r\n\r\n", "not an HTTP answer: illegal status line"),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: many\r\n\r\n", "not an HTTP answer: bad Content-Length"),
+        (b"x" * 70000, "not an HTTP answer: Receive buffer too long"),
+        (b"", "the connection was closed before the headers were complete"),
+        (b"HTTP/1.1 200 OK\r\n", "the connection was closed before the headers were complete"),
+        (b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab", "the connection was closed after 2 of 3 bytes"),
+    ],
+)
 def test_the_parser_rejects_invalid_responses(raw, said):
     reply = HttpResponse()
     with pytest.raises(ValueError, match=said):

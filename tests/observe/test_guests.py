@@ -80,15 +80,22 @@ def test_lines_become_events(world, log, stream):
 
 def test_a_baseline_records_the_state_again(log, stream, tmp_path):
     observer, write = stream
-    write(line("mount", **MOUNT) + line("quorum", quorate=True, members=["rs-01", "rs-02"])
-          + line("address", ip="192.168.98.244", device="", present=False)
-          + line("address", ip="192.168.98.244", device="eth1", present=True)
-          + line("listen", port=80, present=True))
+    write(
+        line("mount", **MOUNT)
+        + line("quorum", quorate=True, members=["rs-01", "rs-02"])
+        + line("address", ip="192.168.98.244", device="", present=False)
+        + line("address", ip="192.168.98.244", device="eth1", present=True)
+        + line("listen", port=80, present=True)
+    )
     wait(log, "listen")
     log.switch(tmp_path / "second.jsonl")
     observer.baseline()
     assert [(event.kind, event.node) for event in log.events()] == [
-        ("mount", "rs-01"), ("quorum", "rs-01"), ("address", "rs-01"), ("listen", "rs-01")]
+        ("mount", "rs-01"),
+        ("quorum", "rs-01"),
+        ("address", "rs-01"),
+        ("listen", "rs-01"),
+    ]
     assert log.events()[2].data["present"] is True
 
 
@@ -101,7 +108,8 @@ def test_a_scsi_key_event_belongs_to_the_keys_node(log, stream, tmp_path):
     log.switch(tmp_path / "second.jsonl")
     observer.baseline()  # a baseline does not repeat the preemption
     assert [(event.node, event.data["preempted"], event.data["writes"]) for event in log.events()] == [
-        ("rs-02", False, False)]
+        ("rs-02", False, False)
+    ]
     agents = Agents((), log, None)
     agents._observers["san-01"] = observer
     assert agents.locked_out_nodes("san-01") == [("rs-02", "www")]
@@ -137,6 +145,7 @@ def test_a_reader_sees_a_consistent_snapshot(log, stream):
                     write(line("address", ip="192.168.98.244", device="eth1", present=True) + line("tick"))
                     wait(log, "tick")
                 yield pair
+
     observer.current = Slow(observer.current)
     assert agents.holdings_of("rs-01") == ["mount /srv/www", "listen 80"]
     assert agents.holdings_of("rs-01") == ["mount /srv/www", "listen 80", "address 192.168.98.244"]
@@ -144,8 +153,14 @@ def test_a_reader_sees_a_consistent_snapshot(log, stream):
 
 def test_garbage_is_counted_and_logged_once(log, stream):
     observer, write = stream
-    write(b"\x00\xff{garbage\n" + b'{"kind":"nonsense","data":{}}\n' + b'{"kind":"mount","data":{}}\n'
-          + b"[1]\n" + b"\n" + line("tick"))
+    write(
+        b"\x00\xff{garbage\n"
+        + b'{"kind":"nonsense","data":{}}\n'
+        + b'{"kind":"mount","data":{}}\n'
+        + b"[1]\n"
+        + b"\n"
+        + line("tick")
+    )
     wait(log, "tick")
     assert observer.garbage == 4
     assert [event.kind for event in log.events()] == ["log", "tick"]
@@ -177,8 +192,18 @@ def test_a_new_stream_replaces_the_old_one(world):
     observer.close()
 
 
-@pytest.mark.parametrize("raw", [b"", b"{}", b"null", b'{"kind":"tick"}', b'{"kind":"listen","data":{"port":1}}',
-                                 b'{"kind":["x"],"data":{}}', b'{"kind":"listen","data":3}'])
+@pytest.mark.parametrize(
+    "raw",
+    [
+        b"",
+        b"{}",
+        b"null",
+        b'{"kind":"tick"}',
+        b'{"kind":"listen","data":{"port":1}}',
+        b'{"kind":["x"],"data":{}}',
+        b'{"kind":"listen","data":3}',
+    ],
+)
 def test_the_parser_rejects_invalid_lines(raw):
     with pytest.raises(ValueError):
         parse_line(raw)

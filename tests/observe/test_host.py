@@ -28,7 +28,10 @@ def test_threads_and_children_count(tmp_path):
     task(tmp_path, 10, 11, 200)
     task(tmp_path, 20, 20, 30)  # 30 has gone since
     assert waited_ns({"rs-01": [10], "rs-02": [], "gone": [99]}, str(tmp_path)) == {
-        "rs-01": {10: 1000, 11: 200, 20: 30}, "rs-02": {}, "gone": {}}
+        "rs-01": {10: 1000, 11: 200, 20: 30},
+        "rs-02": {},
+        "gone": {},
+    }
 
 
 def test_a_kernel_without_schedstats_or_children(tmp_path):
@@ -51,15 +54,24 @@ def test_tasks_that_share_a_cpu_wait_for_it(monkeypatch):
     """Two busy tasks on one CPU each wait half of the time. A sleeping task does not wait."""
     monkeypatch.setattr(host, "SAMPLE_INTERVAL_S", 0.3)
     cpu = min(os.sched_getaffinity(0))
-    busy = [subprocess.Popen([sys.executable, "-c", f"import os; os.sched_setaffinity(0, [{cpu}])\nwhile True: pass"])
-            for _ in range(2)]
+    busy = [
+        subprocess.Popen([sys.executable, "-c", f"import os; os.sched_setaffinity(0, [{cpu}])\nwhile True: pass"])
+        for _ in range(2)
+    ]
     idle = subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE)
     log = EventLog()
     observer = HostObserver(lambda: {"busy": [busy[0].pid], "idle": [idle.pid]}, log)
     try:
         observer.start()
-        event, _ = log.wait_for(lambda event: event.kind == "host.waited" and event.data["seconds"]["busy"] > 0.1
-                                and event.data["seconds"]["idle"] < 0.05, WAIT_TIMEOUT_S, "a wait")
+        event, _ = log.wait_for(
+            lambda event: (
+                event.kind == "host.waited"
+                and event.data["seconds"]["busy"] > 0.1
+                and event.data["seconds"]["idle"] < 0.05
+            ),
+            WAIT_TIMEOUT_S,
+            "a wait",
+        )
         assert event.data["over"] >= 0.3 and event.source == "host"
     finally:
         observer.stop()
@@ -79,6 +91,7 @@ def test_no_event_without_waiting(monkeypatch):
         if len(looks) > 3:
             looked.set()
         return {"off": []}
+
     log = EventLog()
     observer = HostObserver(tasks, log)
     observer.start()

@@ -32,6 +32,7 @@ def test_a_slow_disk_does_not_make_an_observer_late(tmp_path, monkeypatch):
         if raw.startswith(b"{"):
             assert may_write.wait(WAIT_TIMEOUT_S)
         return write(fd, raw)
+
     log = EventLog(tmp_path / "events.jsonl")
     monkeypatch.setattr("fenceline.observe.log_file.os.write", slow)
     for _ in range(100):
@@ -49,6 +50,7 @@ def test_a_hung_disk_ends_the_log(tmp_path, monkeypatch):
             may_write.wait(WAIT_TIMEOUT_S)
             return len(raw)  # its file is closed by then
         return write(fd, raw)
+
     log = EventLog(tmp_path / "events.jsonl")
     monkeypatch.setattr("fenceline.observe.log_file._DRAIN_TIMEOUT_S", 0.1)
     monkeypatch.setattr("fenceline.observe.log_file.os.write", stuck)
@@ -92,6 +94,7 @@ def test_wait_for_survives_a_switch(log):
     def later():
         log.switch(None)
         log.record("guest", "n2", "quorum")
+
     threading.Timer(0.1, later).start()
     assert log.wait_for(lambda e: e.kind == "quorum", WAIT_TIMEOUT_S, "quorum")[0].node == "n2"
 
@@ -100,6 +103,7 @@ def test_many_threads_lose_nothing(log):
     def work(number):
         for _ in range(200):
             log.record("client", str(number), "tick")
+
     threads = [threading.Thread(target=work, args=(number,)) for number in range(8)]
     for thread in threads:
         thread.start()
@@ -153,11 +157,17 @@ assert judgement_to_json(judgement) == judgement_to_json(judge_folder(disk))
 @pytest.mark.skipif(os.geteuid() != 0 or shutil.which("unshare") is None, reason="needs root, for a small disk")
 def test_the_verdict_on_a_full_disk_is_reproducible_from_the_file(tmp_path):
     def told(kib):
-        done = subprocess.run(["unshare", "--mount", sys.executable, "-c", FULL_DISK, str(tmp_path), str(kib)],
-                              capture_output=True, text=True, check=False, cwd=Path(__file__).parents[2])
+        done = subprocess.run(
+            ["unshare", "--mount", sys.executable, "-c", FULL_DISK, str(tmp_path), str(kib)],
+            capture_output=True,
+            text=True,
+            check=False,
+            cwd=Path(__file__).parents[2],
+        )
         assert done.returncode == 0, done.stderr
         first, second = done.stdout.splitlines()
         return first.split(), second.split(" ", 2)
+
     (events, sealed, *last), _ = told(4096)
     assert events == sealed and last == ["scenario.end", "PASS"]
     (events, sealed, *last), (broken, in_memory, reason) = told(128)
@@ -176,6 +186,7 @@ def test_a_partial_line_is_truncated(tmp_path, monkeypatch):
         if b"listen" in raw:
             write(fd, raw[:10])
         raise OSError(5, "Input/output error")
+
     monkeypatch.setattr("fenceline.observe.log_file.os.write", half)
     log.record("guest", "n1", "listen", {"port": 80, "present": True})
     eventually(lambda: log.events()[1].kind == "broken")

@@ -50,6 +50,7 @@ def test_a_failing_callback_is_reported_once_and_the_loop_continues(loop, log):
         if len(turns) == 5:
             done.set()
         raise ValueError("bad")
+
     loop.every(0.01, fail)
     assert done.wait(WAIT_TIMEOUT_S)
     broken = [event for event in log.events() if event.kind == "broken"]
@@ -110,5 +111,6 @@ def test_a_fabric_that_cannot_be_entered(log):
     class Closed:
         def entered(self):
             raise HostError("can't enter the fabric's namespace")
+
     with pytest.raises(HostError, match="can't enter"):
         ObserverLoop(log, Closed())

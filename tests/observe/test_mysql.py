@@ -25,16 +25,20 @@ from tests.clocks import WAIT_TIMEOUT_S
 # recorded on node1 of mysql-iscsi
 GREETING = bytes.fromhex(
     "640000000a352e352e352d31302e31312e31392d4d6172696144422d302b6465623132753100a1000000277d6151507c447900fef7080200ff"
-    "81150000000000001d000000582c7175787c274a7c536a3b006d7973716c5f6e61746976655f70617373776f726400")
+    "81150000000000001d000000582c7175787c274a7c536a3b006d7973716c5f6e61746976655f70617373776f726400"
+)
 OK = bytes.fromhex("0700000200000002000000")
 HOSTNAME = bytes.fromhex(
     "010000010120000002036465660000000a4040686f73746e616d65000c2d0014000000fd000027000005000003fe0000020006000004056e6f"
-    "64653105000005fe00000200")
+    "64653105000005fe00000200"
+)
 DENIED = bytes.fromhex(
     "49000002ff15042332383030304163636573732064656e69656420666f72207573657220276e6f626f64792740273132372e302e302e312720"
-    "287573696e672070617373776f72643a204e4f29")
+    "287573696e672070617373776f72643a204e4f29"
+)
 BAD_SQL = bytes.fromhex(
-    "2d000001ff1e04233432533232556e6b6e6f776e20636f6c756d6e20276e6f7468696e672720696e202753454c45435427")
+    "2d000001ff1e04233432533232556e6b6e6f776e20636f6c756d6e20276e6f7468696e672720696e202753454c45435427"
+)
 TOO_MANY = bytes.fromhex("17000000ff1004546f6f206d616e7920636f6e6e656374696f6e73")
 
 
@@ -42,7 +46,7 @@ def run_dialogue(dialogue, raw, step):
     """Feed ``raw`` to a dialogue in chunks of ``step`` bytes. Return all that it sends, and its answer."""
     sent = b""
     for place in range(0, len(raw), step):
-        said = dialogue.feed(raw[place:place + step])
+        said = dialogue.feed(raw[place : place + step])
         if isinstance(said, Answer):
             return sent, said
         sent += said
@@ -58,23 +62,31 @@ def test_a_complete_dialogue(step):
     assert run_dialogue(dialogue, HOSTNAME, step) == (b"", Answer(True, "node1"))
 
 
-@pytest.mark.parametrize(("parts", "error"), [
-    ([TOO_MANY], "error 1040: Too many connections"),
-    ([GREETING, DENIED], "error 1045: Access denied for user 'nobody'@'127.0.0.1' (using password: NO)"),
-    ([GREETING, OK, BAD_SQL], "error 1054: Unknown column 'nothing' in 'SELECT'")])
+@pytest.mark.parametrize(
+    ("parts", "error"),
+    [
+        ([TOO_MANY], "error 1040: Too many connections"),
+        ([GREETING, DENIED], "error 1045: Access denied for user 'nobody'@'127.0.0.1' (using password: NO)"),
+        ([GREETING, OK, BAD_SQL], "error 1054: Unknown column 'nothing' in 'SELECT'"),
+    ],
+)
 def test_server_errors(parts, error):
     dialogue = MysqlDialogue("mysql")
     assert [dialogue.feed(part) for part in parts][-1] == Answer(False, error=error)
 
 
-@pytest.mark.parametrize(("parts", "words"), [
-    ([b""], "closed after 0 packets"),
-    ([GREETING, OK, b""], "closed after 2 packets"),
-    ([b"HTTP/1.0 400 Bad Request\r\n\r\n"], "not a greeting of MySQL"),
-    ([packet(0, b"\x09old")], "not a greeting of MySQL"),
-    ([packet(0, b"")], "not a greeting|not an answer"),
-    ([GREETING, packet(2, b"\xfeother_plugin\0")], "not answered by OK"),
-    ([GREETING, OK, HOSTNAME[:-20] + packet(4, b"\x09short")], "not an answer|closed|too long")])
+@pytest.mark.parametrize(
+    ("parts", "words"),
+    [
+        ([b""], "closed after 0 packets"),
+        ([GREETING, OK, b""], "closed after 2 packets"),
+        ([b"HTTP/1.0 400 Bad Request\r\n\r\n"], "not a greeting of MySQL"),
+        ([packet(0, b"\x09old")], "not a greeting of MySQL"),
+        ([packet(0, b"")], "not a greeting|not an answer"),
+        ([GREETING, packet(2, b"\xfeother_plugin\0")], "not answered by OK"),
+        ([GREETING, OK, HOSTNAME[:-20] + packet(4, b"\x09short")], "not an answer|closed|too long"),
+    ],
+)
 def test_invalid_replies(parts, words):
     dialogue = MysqlDialogue("mysql")
     with pytest.raises(ValueError, match=words):
@@ -83,8 +95,7 @@ def test_invalid_replies(parts, words):
 
 
 class Database:
-    """A fake server that behaves like the recorded one. ``rows`` has the inserted rows. If ``silent``, it only accepts.
-    """
+    """A fake server that behaves like the recorded one. ``rows`` has the inserted rows. If ``silent``, it only accepts."""
 
     def __init__(self) -> None:
         self.rows: list[int] = []
@@ -125,9 +136,11 @@ class Database:
         if body[1:].startswith(b"SELECT @@hostname"):
             return HOSTNAME
         if body[1:].startswith(b"SELECT id"):
-            columns = HOSTNAME[5:4 + 1 + 36]
-            rows = [b"".join(bytes([len(word)]) + word for word in (b"%d" % number, b"node1", b"%d" % place))
-                    for place, number in enumerate(self.rows, 1)]
+            columns = HOSTNAME[5 : 4 + 1 + 36]
+            rows = [
+                b"".join(bytes([len(word)]) + word for word in (b"%d" % number, b"node1", b"%d" % place))
+                for place, number in enumerate(self.rows, 1)
+            ]
             text = columns[4:]
             number = text[:-6] + b"\x08" + text[-5:]  # a column of MYSQL_TYPE_LONGLONG
             parts = [b"\x03", number, text, number, b"\xfe\0\0\x02\0", *rows, b"\xfe\0\0\x02\0"]
@@ -159,9 +172,17 @@ class _Host:
 
 def topology(port):
     daemon = Thing(port=port, supports_appends=True)
-    service = Thing(vip=Thing(address="127.0.0.1"), daemon=daemon, port=port, protocol="mysql", probe_request=None,
-                    probe_interval_s=None,
-                    active="one", client=None, supports_appends=True)
+    service = Thing(
+        vip=Thing(address="127.0.0.1"),
+        daemon=daemon,
+        port=port,
+        protocol="mysql",
+        probe_request=None,
+        probe_interval_s=None,
+        active="one",
+        client=None,
+        supports_appends=True,
+    )
     return Thing(services={"mysql": service}, nodes={"node1": 1, "node2": 2})
 
 
@@ -171,11 +192,14 @@ def test_the_client_probes_a_database_every_10_ms(log, loop, database):
     try:
         observer.wait_answering("mysql", WAIT_TIMEOUT_S)
         count = itertools.count(1)
-        log.wait_for(lambda event: event.kind == "reply" and event.data["ok"] and next(count) >= 40, WAIT_TIMEOUT_S,
-                     "40 answers")
+        log.wait_for(
+            lambda event: event.kind == "reply" and event.data["ok"] and next(count) >= 40, WAIT_TIMEOUT_S, "40 answers"
+        )
         database.close()
         # an earlier probe may still have been answered
-        refused, _ = log.wait_for(lambda event: "refused" in (event.data.get("error") or ""), WAIT_TIMEOUT_S, "a refusal")
+        refused, _ = log.wait_for(
+            lambda event: "refused" in (event.data.get("error") or ""), WAIT_TIMEOUT_S, "a refusal"
+        )
         with pytest.raises(Timeout, match="Connection refused"):
             observer.wait_answering("mysql", 0.05, refused.data["sent_ns"])
     finally:
@@ -220,11 +244,17 @@ def test_a_silent_database_times_out_and_is_disconnected(log, loop, database, mo
     try:
         log.wait_for(lambda event: event.kind == "append" and event.data["ok"], WAIT_TIMEOUT_S, "a row")
         database.silent = True
-        event, _ = log.wait_for(lambda event: event.kind == "append" and not event.data["ok"]
-                                and "timed out" in event.data["error"], WAIT_TIMEOUT_S, "a failure")
+        event, _ = log.wait_for(
+            lambda event: event.kind == "append" and not event.data["ok"] and "timed out" in event.data["error"],
+            WAIT_TIMEOUT_S,
+            "a failure",
+        )
         database.silent = False
-        log.wait_for(lambda later: later.kind == "append" and later.data["ok"] and later.data["id"] > event.data["id"],
-                     WAIT_TIMEOUT_S, "another")
+        log.wait_for(
+            lambda later: later.kind == "append" and later.data["ok"] and later.data["id"] > event.data["id"],
+            WAIT_TIMEOUT_S,
+            "another",
+        )
     finally:
         client.stop()
 
@@ -254,10 +284,15 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
             assert go_on.wait(WAIT_TIMEOUT_S)
         made.append(socket.create_connection(("127.0.0.1", database.port), 5))
         return made[-1]
+
     numbers = iter(range(1, 10_000))
     done = threading.Event()
-    writer = SqlWriter(("127.0.0.1", database.port), Thing(
-        next_number=lambda: next(numbers), record_result=lambda *row: (ended.append(row), done.set())), connect, HOST_CLOCK)
+    writer = SqlWriter(
+        ("127.0.0.1", database.port),
+        Thing(next_number=lambda: next(numbers), record_result=lambda *row: (ended.append(row), done.set())),
+        connect,
+        HOST_CLOCK,
+    )
     writer.start()
     assert trying.wait(WAIT_TIMEOUT_S)
     late = next(thread for thread in threading.enumerate() if thread.name == "fenceline-sql")
@@ -267,7 +302,7 @@ def test_a_stop_in_the_middle_of_a_connect_ends_that_thread_for_good(database, m
     go_on.set()
     late.join(WAIT_TIMEOUT_S)
     assert not late.is_alive()
-    last, = [thread for thread in threading.enumerate() if thread.name == "fenceline-sql"]
+    (last,) = [thread for thread in threading.enumerate() if thread.name == "fenceline-sql"]
     writer.stop()
     last.join(WAIT_TIMEOUT_S)
     assert all(sock.fileno() == -1 for sock in made if sock)  # nothing is left open

@@ -17,9 +17,13 @@ from tests.clocks import WAIT_TIMEOUT_S
 from tests.observe.test_mysql import run_dialogue
 
 READY = message(b"Z", b"I")
-LOGIN = (message(b"R", b"\0\0\0\0") + message(b"S", b"server_version\x0015.10\0") + message(b"K", b"12345678") + READY)
-ROW = (message(b"T", b"\0\x01cluster_name\0" + bytes(18)) + message(b"D", struct.pack("!Hi", 1, 5) + b"db-01")
-       + message(b"C", b"SHOW\0") + READY)
+LOGIN = message(b"R", b"\0\0\0\0") + message(b"S", b"server_version\x0015.10\0") + message(b"K", b"12345678") + READY
+ROW = (
+    message(b"T", b"\0\x01cluster_name\0" + bytes(18))
+    + message(b"D", struct.pack("!Hi", 1, 5) + b"db-01")
+    + message(b"C", b"SHOW\0")
+    + READY
+)
 ERROR = message(b"E", b"SFATAL\0C57P03\0Mthe database system is starting up\0\0")
 
 
@@ -38,17 +42,28 @@ def test_a_null_value_names_no_node():
     assert dialogue.feed(message(b"D", struct.pack("!Hi", 1, -1)) + READY) == Answer(True, None)
 
 
-@pytest.mark.parametrize(("raw", "error"), [
-    (ERROR, "error 57P03: the database system is starting up"),
-    (LOGIN + ERROR, "error 57P03: the database system is starting up"),
-    (message(b"R", b"\0\0\0\x0a"), "PostgreSQL wants a password: use trust in its pg_hba.conf")])
+@pytest.mark.parametrize(
+    ("raw", "error"),
+    [
+        (ERROR, "error 57P03: the database system is starting up"),
+        (LOGIN + ERROR, "error 57P03: the database system is starting up"),
+        (message(b"R", b"\0\0\0\x0a"), "PostgreSQL wants a password: use trust in its pg_hba.conf"),
+    ],
+)
 def test_postgresql_errors(raw, error):
     assert run_dialogue(PgsqlDialogue("pgsql"), raw, 1000)[1] == Answer(False, error=error)
 
 
-@pytest.mark.parametrize(("parts", "words"), [
-    ([b""], "closed before"), ([LOGIN, b""], "closed before"), ([b"HTTP/1.0 400"], "not an answer"),
-    ([b"R\0\0\0\0"], "not an answer"), ([message(b"S", bytes(1 << 19))] * 3, "too long")])
+@pytest.mark.parametrize(
+    ("parts", "words"),
+    [
+        ([b""], "closed before"),
+        ([LOGIN, b""], "closed before"),
+        ([b"HTTP/1.0 400"], "not an answer"),
+        ([b"R\0\0\0\0"], "not an answer"),
+        ([message(b"S", bytes(1 << 19))] * 3, "too long"),
+    ],
+)
 def test_invalid_postgresql_replies(parts, words):
     dialogue = PgsqlDialogue("pgsql")
     with pytest.raises(ValueError, match=words):
@@ -57,17 +72,30 @@ def test_invalid_postgresql_replies(parts, words):
 
 
 @pytest.mark.parametrize("step", [1, 100])
-@pytest.mark.parametrize(("raw", "answer"), [
-    (b"+PONG\r\n", Answer(True, "PONG")), (b"$5\r\ndb-01\r\n", Answer(True, "db-01")), (b"$-1\r\n", Answer(True)),
-    (b":1\r\n", Answer(True)), (b"-LOADING Redis is loading\r\n", Answer(False, error="LOADING Redis is loading"))])
+@pytest.mark.parametrize(
+    ("raw", "answer"),
+    [
+        (b"+PONG\r\n", Answer(True, "PONG")),
+        (b"$5\r\ndb-01\r\n", Answer(True, "db-01")),
+        (b"$-1\r\n", Answer(True)),
+        (b":1\r\n", Answer(True)),
+        (b"-LOADING Redis is loading\r\n", Answer(False, error="LOADING Redis is loading")),
+    ],
+)
 def test_redis(raw, answer, step):
     dialogue = RedisDialogue("cache")
     assert dialogue.opening == b"PING\r\n" and run_dialogue(dialogue, raw, step) == (b"", answer)
 
 
-@pytest.mark.parametrize(("parts", "words"), [
-    ([b""], "closed before"), ([b"HTTP"], "not an answer"), ([b"$x\r\n"], "not an answer"),
-    ([b"+" + bytes(70000)], "too long")])
+@pytest.mark.parametrize(
+    ("parts", "words"),
+    [
+        ([b""], "closed before"),
+        ([b"HTTP"], "not an answer"),
+        ([b"$x\r\n"], "not an answer"),
+        ([b"+" + bytes(70000)], "too long"),
+    ],
+)
 def test_invalid_redis_replies(parts, words):
     dialogue = RedisDialogue("cache")
     with pytest.raises(ValueError, match=words):
@@ -81,11 +109,16 @@ def test_a_custom_http_path():
 
 def test_a_tcp_probe_only_connects(log, loop):
     with socket.create_server(("127.0.0.1", 0), backlog=128) as server:
-        service = Thing(vip=Thing(address="127.0.0.1"), port=server.getsockname()[1], protocol="tcp", probe_request=None,
-                        probe_interval_s=None,
-                        active="one", client=None)
-        observer = ClientObserver(Thing(tcp_socket=socket.socket), Thing(services={"x": service}, nodes={}), log,
-                                  loop)
+        service = Thing(
+            vip=Thing(address="127.0.0.1"),
+            port=server.getsockname()[1],
+            protocol="tcp",
+            probe_request=None,
+            probe_interval_s=None,
+            active="one",
+            client=None,
+        )
+        observer = ClientObserver(Thing(tcp_socket=socket.socket), Thing(services={"x": service}, nodes={}), log, loop)
         observer.start()
         try:
             observer.wait_answering("x", WAIT_TIMEOUT_S)
@@ -94,16 +127,26 @@ def test_a_tcp_probe_only_connects(log, loop):
     assert not [event for event in log.events() if event.kind == "broken"]
 
 
-@pytest.mark.parametrize(("line", "ok", "node", "error"), [
-    ('echo "rs-02 $ADDRESS:$PORT $SERVICE"', True, "rs-02", None),
-    ("echo nobody", True, None, None),
-    ("echo no, thanks; exit 3", False, None, "the command ended with 3: no, thanks"),
-    ("sleep 30", False, None, "connected, but no answer within 1 s"),
-    ("exec >&-; sleep 30", False, None, "connected, but no answer within 1 s")])
+@pytest.mark.parametrize(
+    ("line", "ok", "node", "error"),
+    [
+        ('echo "rs-02 $ADDRESS:$PORT $SERVICE"', True, "rs-02", None),
+        ("echo nobody", True, None, None),
+        ("echo no, thanks; exit 3", False, None, "the command ended with 3: no, thanks"),
+        ("sleep 30", False, None, "connected, but no answer within 1 s"),
+        ("exec >&-; sleep 30", False, None, "connected, but no answer within 1 s"),
+    ],
+)
 def test_a_command_probe(log, loop, line, ok, node, error):
-    service = Thing(vip=Thing(address="127.0.0.1"), port=7, protocol="command", probe_request=line,
-                    probe_interval_s=None, active="one",
-                    client=None)
+    service = Thing(
+        vip=Thing(address="127.0.0.1"),
+        port=7,
+        protocol="command",
+        probe_request=line,
+        probe_interval_s=None,
+        active="one",
+        client=None,
+    )
     inside = Thing(tcp_socket=socket.socket, entered=contextlib.nullcontext)
     observer = ClientObserver(inside, Thing(services={"x": service}, nodes={"rs-02": 1}), log, loop)
     observer.start()

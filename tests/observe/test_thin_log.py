@@ -25,9 +25,23 @@ def steady(first_s: float, last_s: float, node: str = logs.A, ok: bool = True, e
     """Replies (and a tick of every node 4 times a second) from ``first_s`` to ``last_s`` of the log."""
     found = []
     for at in range(logs.ns(first_s), logs.ns(last_s), every_ms * MS):
-        found.append(Event(at, "client", node if ok else None, "reply", {
-            "service": "web", "ok": ok, "sent_ns": at - (3 if ok else 900) * MS, "from": node if ok else None,
-            "status": 200 if ok else None, "error": None if ok else "no connection"}, MS))
+        found.append(
+            Event(
+                at,
+                "client",
+                node if ok else None,
+                "reply",
+                {
+                    "service": "web",
+                    "ok": ok,
+                    "sent_ns": at - (3 if ok else 900) * MS,
+                    "from": node if ok else None,
+                    "status": 200 if ok else None,
+                    "error": None if ok else "no connection",
+                },
+                MS,
+            )
+        )
     for name in (logs.A, logs.B):
         found += [Event(at, "guest", name, "tick", {}) for at in range(logs.ns(first_s), logs.ns(last_s), 250 * MS)]
     return found
@@ -50,8 +64,14 @@ def night() -> tuple[Event, ...]:
     log.mount(0.1, logs.A)
     log.add(0.1, "guest", logs.A, "address", 0.02, ip=logs.VIP, present=True)
     log.add(0.2, "scenario", None, "ready", service="web")
-    events = [*log.events, *steady(0.3, 60), *failover(60, 3), *steady(63, 183, logs.B),
-              *steady(183.0, 183.04, ok=False), *steady(183.05, 300, logs.B)]
+    events = [
+        *log.events,
+        *steady(0.3, 60),
+        *failover(60, 3),
+        *steady(63, 183, logs.B),
+        *steady(183.0, 183.04, ok=False),
+        *steady(183.05, 300, logs.B),
+    ]
     events.append(Event(logs.ns(300), "scenario", None, "scenario.end", {}))
     return tuple(sorted(events, key=lambda event: event.t_ns))
 
@@ -84,29 +104,40 @@ def test_a_quiet_hour_stays_small_even_on_a_busy_host():
     events = steady(0, 3600, every_ms=500)
     for second in range(3600):
         at = logs.ns(second + 0.1)
-        events += [Event(at, "host", None, "host.waited", {"over": 1.0, "seconds": {logs.A: second % 7 / 10}}),
-                   Event(at, "client", logs.A, "append", {"service": "web", "ok": True, "sent_ns": at, "id": second})]
+        events += [
+            Event(at, "host", None, "host.waited", {"over": 1.0, "seconds": {logs.A: second % 7 / 10}}),
+            Event(at, "client", logs.A, "append", {"service": "web", "ok": True, "sent_ns": at, "id": second}),
+        ]
     for minute in range(60):  # the cluster monitors its fence device
-        events += [Event(logs.ns(60 * minute + 0.2), "bmc", logs.A, kind, {"action": "status"}) for kind in (
-            "bmc.request", "bmc.done")]
+        events += [
+            Event(logs.ns(60 * minute + 0.2), "bmc", logs.A, kind, {"action": "status"})
+            for kind in ("bmc.request", "bmc.done")
+        ]
     events.append(Event(logs.ns(3600), "scenario", None, "scenario.end", {}))
     kept = thinned(sorted(events, key=lambda event: event.t_ns)).seal()
     assert len([event for event in kept if event.t_ns > logs.ns(60)]) <= 59 * 7 + 100  # the last seconds are all there
     # all records that were acknowledged are known
-    said, = [event.data["records"]["web"] for event in kept if event.kind == "quiet"]
+    (said,) = [event.data["records"]["web"] for event in kept if event.kind == "quiet"]
     own = {event.data["id"] for event in kept if event.kind == "append"}
     assert own | set(range(said[0], said[1] + 1)) == set(range(3600))
 
 
-@pytest.mark.parametrize(("kind", "node", "verdict"), [
-    (None, None, Verdict.PASS), ("tick", logs.A, Verdict.UNKNOWN), ("reply", logs.A, Verdict.BROKEN)])
+@pytest.mark.parametrize(
+    ("kind", "node", "verdict"),
+    [(None, None, Verdict.PASS), ("tick", logs.A, Verdict.UNKNOWN), ("reply", logs.A, Verdict.BROKEN)],
+)
 def test_a_silence_in_a_quiet_hour_is_judged_as_in_the_full_log(kind, node, verdict):
     log = logs.Log().baseline().ready(0.2).end(600)
-    events = [event for event in [*log.events, *steady(0.3, 600, every_ms=100)]
-              if (event.kind, event.node) != (kind, node) or not logs.ns(300) < event.t_ns < logs.ns(330)]
+    events = [
+        event
+        for event in [*log.events, *steady(0.3, 600, every_ms=100)]
+        if (event.kind, event.node) != (kind, node) or not logs.ns(300) < event.t_ns < logs.ns(330)
+    ]
     events.sort(key=lambda event: event.t_ns)
-    found = [next(one for one in judge(told, log.topology).results if one.check == "evidence")
-             for told in (events, thinned(events).seal())]
+    found = [
+        next(one for one in judge(told, log.topology).results if one.check == "evidence")
+        for told in (events, thinned(events).seal())
+    ]
     assert [one.verdict for one in found] == [verdict] * 2, found[1].reason
     assert found[0].at_ns == found[1].at_ns
 
@@ -117,8 +148,10 @@ def test_the_judge_gets_the_same_results_as_from_the_full_log():
     topology = logs.topology()
     wanted, found = outages(build_history(full, topology)), outages(build_history(kept, topology))
     assert wanted and found == wanted  # to the nanosecond, with their phases and bounds
-    verdicts = [{finding.check: (finding.verdict, finding.at_ns) for finding in judge(events, topology).results}
-                for events in (full, kept)]
+    verdicts = [
+        {finding.check: (finding.verdict, finding.at_ns) for finding in judge(events, topology).results}
+        for events in (full, kept)
+    ]
     assert verdicts[0] == verdicts[1]
 
 
@@ -137,8 +170,13 @@ def test_an_outage_without_end_is_not_written_again_and_again():
 
 def test_a_slow_reply_and_a_pause_are_changes():
     events = steady(0, 30)
-    slow = Event(logs.ns(30.3), "client", logs.A, "reply", {
-        "service": "web", "ok": True, "sent_ns": logs.ns(29.0), "from": logs.A, "status": 200, "error": None})
+    slow = Event(
+        logs.ns(30.3),
+        "client",
+        logs.A,
+        "reply",
+        {"service": "web", "ok": True, "sent_ns": logs.ns(29.0), "from": logs.A, "status": 200, "error": None},
+    )
     kept = thinned(sorted([*events, slow, *steady(30.6, 60)], key=lambda event: event.t_ns)).seal()
     assert slow in kept
     assert len([event for event in kept if logs.ns(25) < event.t_ns < logs.ns(30)]) >= 5 * 120
@@ -174,6 +212,7 @@ def test_a_wait_gets_every_event():
         waiting.set()
         got.append(event)
         return event.kind == "stop"
+
     thread = threading.Thread(target=lambda: log.wait_for(predicate, WAIT_TIMEOUT_S, "the end", last.t_ns))
     thread.start()
     assert waiting.wait(WAIT_TIMEOUT_S)

@@ -23,7 +23,9 @@ def looking(is_repeatable: bool) -> TickCounter:
     clock = SimpleNamespace(ns=0, is_repeatable=is_repeatable, now_ns=lambda: clock.ns)
     loop = SimpleNamespace(
         every=lambda interval, turn: SimpleNamespace(period=interval, turn=turn, cancel=lambda: None),
-        call_soon=lambda work: work(), call=lambda work: work())
+        call_soon=lambda work: work(),
+        call=lambda work: work(),
+    )
     observer = TickCounter(SimpleNamespace(clock=clock, listeners=[]), loop)
     observer.start()
     return observer

@@ -26,26 +26,32 @@ def frame(dst=ALL, **arp) -> bytes:
     return bytes(Ether(src=MAC, dst=dst) / ARP(hwsrc=MAC, **arp))
 
 
-@pytest.mark.parametrize("raw, how", [
-    (frame(op=1, psrc=VIP, pdst=VIP), "gratuitous"),
-    (frame(op=2, psrc=VIP, pdst=VIP, hwdst=ALL), "gratuitous"),
-    (frame(op=2, psrc=VIP, pdst=CLIENT), "gratuitous"),  # broadcast: Pacemaker's send_arp does this
-    (frame(dst="02:00:00:00:00:01", op=2, psrc=VIP, pdst=CLIENT), "reply"),
-    (frame(dst="02:00:00:00:00:01", op=2, psrc=VIP, pdst=CLIENT) + bytes(18), "reply"),  # padded to 60 bytes
-])
+@pytest.mark.parametrize(
+    "raw, how",
+    [
+        (frame(op=1, psrc=VIP, pdst=VIP), "gratuitous"),
+        (frame(op=2, psrc=VIP, pdst=VIP, hwdst=ALL), "gratuitous"),
+        (frame(op=2, psrc=VIP, pdst=CLIENT), "gratuitous"),  # broadcast: Pacemaker's send_arp does this
+        (frame(dst="02:00:00:00:00:01", op=2, psrc=VIP, pdst=CLIENT), "reply"),
+        (frame(dst="02:00:00:00:00:01", op=2, psrc=VIP, pdst=CLIENT) + bytes(18), "reply"),  # padded to 60 bytes
+    ],
+)
 def test_claims(raw, how):
     assert dissect(raw) == ArpClaim(VIP, MAC, how)
 
 
-@pytest.mark.parametrize("raw", [
-    frame(op=1, psrc=VIP, pdst=CLIENT),  # a request is no claim, although it names its sender
-    frame(op=1, psrc="0.0.0.0", pdst=VIP),  # an address probe
-    frame(op=1, psrc="0.0.0.0", pdst="0.0.0.0"),
-    frame(op=2, psrc=VIP, pdst=VIP)[:40],
-    bytes(Ether(src=MAC, dst=ALL, type=0x0800)) + bytes(40),
-    frame(op=2, psrc=VIP, pdst=VIP, hwtype=6),
-    b"",
-])
+@pytest.mark.parametrize(
+    "raw",
+    [
+        frame(op=1, psrc=VIP, pdst=CLIENT),  # a request is no claim, although it names its sender
+        frame(op=1, psrc="0.0.0.0", pdst=VIP),  # an address probe
+        frame(op=1, psrc="0.0.0.0", pdst="0.0.0.0"),
+        frame(op=2, psrc=VIP, pdst=VIP)[:40],
+        bytes(Ether(src=MAC, dst=ALL, type=0x0800)) + bytes(40),
+        frame(op=2, psrc=VIP, pdst=VIP, hwtype=6),
+        b"",
+    ],
+)
 def test_no_claims(raw):
     assert dissect(raw) is None
 
@@ -61,7 +67,13 @@ def test_only_changed_claims_are_logged():
     throttle, ms = Throttle(), 1_000_000
     one, two = ArpClaim(VIP, MAC, "reply"), ArpClaim(VIP, "52:54:00:fe:01:0c", "reply")
     assert [throttle.should_log(one, t * ms) for t in (0, 200, 400, 999, 1000, 1200)] == [
-        True, False, False, False, True, False]
+        True,
+        False,
+        False,
+        False,
+        True,
+        False,
+    ]
     assert throttle.should_log(two, 1300 * ms)
     assert throttle.should_log(one, 1310 * ms)  # with two owners, every change of owner is logged
     assert throttle.should_log(ArpClaim(VIP, MAC, "gratuitous"), 1320 * ms)
@@ -91,9 +103,13 @@ def test_an_owner_and_its_moves_are_seen(fabric, log, loop):
     topology = fabric.topology
     bridge = fabric.bridge("service")
     for index, node in enumerate(("rs-01", "rs-02")):
-        fabric.ip_batch([
-            f"link add g{index} address {fabric.mac(node, 'service')} type veth peer name h{index}",
-            f"link set h{index} master {bridge} up", f"link set g{index} up"])
+        fabric.ip_batch(
+            [
+                f"link add g{index} address {fabric.mac(node, 'service')} type veth peer name h{index}",
+                f"link set h{index} master {bridge} up",
+                f"link set g{index} up",
+            ]
+        )
     with fabric.entered():
         guests = [socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0) for _ in range(2)]
     for index, guest in enumerate(guests):
@@ -106,8 +122,9 @@ def test_an_owner_and_its_moves_are_seen(fabric, log, loop):
         assert (asked[ARP].pdst, asked[ARP].psrc) == (VIP, CLIENT)
         one, two = (fabric.mac(node, "service") for node in ("rs-01", "rs-02"))
         before = now_ns()
-        guests[0].send(bytes(Ether(src=one, dst=asked.src) / ARP(
-            op=2, hwsrc=one, psrc=VIP, hwdst=asked.src, pdst=CLIENT)))
+        guests[0].send(
+            bytes(Ether(src=one, dst=asked.src) / ARP(op=2, hwsrc=one, psrc=VIP, hwdst=asked.src, pdst=CLIENT))
+        )
         event, _ = log.wait_for(lambda e: e.kind == "arp", WAIT_TIMEOUT_S, "the answer")
         assert (event.node, event.data) == ("rs-01", {"ip": VIP, "mac": one, "how": "reply"})
         assert before <= event.t_ns <= now_ns()
@@ -135,19 +152,31 @@ def test_an_announcement_is_seen_on_the_cable_although_the_switch_drops_it(fabri
 
     def say(fd, **arp):
         os.write(fd, bytes(Ether(src=mac, dst=ALL) / ARP(hwsrc=mac, psrc=VIP, **arp)))
+
     observer.start()
     try:
-        log.wait_for(lambda e: e.kind == "wire.watch" and e.data == {"addresses": [VIP]}, WAIT_TIMEOUT_S,
-                     "the watch to begin")
+        log.wait_for(
+            lambda e: e.kind == "wire.watch" and e.data == {"addresses": [VIP]}, WAIT_TIMEOUT_S, "the watch to begin"
+        )
         with plugged(fabric, "rs-01", "service"), plugged(fabric, "rs-02", "service") as two:
+
             def is_passed_on():  # not until the bridge has seen the carrier of a cable just plugged in
                 say(two, op=1, pdst=CLIENT)
-                os.write(two, bytes(Ether(src=mac, dst=fabric.mac("rs-01", "service")) / ARP(
-                    op=2, hwsrc=mac, psrc=VIP, pdst="192.168.98.11")))
+                os.write(
+                    two,
+                    bytes(
+                        Ether(src=mac, dst=fabric.mac("rs-01", "service"))
+                        / ARP(op=2, hwsrc=mac, psrc=VIP, pdst="192.168.98.11")
+                    ),
+                )
                 return "arp" in [e.kind for e in log.events()]
+
             eventually(is_passed_on, "the answer")
-            fabric.run(["nft", "-f", "-"], "table bridge deaf { chain in {\ntype filter hook prerouting priority 0\n"
-                                           f"arp saddr ip {VIP} drop\n}}\n}}\n")
+            fabric.run(
+                ["nft", "-f", "-"],
+                "table bridge deaf { chain in {\ntype filter hook prerouting priority 0\n"
+                f"arp saddr ip {VIP} drop\n}}\n}}\n",
+            )
             say(two, op=2, pdst=VIP)
             event, _ = log.wait_for(lambda e: e.kind == "arp.sent", WAIT_TIMEOUT_S, "the announcement on the cable")
             assert (event.node, event.data) == ("rs-02", {"ip": VIP, "mac": mac})
@@ -155,8 +184,9 @@ def test_an_announcement_is_seen_on_the_cable_although_the_switch_drops_it(fabri
             log.switch(None)
             log.wait_for(lambda e: e.kind == "wire.watch", WAIT_TIMEOUT_S, "the watch in the new segment")
             say(two, op=1, pdst=VIP)
-            log.wait_for(lambda e: e.kind == "arp" and e.data["how"] == "gratuitous", WAIT_TIMEOUT_S,
-                         "it on the bridge")
+            log.wait_for(
+                lambda e: e.kind == "arp" and e.data["how"] == "gratuitous", WAIT_TIMEOUT_S, "it on the bridge"
+            )
             sent = [e.node for e in log.events() if e.kind == "arp.sent"]
             assert sent == ["rs-02"]  # not rs-01, to which it was forwarded
     finally:

@@ -45,7 +45,7 @@ def test_commands_amid_data_and_split_headers():
     raw = pdu(data=8191) + pdu(ahs=4, data=5, lun=1) + pdu(0x05, data=70000) + pdu(lun=2)
     stream, found = Stream(), []
     for begin in range(0, len(raw), 1009):
-        found += writes(stream, segment(raw[begin:begin + 1009], 1000 + begin))
+        found += writes(stream, segment(raw[begin : begin + 1009], 1000 + begin))
     assert found == [0, 1, 2]
     assert stream.gaps == 0
 
@@ -64,8 +64,9 @@ def test_a_retransmission_counts_once():
 def test_data_that_looks_like_a_command_is_ignored():
     body = pdu(lun=7) * 4
     head = pdu(0x05, data=len(body))[:HEADER]
-    assert writes(Stream(), segment(head), segment(body, 1000 + HEADER), segment(pdu(lun=1), 1000 + HEADER + len(body))
-                  ) == [1]
+    assert writes(
+        Stream(), segment(head), segment(body, 1000 + HEADER), segment(pdu(lun=1), 1000 + HEADER + len(body))
+    ) == [1]
 
 
 def test_the_decoder_resynchronises_after_a_gap():
@@ -83,8 +84,19 @@ def test_a_new_connection_on_the_same_port_begins_anew():
 
 def frame(port: int = 3260, payload: bytes = b"x" * 10, fragment: int = 0) -> bytes:
     tcp = struct.pack("!HHIIBBHHH", 40000, port, 99, 0, 0x80, 0x18, 1, 0, 0) + bytes(12)
-    ip = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 20 + len(tcp) + len(payload), 1, fragment, 64, 6, 0,
-                     socket.inet_aton("10.0.0.11"), socket.inet_aton("10.0.0.41"))
+    ip = struct.pack(
+        "!BBHHHBBH4s4s",
+        0x45,
+        0,
+        20 + len(tcp) + len(payload),
+        1,
+        fragment,
+        64,
+        6,
+        0,
+        socket.inet_aton("10.0.0.11"),
+        socket.inet_aton("10.0.0.41"),
+    )
     return bytes(12) + b"\x08\x00" + ip + tcp + payload
 
 
@@ -103,7 +115,7 @@ def test_the_first_write_is_reported_at_once_and_the_rest_in_a_batch():
     assert first is not None and first.count == 1
     assert gatherer.add("a", "www", 10**9 + 5 * MS) is None
     assert gatherer.add("a", "www", 10**9 + 60 * MS) is None
-    (node, lun, batch), = gatherer.flush()
+    ((node, lun, batch),) = gatherer.flush()
     assert (node, lun, batch.count) == ("a", "www", 2)
     assert batch.last_ns - batch.first_ns == 55 * MS
     assert gatherer.flush() == []
@@ -118,7 +130,7 @@ def passes(program, frame: bytes) -> bool:
         at += 1
         if code in (0x28, 0x48):  # load half a word, with and without the index
             begin = what + (index if code == 0x48 else 0)
-            value = int.from_bytes(frame[begin:begin + 2])
+            value = int.from_bytes(frame[begin : begin + 2])
         elif code == 0x30:
             value = frame[what]
         elif code == 0xB1:  # the index is the length of IP's header

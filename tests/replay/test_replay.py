@@ -34,8 +34,10 @@ class FakeRun:
 
     def execute(self) -> list[str]:
         self.log.record("scenario", None, "scenario.begin")
-        threads = [self.clock.thread(lambda name=name, first=first: self._tick(name, first), name)
-                   for name, first in (("a", 0.0), ("b", self.offset_s))]
+        threads = [
+            self.clock.thread(lambda name=name, first=first: self._tick(name, first), name)
+            for name, first in (("a", 0.0), ("b", self.offset_s))
+        ]
         for thread in threads:
             thread.join()
         self.log.record("scenario", None, "scenario.end")
@@ -62,6 +64,7 @@ def replay_until(lines, moment, then=(), offset_s=0.5):
         seen.append((debugger.now_ns / 1e9, debugger.comparison.count))
         if remaining:
             remaining.pop(0)(debugger)
+
     debugger = Debugger(lines, moment, on_pause)
     debugger.watch(run)
     run.execute()
@@ -70,7 +73,9 @@ def replay_until(lines, moment, then=(), offset_s=0.5):
 
 def test_a_replay_pauses_at_a_time_and_at_an_event_and_stays_identical(lines):
     assert len(lines) == 8
-    debugger, seen = replay_until(lines, parse_breakpoint("2.25s"), [lambda debugger: debugger.until(parse_breakpoint("event 6"))])
+    debugger, seen = replay_until(
+        lines, parse_breakpoint("2.25s"), [lambda debugger: debugger.until(parse_breakpoint("event 6"))]
+    )
     assert seen == [(2.25, 4), (3.0, 6)]
     assert debugger.pause_count == 2 and debugger.comparison.divergence == "" and debugger.comparison.is_over
     assert "the same 8 events" in debugger.comparison.summary
@@ -79,7 +84,10 @@ def test_a_replay_pauses_at_a_time_and_at_an_event_and_stays_identical(lines):
 def test_a_divergence_is_reported(lines):
     debugger, seen = replay_until(lines, Breakpoint(number=3), offset_s=0.6)
     assert seen == [(1.6, 3)]
-    assert debugger.comparison.divergence.startswith("event 3 differs from the saved run") and '"t_ns":1500000000' in debugger.comparison.divergence
+    assert (
+        debugger.comparison.divergence.startswith("event 3 differs from the saved run")
+        and '"t_ns":1500000000' in debugger.comparison.divergence
+    )
     assert debugger.comparison.summary == debugger.comparison.divergence
 
 
@@ -93,6 +101,7 @@ def test_a_breakpoint_in_the_past_is_refused(lines):
             debugger.until(Breakpoint(t_ns=10**9))
         with pytest.raises(BreakpointError):
             debugger.until(Breakpoint(number=4))
+
     replay_until(lines, parse_breakpoint("2.25s"), [back])
 
 
@@ -101,6 +110,7 @@ def test_quitting_works_from_any_thread(lines):
 
     def quit_replay(debugger):
         raise QuitReplay
+
     Debugger(lines, Breakpoint(number=3), quit_replay).watch(run)
     with pytest.raises(QuitReplay):
         run.execute()
@@ -136,9 +146,20 @@ class Shell:
         request = json.loads(data)
         self.requests.append((request["command"], request["input"]))
         if request["command"] != "hang":
-            self.clock.calendar.after(10**6, lambda: self.line.feed(json.dumps(
-                {"id": request["id"], "status": int(request["command"] == "false"), "out": "aGVsbG8K", "err": ""}).encode()
-                + b"\n"))
+            self.clock.calendar.after(
+                10**6,
+                lambda: self.line.feed(
+                    json.dumps(
+                        {
+                            "id": request["id"],
+                            "status": int(request["command"] == "false"),
+                            "out": "aGVsbG8K",
+                            "err": "",
+                        }
+                    ).encode()
+                    + b"\n"
+                ),
+            )
 
 
 def run_prompt(lines, *typed):
@@ -149,11 +170,16 @@ def run_prompt(lines, *typed):
         if not remaining:
             raise EOFError
         return remaining.pop(0)
+
     shell = Shell(run.clock)
     shell.line = CommandChannel(run.clock, "rs-01", shell, is_ready=True)
-    run.cluster = SimpleNamespace(clock=run.clock, machines={
-        "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=4711, line=shell.line),
-        "rs-02": SimpleNamespace(power=lambda: Power.OFF, pid=None, line=None)})
+    run.cluster = SimpleNamespace(
+        clock=run.clock,
+        machines={
+            "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=4711, line=shell.line),
+            "rs-02": SimpleNamespace(power=lambda: Power.OFF, pid=None, line=None),
+        },
+    )
     debugger = Debugger(lines, parse_breakpoint("2.25s"), Prompt(read, output.append))
     debugger.watch(run)
     try:
@@ -175,33 +201,61 @@ def test_the_prompt_inspects_and_resumes(lines):
 def test_a_command_runs_while_everything_else_is_paused(lines, tmp_path):
     local_file = tmp_path / "local"
     local_file.write_text("mine")
-    debugger, shell, output = run_prompt(lines, "exec rs-01 uname -a", "exec rs-01 false", f"get rs-01 /etc/x {tmp_path}/x",
-                                 f"put rs-01 {local_file} /etc/y", "shell rs-01", "id", "exit", "exec rs-01 hang", "where")
-    assert shell.requests == [("uname -a", None), ("false", None), ("cat /etc/x", None), ("cat > /etc/y", "mine"),
-                           ("id", None), ("hang", None)]
+    debugger, shell, output = run_prompt(
+        lines,
+        "exec rs-01 uname -a",
+        "exec rs-01 false",
+        f"get rs-01 /etc/x {tmp_path}/x",
+        f"put rs-01 {local_file} /etc/y",
+        "shell rs-01",
+        "id",
+        "exit",
+        "exec rs-01 hang",
+        "where",
+    )
+    assert shell.requests == [
+        ("uname -a", None),
+        ("false", None),
+        ("cat /etc/x", None),
+        ("cat > /etc/y", "mine"),
+        ("id", None),
+        ("hang", None),
+    ]
     assert "hello\nexit status 1" in output and (tmp_path / "x").read_bytes() == b"hello\n"
     assert "the replay differs from the saved run" in output and "`hang` did not end within 30 s" in output
     assert not debugger.comparison.divergence and debugger.machines.spent_ns == 5 * 10**6 + 30 * 10**9
 
 
-@pytest.mark.parametrize(("typed", "output"), [
-    ("exec rs-01", "name a node and a command"), ("exec rs-02 id", "rs-02 is off at this moment"),
-    ("exec rs-09 id", "no machine 'rs-09'; there are rs-01, rs-02"), ("fly", "gdb NODE [COMMAND]"),
-    ("go 1s", "is past"), ("step", "is not a moment"), ("get rs-01", "usage: get NODE PATH"), ("gdb rs-02", "rs-02 is off")])
+@pytest.mark.parametrize(
+    ("typed", "output"),
+    [
+        ("exec rs-01", "name a node and a command"),
+        ("exec rs-02 id", "rs-02 is off at this moment"),
+        ("exec rs-09 id", "no machine 'rs-09'; there are rs-01, rs-02"),
+        ("fly", "gdb NODE [COMMAND]"),
+        ("go 1s", "is past"),
+        ("step", "is not a moment"),
+        ("get rs-01", "usage: get NODE PATH"),
+        ("gdb rs-02", "rs-02 is off"),
+    ],
+)
 def test_a_wrong_command_is_reported_and_the_prompt_stays_open(lines, typed, output):
     assert output in run_prompt(lines, typed)[2]
 
 
 def test_a_machine_that_is_still_booting_refuses_commands(lines):
     run = FakeRun()
-    run.cluster = SimpleNamespace(clock=run.clock, machines={
-        "rs-01": SimpleNamespace(power=lambda: Power.ON, pid=1, line=CommandChannel(run.clock, "rs-01"))})
+    run.cluster = SimpleNamespace(
+        clock=run.clock,
+        machines={"rs-01": SimpleNamespace(power=lambda: Power.ON, pid=1, line=CommandChannel(run.clock, "rs-01"))},
+    )
     pauses = []
 
     def on_pause(debugger):
         with pytest.raises(MachineError, match="is not ready for commands at this moment"):
             debugger.machines.run("rs-01", "id")
         pauses.append(True)
+
     debugger = Debugger(lines, Breakpoint(number=2), on_pause)
     debugger.watch(run)
     run.execute()
@@ -214,17 +268,22 @@ def test_a_machine_that_is_still_booting_refuses_commands(lines):
 @pytest.fixture
 def folder(tmp_path, monkeypatch):
     monkeypatch.setattr(run_module, "code_key", lambda: "c0de")
-    monkeypatch.setattr("fenceline.machines.virtual.kernel_build.find_kernel",
-                        lambda: SimpleNamespace(source="7.2", recipe="k"))
+    monkeypatch.setattr(
+        "fenceline.machines.virtual.kernel_build.find_kernel", lambda: SimpleNamespace(source="7.2", recipe="k")
+    )
     monkeypatch.setattr(run_module, "recipe_key", lambda guest: "im")
     monkeypatch.setattr(run_module, "find_image", lambda: SimpleNamespace(key="im"))
     (tmp_path / "events.jsonl").write_text("{}\n")
     (tmp_path / "topology.yaml").write_text(dump_topology(load_topology("web-iscsi")))
 
     def write(**run_info):
-        (tmp_path / "run.json").write_text(json.dumps({
-            "driver_used": "virtual", "code": "c0de", "versions": {"kernel": "7.2 k", "image": "im"}} | run_info))
+        (tmp_path / "run.json").write_text(
+            json.dumps(
+                {"driver_used": "virtual", "code": "c0de", "versions": {"kernel": "7.2 k", "image": "im"}} | run_info
+            )
+        )
         return tmp_path
+
     return write
 
 
@@ -232,10 +291,14 @@ def test_a_run_of_this_installation_is_replayable(folder):
     assert differences(load_saved(folder())) == []
 
 
-@pytest.mark.parametrize(("run_info", "output"), [
-    ({"code": "other"}, "Fenceline's own code: .*then other, here c0de"),
-    ({"versions": {"kernel": "7.1 k", "image": "im"}}, r"kernel: .*then 7\.1 k, here 7\.2 k"),
-    ({"versions": {"kernel": "7.2 k", "image": "old"}}, "guest image: .*then old, here im")])
+@pytest.mark.parametrize(
+    ("run_info", "output"),
+    [
+        ({"code": "other"}, "Fenceline's own code: .*then other, here c0de"),
+        ({"versions": {"kernel": "7.1 k", "image": "im"}}, r"kernel: .*then 7\.1 k, here 7\.2 k"),
+        ({"versions": {"kernel": "7.2 k", "image": "old"}}, "guest image: .*then old, here im"),
+    ],
+)
 def test_differences_from_this_installation_are_listed(folder, run_info, output):
     assert re.search(output, "; ".join(differences(load_saved(folder(**run_info)))))
 

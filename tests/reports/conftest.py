@@ -95,13 +95,30 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Report
         (tmp_path / "some.feature").write_text(textwrap.dedent(feature))
         (tmp_path / "test_some.py").write_text("from pytest_bdd import scenarios\nscenarios('some.feature')\n")
         results = tmp_path / "allure"
-        arguments = ["-p", "no:fenceline", "-p", "no:cacheprovider", "--rootdir", str(tmp_path), "-rA",
-                     *(["--alluredir", str(results)] if allure else []), *options]
+        arguments = [
+            "-p",
+            "no:fenceline",
+            "-p",
+            "no:cacheprovider",
+            "--rootdir",
+            str(tmp_path),
+            "-rA",
+            *(["--alluredir", str(results)] if allure else []),
+            *options,
+        ]
         monkeypatch.setenv("PYTHONPATH", str(CHECKOUT))
         monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
-        done = subprocess.run([sys.executable, "-m", "pytest", *arguments], cwd=tmp_path, capture_output=True,
-                              text=True, timeout=600, check=False)
+        done = subprocess.run(
+            [sys.executable, "-m", "pytest", *arguments],
+            cwd=tmp_path,
+            capture_output=True,
+            text=True,
+            timeout=600,
+            check=False,
+        )
         parsed = [json.loads(path.read_text()) for path in sorted(results.glob("*-result.json"))]
-        return Report(done.returncode, done.stdout + done.stderr, results, {result["name"]: result for result in parsed})
+        return Report(
+            done.returncode, done.stdout + done.stderr, results, {result["name"]: result for result in parsed}
+        )
 
     return go

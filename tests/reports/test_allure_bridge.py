@@ -42,9 +42,11 @@ def test_a_passing_scenario_shows_its_steps_labels_and_parameters(run):
     result = report.one()
     assert report.code == 0, report.output
     assert result["name"] == "Cut triggers <fence>" and result["status"] == "passed"
-    assert steps(result) == [('Given the topology "web-iscsi" is up', "passed"),
-                             ("When the heartbeat is cut", "passed"),
-                             ("Then it is fenced within 20 seconds", "passed")]
+    assert steps(result) == [
+        ('Given the topology "web-iscsi" is up', "passed"),
+        ("When the heartbeat is cut", "passed"),
+        ("Then it is fenced within 20 seconds", "passed"),
+    ]
     assert all(step["start"] <= step["stop"] for step in result["steps"])
     assert [step["name"] for step in result["steps"][1]["steps"]] == ["link down"]  # nested, by allure.step
     assert labels(result, "feature") == ["Heartbeat loss"]
@@ -80,9 +82,14 @@ def test_a_violation_is_failed_and_later_steps_are_shown_as_skipped(run):
     assert "not fenced within 3 s" in result["steps"][1]["statusDetails"]["message"]
 
 
-@pytest.mark.parametrize(("given", "reason"), [
-    ("a machine that does not boot", "rs-01 never booted"), ("a fixture that fails", "no disk"),
-    ("a precondition that does not hold", "web never answered")])
+@pytest.mark.parametrize(
+    ("given", "reason"),
+    [
+        ("a machine that does not boot", "rs-01 never booted"),
+        ("a fixture that fails", "no disk"),
+        ("a precondition that does not hold", "web never answered"),
+    ],
+)
 def test_a_scenario_whose_set_up_failed_stays_in_the_report_as_broken(run, given, reason):
     result = run(f"""
         Feature: F
@@ -97,11 +104,14 @@ def test_a_scenario_whose_set_up_failed_stays_in_the_report_as_broken(run, given
 
 @pytest.mark.parametrize("error", ["MachineError('no host')", "AssertionError('no host')"])
 def test_a_fixture_that_fails_before_the_first_step_is_broken_too_and_keeps_name_and_labels(run, error):
-    report = run(PASSING, conftest=f"""
+    report = run(
+        PASSING,
+        conftest=f"""
 @pytest.fixture(autouse=True)
 def host():
     raise {error}
-""")
+""",
+    )
     result = report.one()
     assert result["name"] == "Cut triggers <fence>" and result["status"] == "broken"
     assert "no host" in result["statusDetails"]["message"]
@@ -179,10 +189,19 @@ def test_labels_select_scenarios(run):
     assert run(PASSING, "--allure-features=Heartbeat loss").results
 
 
-@pytest.mark.parametrize(("verdict", "kind", "status"), [
-    ("FAIL", "AssertionError", "failed"), ("FAIL", "MachineError", "failed"), ("UNKNOWN", "MachineError", "broken"),
-    ("INVALID", "MachineError", "broken"), ("INVALID", "AssertionError", "broken"),
-    ("BROKEN", "MachineError", "broken"), ("PASS", "nothing", "passed"), ("PASS", "AssertionError", "failed")])
+@pytest.mark.parametrize(
+    ("verdict", "kind", "status"),
+    [
+        ("FAIL", "AssertionError", "failed"),
+        ("FAIL", "MachineError", "failed"),
+        ("UNKNOWN", "MachineError", "broken"),
+        ("INVALID", "MachineError", "broken"),
+        ("INVALID", "AssertionError", "broken"),
+        ("BROKEN", "MachineError", "broken"),
+        ("PASS", "nothing", "passed"),
+        ("PASS", "AssertionError", "failed"),
+    ],
+)
 def test_the_verdict_decides_between_failed_and_broken(run, tmp_path, monkeypatch, verdict, kind, status):
     monkeypatch.setenv("RUN", str(tmp_path))
     result = run(f"""
@@ -199,12 +218,16 @@ def test_the_verdict_decides_between_failed_and_broken(run, tmp_path, monkeypatc
 
 def test_without_alluredir_everything_runs_as_before(run, tmp_path, monkeypatch):
     monkeypatch.setenv("RUN", str(tmp_path))
-    report = run(PASSING + """
+    report = run(
+        PASSING
+        + """
       Scenario: T
         Given a machine that does not boot
       Scenario: U
         Then the run is judged PASS and raises nothing
-    """, allure=False)
+    """,
+        allure=False,
+    )
     assert "1 failed, 2 passed" in report.output and not report.folder.exists()
     assert "not complete" not in report.output
 
@@ -225,8 +248,15 @@ def test_attach_run_outside_of_any_test_is_harmless(tmp_path):
     attach_run(tmp_path, Judgement(Verdict.FAIL, (CheckResult("x", Verdict.FAIL, "y"),)))
 
 
-@pytest.mark.parametrize(("tags", "severity"), [
-    (set(), "normal"), ({"smoke"}, "critical"), ({"minor", "smoke"}, "minor"), ({"severity:trivial"}, "trivial"),
-    ({"minor", "blocker"}, "blocker")])
+@pytest.mark.parametrize(
+    ("tags", "severity"),
+    [
+        (set(), "normal"),
+        ({"smoke"}, "critical"),
+        ({"minor", "smoke"}, "minor"),
+        ({"severity:trivial"}, "trivial"),
+        ({"minor", "blocker"}, "blocker"),
+    ],
+)
 def test_severity_comes_from_the_tags(tags, severity):
     assert severity_of(tags) == severity

@@ -87,8 +87,9 @@ def test_links_to_run_folders_can_be_moved_with_the_page(tools, tmp_path, monkey
     monkeypatch.setenv("LOOK", str(tmp_path / "look"))
     run, results = tmp_path / "reports" / "runs" / "a run", tmp_path / "allure-results"
     run.mkdir(parents=True)
-    (results / "1-result.json").write_text(json.dumps({"links": [
-        {"url": run.as_uri(), "name": "run"}, {"url": "https://example.org/x", "name": "issue"}]}))
+    (results / "1-result.json").write_text(
+        json.dumps({"links": [{"url": run.as_uri(), "name": "run"}, {"url": "https://example.org/x", "name": "issue"}]})
+    )
     (results / "2-attachment.txt").write_text("ATTACHED")  # copied, because Allure does not follow symbolic links
     (results / "3-result.json").write_text("broken")
     allure_html(results, tmp_path / "reports" / "allure.html")

@@ -50,7 +50,9 @@ def test_a_run_is_attached_with_picture_tables_and_data(run, run_folder, monkeyp
     note, *events = files["events"].decode().splitlines()
     assert f"of {len(sample.heartbeat_cut())}: " in note and str(run_folder / "events.jsonl") in note
     parsed = [json.loads(line) for line in events]
-    assert [event for event in parsed if event["kind"] == "fault.injected"] and len(parsed) < len(sample.heartbeat_cut())
+    assert [event for event in parsed if event["kind"] == "fault.injected"] and len(parsed) < len(
+        sample.heartbeat_cut()
+    )
     assert not [event for event in parsed if event["kind"] == "tick"]
     assert "timeline (PNG)" not in files  # it is the same picture, in the run folder
     assert {"verdict.json", "topology.yaml"} <= set(files)
@@ -78,9 +80,13 @@ def test_a_run_that_cannot_be_drawn_does_not_fail_the_test_and_says_so(run, run_
 def seen(monkeypatch):
     """Return the attachments by name, and the links."""
     import allure
+
     contents: dict[str, bytes] = {}
-    monkeypatch.setattr(allure, "attach", lambda body, name, kind: contents.update(
-        {name: body.encode() if isinstance(body, str) else body}))
+    monkeypatch.setattr(
+        allure,
+        "attach",
+        lambda body, name, kind: contents.update({name: body.encode() if isinstance(body, str) else body}),
+    )
     monkeypatch.setattr(allure.dynamic, "link", lambda url, name: contents.update({"link": url.encode()}))
     return contents
 
@@ -103,8 +109,14 @@ def test_only_the_tail_of_a_huge_console_is_attached(tmp_path, seen):
 @pytest.mark.parametrize("size", [10, 10**4, 3 * 10**6])
 def test_attachments_stay_within_the_size_budget(run_folder, seen, size):
     """240 scenarios share one page, so each must stay within its budget however large the run is."""
-    for name in ("consoles/rs-01.log", "consoles/rs-02.log", "logs/rs-01/pacemaker.log", "logs/rs-01/corosync.log",
-                 "logs/rs-01/journal.txt", "timeline.svg"):
+    for name in (
+        "consoles/rs-01.log",
+        "consoles/rs-02.log",
+        "logs/rs-01/pacemaker.log",
+        "logs/rs-01/corosync.log",
+        "logs/rs-01/journal.txt",
+        "timeline.svg",
+    ):
         with (run_folder / name).open("a") as file:
             file.write(f"{'x' * 99}\n" * (1 + size // 100))
     with (run_folder / "events.jsonl").open("a") as file:
@@ -130,6 +142,7 @@ def test_small_files_are_attached_completely(run_folder, seen):
 def test_replies_are_attached_only_when_their_outcome_changes(tmp_path, seen):
     def reply(number, ok, node):
         return Event(number, "client", node, "reply", {"service": "web", "ok": ok, "sent_ns": 0, "from": node})
+
     events = [reply(number, True, "rs-01") for number in range(100)]
     events += [reply(100 + number, False, None) for number in range(100)]
     events += [Event(200, "machine", "rs-01", "power.off", {"why": "fence"}), Event(201, "guest", "rs-02", "tick")]

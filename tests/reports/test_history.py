@@ -15,21 +15,66 @@ from fenceline.report.compare import compare, comparison_text
 from fenceline.report.history_page import history_page
 
 
-def make_run(base, number, seconds=4.0, verdict="PASS", scenario="Power-off", plus_minus=0.03, topology="web",
-             host="box", origin="x.feature", driver="uml", phases=None, **versions):
+def make_run(
+    base,
+    number,
+    seconds=4.0,
+    verdict="PASS",
+    scenario="Power-off",
+    plus_minus=0.03,
+    topology="web",
+    host="box",
+    origin="x.feature",
+    driver="uml",
+    phases=None,
+    **versions,
+):
     folder = base / f"202601{number:02d}-run"
     folder.mkdir(parents=True)
-    (folder / "run.json").write_text(json.dumps({
-        "scenario": scenario, "origin": origin, "topology": topology, "driver": "auto", "driver_used": driver,
-        "host": host, "host_kernel": "6.1", "seed": 1, "begun": f"2026-01-{number:02d}T00:00:00+00:00",
-        "versions": {"pacemaker": "2.1.5", "image": str(number)} | versions}))
+    (folder / "run.json").write_text(
+        json.dumps(
+            {
+                "scenario": scenario,
+                "origin": origin,
+                "topology": topology,
+                "driver": "auto",
+                "driver_used": driver,
+                "host": host,
+                "host_kernel": "6.1",
+                "seed": 1,
+                "begun": f"2026-01-{number:02d}T00:00:00+00:00",
+                "versions": {"pacemaker": "2.1.5", "image": str(number)} | versions,
+            }
+        )
+    )
     (folder / "topology.yaml").write_text("name: web\n")
-    outages = [{"service": "web", "seconds": seconds, "plus_minus": plus_minus, "start_ns": 1, "end_ns": 2,
-                "phases": [{"name": name, "seconds": took, "plus_minus": 0.02} for name, took in (
-                    phases or {"detect": seconds / 2, "fence": seconds / 2}).items()]}] if seconds else []
-    (folder / "verdict.json").write_text(json.dumps({
-        "verdict": verdict, "reason": "every <promise> was kept", "outages": outages,
-        "figures": {"longest_outage_s": seconds, "longest_outage_plus_minus_s": plus_minus, "seconds": 60.0}}))
+    outages = (
+        [
+            {
+                "service": "web",
+                "seconds": seconds,
+                "plus_minus": plus_minus,
+                "start_ns": 1,
+                "end_ns": 2,
+                "phases": [
+                    {"name": name, "seconds": took, "plus_minus": 0.02}
+                    for name, took in (phases or {"detect": seconds / 2, "fence": seconds / 2}).items()
+                ],
+            }
+        ]
+        if seconds
+        else []
+    )
+    (folder / "verdict.json").write_text(
+        json.dumps(
+            {
+                "verdict": verdict,
+                "reason": "every <promise> was kept",
+                "outages": outages,
+                "figures": {"longest_outage_s": seconds, "longest_outage_plus_minus_s": plus_minus, "seconds": 60.0},
+            }
+        )
+    )
     return folder
 
 
@@ -45,10 +90,14 @@ def test_a_run_is_recorded_once(tmp_path):
         assert history.record_run(db, folder)
         assert not history.record_run(db, folder)
         assert history.record_new_runs(db, tmp_path / "runs") == 0
-        run, = history.runs(db)
+        (run,) = history.runs(db)
     assert (run.series.topology, run.series.scenario, run.series.driver) == ("web", "Power-off", "uml")
     assert (run.outage, run.verdict, run.host, run.versions) == (
-        4.0, "PASS", "box", {"pacemaker": "2.1.5", "image": "1"})
+        4.0,
+        "PASS",
+        "box",
+        {"pacemaker": "2.1.5", "image": "1"},
+    )
     assert run.phases == (("detect", 2.0), ("fence", 2.0))
     assert history.load(tmp_path / "h.sqlite") == [run]
 
@@ -58,7 +107,10 @@ def test_rows_of_an_outline_are_separate_series(tmp_path):
         make_run(tmp_path, number, origin=f"x.feature::test_hangs[{row}]")
     grouped = history.by_series(history.load(tmp_path))
     assert {series.scenario: len(runs) for series, runs in grouped.items()} == {
-        "Power-off": 1, "Power-off [web-2 s]": 1, "Power-off [web-9 s]": 2}
+        "Power-off": 1,
+        "Power-off [web-2 s]": 1,
+        "Power-off [web-9 s]": 2,
+    }
 
 
 @pytest.mark.parametrize("missing", ["run.json", "verdict.json", "topology.yaml"])
@@ -88,34 +140,41 @@ def test_files_that_are_not_histories(tmp_path):
 OLD = [4.0, 4.1, 4.2, 4.3, 4.4, 4.5]
 
 
-@pytest.mark.parametrize(("new", "answer"), [
-    ([value + 1 for value in OLD], "slower"),
-    ([value - 1 for value in OLD], "faster"),
-    (OLD[::-1], "same"),
-    ([value + 0.04 for value in OLD], "same"),  # within random variation
-    ([5.0, 5.1, 5.2], "too few"),
-])
+@pytest.mark.parametrize(
+    ("new", "answer"),
+    [
+        ([value + 1 for value in OLD], "slower"),
+        ([value - 1 for value in OLD], "faster"),
+        (OLD[::-1], "same"),
+        ([value + 0.04 for value in OLD], "same"),  # within random variation
+        ([5.0, 5.1, 5.2], "too few"),
+    ],
+)
 def test_comparison_detects_a_slowdown(tmp_path, new, answer):
-    comparison, = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", new))
+    (comparison,) = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", new))
     assert comparison.answer == answer
     assert answer in comparison_text([comparison])
 
 
 def test_a_change_within_the_error_bound_is_not_slower(tmp_path):
-    comparison, = compare(make_runs(tmp_path / "a", OLD, plus_minus=2.0),
-                     make_runs(tmp_path / "b", [value + 1 for value in OLD], plus_minus=2.0))
+    (comparison,) = compare(
+        make_runs(tmp_path / "a", OLD, plus_minus=2.0),
+        make_runs(tmp_path / "b", [value + 1 for value in OLD], plus_minus=2.0),
+    )
     assert comparison.p_slower < 0.05 and comparison.answer == "same"
 
 
 def test_runs_that_did_not_pass_have_no_failover_time(tmp_path):
-    comparison, = compare(make_runs(tmp_path / "a", OLD),
-                     make_runs(tmp_path / "b", [value + 1 for value in OLD], verdict="FAIL"))
+    (comparison,) = compare(
+        make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD], verdict="FAIL")
+    )
     assert (comparison.answer, comparison.failed_after, comparison.after) == ("too few", 6, None)
 
 
 def test_versions_form_separate_series_that_can_be_compared(tmp_path):
-    comparison, = compare(make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD],
-                                                               pacemaker="2.1.6"))
+    (comparison,) = compare(
+        make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD], pacemaker="2.1.6")
+    )
     assert (comparison.answer, comparison.changed) == ("slower", ("pacemaker 2.1.5 -> 2.1.6",))
     assert "pacemaker 2.1.5 -> 2.1.6" in comparison_text([comparison])
 
@@ -136,13 +195,16 @@ def test_a_mixture_of_versions_is_not_compared(tmp_path):
         make_run(tmp_path / "a", number, seconds)
     mixed = history.load(tmp_path / "a")
     assert {len(runs) for runs in history.by_series(mixed).values()} == {6}
-    comparison, = compare(mixed, make_runs(tmp_path / "b", OLD))
+    (comparison,) = compare(mixed, make_runs(tmp_path / "b", OLD))
     assert (comparison.answer, comparison.left_out, comparison.before.n, comparison.changed) == ("same", (6, 0), 6, ())
     assert "left out, with other versions: 6 before, 0 after" in comparison_text([comparison])
 
 
 def test_hosts_are_not_compared_unless_asked_for(tmp_path, capsys):
-    local_runs, remote_runs = make_runs(tmp_path / "a", OLD), make_runs(tmp_path / "b", [value + 1 for value in OLD], host="other")
+    local_runs, remote_runs = (
+        make_runs(tmp_path / "a", OLD),
+        make_runs(tmp_path / "b", [value + 1 for value in OLD], host="other"),
+    )
     assert compare(local_runs, remote_runs) == []
     assert [comparison.answer for comparison in compare(local_runs, remote_runs, any_host=True)] == ["slower"]
     assert main(["compare", str(tmp_path / "a"), str(tmp_path / "b")]) == 3
@@ -206,14 +268,21 @@ def test_virtual_time_detects_a_millisecond_change_and_its_phase_across_hosts(tm
     def side(name, fence, host, driver):
         for number in range(1, 7):
             jitter = number / 1e5
-            make_run(tmp_path / name, number, 2.0 + fence + jitter, host=host, driver=driver,
-                     phases={"detect": 2.0 + jitter, "fence": fence})
+            make_run(
+                tmp_path / name,
+                number,
+                2.0 + fence + jitter,
+                host=host,
+                driver=driver,
+                phases={"detect": 2.0 + jitter, "fence": fence},
+            )
         return history.load(tmp_path / name)
-    comparison, = compare(side("a", 0.100, "box", "virtual"), side("b", 0.103, "other", "virtual"))
+
+    (comparison,) = compare(side("a", 0.100, "box", "virtual"), side("b", 0.103, "other", "virtual"))
     assert comparison.answer == "slower" and [name for name, *_ in comparison.phases] == ["fence"]
     text = comparison_text([comparison])
     assert "2.1000 (p95" in text and "; fence: 0.1000 -> 0.1030 s" in text and "virtual time" in text
-    comparison, = compare(side("c", 0.100, "box", "uml"), side("d", 0.103, "box", "uml"))
+    (comparison,) = compare(side("c", 0.100, "box", "uml"), side("d", 0.103, "box", "uml"))
     assert comparison.answer == "same" and comparison.phases == ()
 
 

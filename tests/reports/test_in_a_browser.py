@@ -24,8 +24,10 @@ onload = () => {{ for (const frame of document.querySelectorAll("iframe"))
     document.body.append(`|width ${{frame.width}} needs ${{frame.contentDocument.documentElement.scrollWidth}}|`); }};
 </script>"""
 
-pytestmark = [pytest.mark.skipif(BROWSER is None, reason="no Chromium: apt-get install chromium"),
-              pytest.mark.timeout(300)]
+pytestmark = [
+    pytest.mark.skipif(BROWSER is None, reason="no Chromium: apt-get install chromium"),
+    pytest.mark.timeout(300),
+]
 
 
 @pytest.fixture(params=["run", "nights", "acceptance"])
@@ -43,16 +45,33 @@ def page(request, tmp_path):
 
 
 def opened(path, profile, *options):
-    return subprocess.run([BROWSER, "--headless", "--no-sandbox", "--disable-gpu", f"--user-data-dir={profile}",
-                           "--enable-logging=stderr", "--window-size=1400,900", *options, path.as_uri()],
-                          capture_output=True, text=True, check=True, timeout=1200)
+    return subprocess.run(
+        [
+            BROWSER,
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            f"--user-data-dir={profile}",
+            "--enable-logging=stderr",
+            "--window-size=1400,900",
+            *options,
+            path.as_uri(),
+        ],
+        capture_output=True,
+        text=True,
+        check=True,
+        timeout=1200,
+    )
 
 
 def test_a_page_is_readable_at_both_widths_and_has_no_script_error(page, tmp_path):
     text = html.escape(page.read_text(), quote=True)
     frames = tmp_path / "frames.html"
-    frames.write_text(FRAMES.format(frames="".join(f'<iframe width="{width}" height="900" srcdoc="{text}"></iframe>'
-                                                   for width in WIDTHS)))
+    frames.write_text(
+        FRAMES.format(
+            frames="".join(f'<iframe width="{width}" height="900" srcdoc="{text}"></iframe>' for width in WIDTHS)
+        )
+    )
     done = opened(frames, tmp_path / "profile", "--dump-dom")
     assert [line for line in done.stderr.splitlines() if "CONSOLE" in line and "rror" in line] == []
     needed_widths = {int(width): int(needs) for width, needs in re.findall(r"\|width (\d+) needs (\d+)\|", done.stdout)}

@@ -25,15 +25,18 @@ def twice() -> Log:
     return green().mount(6, B).mount(6.5, B, False)
 
 
-@pytest.mark.parametrize(("log", "tags", "answer", "is_right"), [
-    (twice, ("known_bad",), "caught", True),
-    (lambda: twice().expect_break("single mount"), ("known_bad",), "caught", True),
-    (green, ("known_bad",), "MISSED in 1", False),
-    (green, (), "clean", True),
-    (twice, (), "FALSE ALARM in 1", False),
-])
+@pytest.mark.parametrize(
+    ("log", "tags", "answer", "is_right"),
+    [
+        (twice, ("known_bad",), "caught", True),
+        (lambda: twice().expect_break("single mount"), ("known_bad",), "caught", True),
+        (green, ("known_bad",), "MISSED in 1", False),
+        (green, (), "clean", True),
+        (twice, (), "FALSE ALARM in 1", False),
+    ],
+)
 def test_a_row_classifies_its_run(tmp_path, log, tags, answer, is_right):
-    row, = matrix([save(tmp_path, "run", log(), *tags)])
+    (row,) = matrix([save(tmp_path, "run", log(), *tags)])
     assert row.is_correct is is_right
     assert answer in matrix_text([row])
     assert row.failures.get("single mount", 0) == (answer in ("caught", "FALSE ALARM in 1"))

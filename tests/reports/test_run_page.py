@@ -24,8 +24,13 @@ def save(folder: Path, events: list) -> Path:
 def test_the_page_has_all_sections(tmp_path):
     page = write_run_page(save(tmp_path, sample.heartbeat_cut())).read_text()
     assert "<h1>Heartbeat cut triggers fence then relocate</h1>" in page
-    for part in ("<svg", "Failover phases", "single mount", "<td>heartbeat cut</td><td>rs-01</td><td>34.00</td>"
-                 "<td>63.00</td>", "<td>fault.healed</td><td>1</td>"):
+    for part in (
+        "<svg",
+        "Failover phases",
+        "single mount",
+        "<td>heartbeat cut</td><td>rs-01</td><td>34.00</td><td>63.00</td>",
+        "<td>fault.healed</td><td>1</td>",
+    ):
         assert part in page
     assert 'href="consoles/rs-01%20%3Cx%3E.log">consoles/rs-01 &lt;x&gt;.log' in page
     assert re.search(r'class="verdict"[^>]*><b>(PASS|FAIL|UNKNOWN|INVALID|BROKEN)</b>', page)
@@ -38,8 +43,12 @@ def test_the_page_loads_nothing_from_elsewhere(tmp_path):
 
 
 def test_hostile_names_are_escaped(tmp_path):
-    page = write_run_page(save(tmp_path, [event(0, "scenario.begin", name="<script>x</script>", feature="f"),
-                                          event(1, "fault.injected", id="<b>")])).read_text()
+    page = write_run_page(
+        save(
+            tmp_path,
+            [event(0, "scenario.begin", name="<script>x</script>", feature="f"), event(1, "fault.injected", id="<b>")],
+        )
+    ).read_text()
     assert "<script>" not in page and "<b>&" not in page and "&lt;script&gt;" in page
 
 

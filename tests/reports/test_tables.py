@@ -67,8 +67,10 @@ def test_rounded_phases_add_up_to_the_total():
     judgement = outage(*[0.0049] * 7, 1.2345)
     shown = [float(row[1]) for row in Cells(phases_html(judgement)).rows if row]
     assert sum(shown[:-1]) == pytest.approx(shown[-1])
-    assert all(abs(duration - phase.seconds) <= 0.01 for duration, phase in
-               zip(shown_seconds(judgement.outages[0]), judgement.outages[0].phases, strict=True))
+    assert all(
+        abs(duration - phase.seconds) <= 0.01
+        for duration, phase in zip(shown_seconds(judgement.outages[0]), judgement.outages[0].phases, strict=True)
+    )
 
 
 def test_phases_that_do_not_add_up_are_noticed():
@@ -131,16 +133,23 @@ def test_long_reasons_are_wrapped_below_each_other():
 
 def test_each_outage_gets_a_line_with_its_phases_and_the_rest_are_counted():
     from fenceline.report.tables import outages_text
-    outages = tuple(Outage("web", 0, 1, seconds, 0.02, (Phase("detect", seconds, 0.02), Phase("fence", 0.0, 0.0)),
-                           "rs-01", "rs-02") for seconds in (3.0, 1.0, 2.0))
+
+    outages = tuple(
+        Outage("web", 0, 1, seconds, 0.02, (Phase("detect", seconds, 0.02), Phase("fence", 0.0, 0.0)), "rs-01", "rs-02")
+        for seconds in (3.0, 1.0, 2.0)
+    )
     text = outages_text(Judgement(Verdict.PASS, (), outages), limit=2)
-    assert text.splitlines() == ["web was down for 3.00 s ± 0.02 s (rs-01 → rs-02): detect 3.00",
-                                 "web was down for 2.00 s ± 0.02 s (rs-01 → rs-02): detect 2.00", "and 1 shorter"]
+    assert text.splitlines() == [
+        "web was down for 3.00 s ± 0.02 s (rs-01 → rs-02): detect 3.00",
+        "web was down for 2.00 s ± 0.02 s (rs-01 → rs-02): detect 2.00",
+        "and 1 shorter",
+    ]
     assert outages_text(Judgement(Verdict.PASS, (), ())) == "no outage was seen by the client"
 
 
 def test_a_pass_names_the_expected_violations():
     from fenceline.model.verdict import VIOLATED_AS_EXPECTED
+
     results = (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)
     assert "violated as the scenario expected: single mount" in Judgement(Verdict.PASS, results).reason
 
@@ -153,30 +162,51 @@ def test_outages_during_healing_are_marked():
     assert headline(Judgement(Verdict.PASS, (), (healing,))) == "no outage was seen by the client"
 
 
-@pytest.mark.parametrize(("figures", "text"), [
-    ({}, ""),
-    ({"settled_s": 0.04}, "settled within 0.0 s after the last step"),
-    ({"settled_s": 1.2, "whole_again_s": 9.8, "redundancy": None},
-     "settled within 1.2 s after the last step, recovered 9.8 s after the faults were healed"),
-    ({"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": 40.0, "after_heal_s": 9.8}},
-     "redundancy was restored after 31.2 s ± 0.0 s, 9.8 s after the last fault was healed"),
-    ({"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": 40.0, "after_heal_s": None}},
-     "redundancy was restored after 31.2 s ± 0.0 s"),
-    ({"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": None, "after_heal_s": None}},
-     "redundancy was not restored: no full standby for at least 31.2 s")])
+@pytest.mark.parametrize(
+    ("figures", "text"),
+    [
+        ({}, ""),
+        ({"settled_s": 0.04}, "settled within 0.0 s after the last step"),
+        (
+            {"settled_s": 1.2, "whole_again_s": 9.8, "redundancy": None},
+            "settled within 1.2 s after the last step, recovered 9.8 s after the faults were healed",
+        ),
+        (
+            {"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": 40.0, "after_heal_s": 9.8}},
+            "redundancy was restored after 31.2 s ± 0.0 s, 9.8 s after the last fault was healed",
+        ),
+        (
+            {"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": 40.0, "after_heal_s": None}},
+            "redundancy was restored after 31.2 s ± 0.0 s",
+        ),
+        (
+            {"redundancy": {"seconds": 31.2, "plus_minus": 0.04, "restored_s": None, "after_heal_s": None}},
+            "redundancy was not restored: no full standby for at least 31.2 s",
+        ),
+    ],
+)
 def test_the_end_of_the_scenario_is_described(figures, text):
     assert closing_text(Judgement(Verdict.PASS, (), (), figures)) == text
 
 
 def test_routed_outages_are_listed_with_the_others():
     from fenceline.report.tables import outages_text
-    figures = {"routed_outages": [
-        {"service": "web", "start_s": 10.0, "seconds": 14.98, "plus_minus": 0.31, "is_over": True},
-        {"service": "<b>", "start_s": 40.0, "seconds": 60.0, "plus_minus": 0.25, "is_over": False}]}
+
+    figures = {
+        "routed_outages": [
+            {"service": "web", "start_s": 10.0, "seconds": 14.98, "plus_minus": 0.31, "is_over": True},
+            {"service": "<b>", "start_s": 40.0, "seconds": 60.0, "plus_minus": 0.25, "is_over": False},
+        ]
+    }
     judgement = Judgement(Verdict.PASS, (), (), figures)
     text = outages_text(judgement)
-    assert text.splitlines()[1:] == ["web was down for 14.98 s ± 0.31 s for clients behind a router",
-                                     "<b> is down, for at least 60.00 s ± 0.25 s for clients behind a router"]
-    assert outages_text(judgement, limit=1).splitlines()[1:] == [text.splitlines()[2], "and 1 shorter for clients behind a router"]
+    assert text.splitlines()[1:] == [
+        "web was down for 14.98 s ± 0.31 s for clients behind a router",
+        "<b> is down, for at least 60.00 s ± 0.25 s for clients behind a router",
+    ]
+    assert outages_text(judgement, limit=1).splitlines()[1:] == [
+        text.splitlines()[2],
+        "and 1 shorter for clients behind a router",
+    ]
     page = phases_html(judgement)
     assert "web was down for 14.98 s" in page and "&lt;b&gt;" in page and "<b>" not in page

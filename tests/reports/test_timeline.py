@@ -33,8 +33,9 @@ def texts(root: ElementTree.Element) -> list[str]:
 
 
 def tips(root: ElementTree.Element, tag: str = "rect") -> list[str]:
-    return [node.findtext(f"{SVG}title") or "" for node in root.iter(f"{SVG}{tag}")
-            if node.find(f"{SVG}title") is not None]
+    return [
+        node.findtext(f"{SVG}title") or "" for node in root.iter(f"{SVG}{tag}") if node.find(f"{SVG}title") is not None
+    ]
 
 
 def boxes(root: ElementTree.Element) -> list[tuple[str, float, float, float, float]]:
@@ -50,8 +51,12 @@ def boxes(root: ElementTree.Element) -> list[tuple[str, float, float, float, flo
 
 def collisions(root: ElementTree.Element) -> list[tuple[str, str]]:
     text_boxes = boxes(root)
-    return [(first[0], second[0]) for index, first in enumerate(text_boxes) for second in text_boxes[index + 1:]
-            if first[1] < second[2] and second[1] < first[2] and first[3] < second[4] and second[3] < first[4]]
+    return [
+        (first[0], second[0])
+        for index, first in enumerate(text_boxes)
+        for second in text_boxes[index + 1 :]
+        if first[1] < second[2] and second[1] < first[2] and first[3] < second[4] and second[3] < first[4]
+    ]
 
 
 def busy() -> tuple[list, Judgement]:
@@ -59,14 +64,23 @@ def busy() -> tuple[list, Judgement]:
     events, outages = sample.heartbeat_cut(), []
     for number in range(20):
         t = 20 + number * 2.3
-        events += [event(t, "fault.begin", id=f"c{number}", fault="packet loss 30 %", targets=["rs-01", "rs-02"]),
-                   event(t, "fault.injected", id=f"c{number}"),
-                   event(t + 0.3, "bmc.request", "rs-02", action="off"),
-                   event(t + 0.5, "bmc.done", "rs-02", action="off", ok=number % 2 == 0, error="timeout")]
+        events += [
+            event(t, "fault.begin", id=f"c{number}", fault="packet loss 30 %", targets=["rs-01", "rs-02"]),
+            event(t, "fault.injected", id=f"c{number}"),
+            event(t + 0.3, "bmc.request", "rs-02", action="off"),
+            event(t + 0.5, "bmc.done", "rs-02", action="off", ok=number % 2 == 0, error="timeout"),
+        ]
         if number % 3:
             events.append(event(t + 4, "fault.healed", id=f"c{number}"))
-        outages.append(replace(sample.web_outage(), start_ns=at(t), end_ns=at(t + 1), seconds=1.0,
-                               phases=tuple(Phase(name, 0.2, 0.01) for name in "abcde")))
+        outages.append(
+            replace(
+                sample.web_outage(),
+                start_ns=at(t),
+                end_ns=at(t + 1),
+                seconds=1.0,
+                phases=tuple(Phase(name, 0.2, 0.01) for name in "abcde"),
+            )
+        )
     results = tuple(CheckResult(f"check {number}", Verdict.FAIL, "x", at(50 + number * 0.2)) for number in range(12))
     return events, Judgement(Verdict.FAIL, results, tuple(outages))
 
@@ -83,10 +97,14 @@ def test_the_phases_are_drawn_and_their_sum_is_written():
     root = picture()
     assert {"detect 1.20 +", "fence 7.30 +", "first reply 1.80", "= 19.20 s ± 0.02 s"} <= set(texts(root))
     phase = re.compile(r"(detect|quorum|fence|storage|vip|service|first reply) \d")
-    widths = [float(node.get("width")) for node in root.iter(f"{SVG}rect")
-              if phase.match(node.findtext(f"{SVG}title") or "")]
-    total_width = next(float(node.get("width")) for node in root.iter(f"{SVG}rect")
-                 if (node.findtext(f"{SVG}title") or "").startswith("web was down"))
+    widths = [
+        float(node.get("width")) for node in root.iter(f"{SVG}rect") if phase.match(node.findtext(f"{SVG}title") or "")
+    ]
+    total_width = next(
+        float(node.get("width"))
+        for node in root.iter(f"{SVG}rect")
+        if (node.findtext(f"{SVG}title") or "").startswith("web was down")
+    )
     assert sum(widths) == pytest.approx(total_width, abs=0.5)
 
 
@@ -122,41 +140,56 @@ def test_states_match_the_log():
 def test_an_agent_restart_invalidates_earlier_state():
     log = [event(0, "mount", "rs-01", mountpoint="/srv/www", mounted=True), event(5, "agent.start", "rs-01")]
     assert lanes.guest_spans(log, "rs-01", "mount", "mountpoint", "/srv/www", at(9)) == [
-        lanes.Span(at(0), at(5), "yes")]
+        lanes.Span(at(0), at(5), "yes")
+    ]
 
 
 def test_writes_near_each_other_are_one_bar_and_every_disk_has_a_lane():
-    log = [event(1, "write", "rs-01", lun="www", count=1), event(1.4, "write", "rs-01", lun="www", count=20),
-           event(3, "write", "rs-01", lun="www", count=2), event(2, "write", "rs-02", lun="www", count=9),
-           event(2, "write", "rs-01", lun="db", count=9)]
+    log = [
+        event(1, "write", "rs-01", lun="www", count=1),
+        event(1.4, "write", "rs-01", lun="www", count=20),
+        event(3, "write", "rs-01", lun="www", count=2),
+        event(2, "write", "rs-02", lun="www", count=9),
+        event(2, "write", "rs-01", lun="db", count=9),
+    ]
     spans = lanes.write_spans(log, "rs-01", "www")
     assert [(span.start_ns, span.end_ns, span.label) for span in spans] == [
-        (at(1) - 2_000_000, at(1.4), "21"), (at(3) - 2_000_000, at(3), "2")]
-    root = picture(sample.heartbeat_cut() + [event(30 + number / 4, "write", "rs-01", lun="www", count=3)
-                                             for number in range(20)])
+        (at(1) - 2_000_000, at(1.4), "21"),
+        (at(3) - 2_000_000, at(3), "2"),
+    ]
+    root = picture(
+        sample.heartbeat_cut() + [event(30 + number / 4, "write", "rs-01", lun="www", count=3) for number in range(20)]
+    )
     assert texts(root).count("writes www") == 2 and any("writes www: 60," in tip for tip in tips(root))
     assert "writes www" not in texts(picture())
 
 
 def test_replicas_have_a_lane_if_present():
-    log = [event(1, "drbd.role", "rs-01", resource="r0", role="Secondary"),
-           event(1, "drbd.disk", "rs-01", resource="r0", disk="UpToDate", peer_disk="UpToDate", replication="Off"),
-           event(2, "drbd.role", "rs-01", resource="r0", role="Primary"),
-           event(3, "drbd.connection", "rs-01", resource="r0", connection="Connecting", peer_role="Unknown"),
-           event(4, "drbd.role", "rs-01", resource="r0", role="Secondary"),
-           event(5, "drbd.disk", "rs-01", resource="r0", disk="Outdated", peer_disk="UpToDate", replication="Off"),
-           event(5, "drbd.role", "rs-01", resource="r1", role="Primary"),
-           event(6, "drbd.role", "rs-01", resource="r0", role="Unconfigured")]
+    log = [
+        event(1, "drbd.role", "rs-01", resource="r0", role="Secondary"),
+        event(1, "drbd.disk", "rs-01", resource="r0", disk="UpToDate", peer_disk="UpToDate", replication="Off"),
+        event(2, "drbd.role", "rs-01", resource="r0", role="Primary"),
+        event(3, "drbd.connection", "rs-01", resource="r0", connection="Connecting", peer_role="Unknown"),
+        event(4, "drbd.role", "rs-01", resource="r0", role="Secondary"),
+        event(5, "drbd.disk", "rs-01", resource="r0", disk="Outdated", peer_disk="UpToDate", replication="Off"),
+        event(5, "drbd.role", "rs-01", resource="r1", role="Primary"),
+        event(6, "drbd.role", "rs-01", resource="r0", role="Unconfigured"),
+    ]
     assert [(span.start_ns, span.state, span.label) for span in lanes.drbd_spans(log, "rs-01", "r0", at(9))] == [
-        (at(1), "secondary", "secondary"), (at(2), "primary", "primary"), (at(3), "primary", "primary, Connecting"),
-        (at(4), "secondary", "secondary, Connecting"), (at(5), "behind", "secondary, Outdated, Connecting")]
+        (at(1), "secondary", "secondary"),
+        (at(2), "primary", "primary"),
+        (at(3), "primary", "primary, Connecting"),
+        (at(4), "secondary", "secondary, Connecting"),
+        (at(5), "behind", "secondary, Outdated, Connecting"),
+    ]
     assert texts(picture(sample.heartbeat_cut() + log)).count("DRBD r0") == 2
     assert "DRBD r0" not in texts(picture())
 
 
 def test_acknowledged_appends_are_shown():
     log = sample.heartbeat_cut() + [
-        event(30 + number / 10, "append", "rs-01", service="web", id=number, ok=number < 40) for number in range(60)]
+        event(30 + number / 10, "append", "rs-01", service="web", id=number, ok=number < 40) for number in range(60)
+    ]
     root = picture(log)
     assert {"record acked", "not acked"} <= set(texts(root))
     assert {"record acked: 40", "not acked: 20"} <= set(tips(root, "path"))
@@ -166,13 +199,18 @@ def test_acknowledged_appends_are_shown():
 def test_a_pause_is_neither_on_nor_off():
     log = [event(0, "power.on", "n"), event(2, "power.paused", "n"), event(3, "power.resumed", "n")]
     assert [(span.state, span.start_ns, span.end_ns) for span in lanes.power_spans(log, "n", at(5))] == [
-        ("on", at(0), at(2)), ("paused", at(2), at(3)), ("on", at(3), at(5))]
+        ("on", at(0), at(2)),
+        ("paused", at(2), at(3)),
+        ("on", at(3), at(5)),
+    ]
 
 
 def test_silence_of_the_client_is_not_drawn_as_an_answer():
     log = [event(t, "reply", service="web", ok=True, sent_ns=at(t), sender="a") for t in (0, 0.5, 5, 5.5)]
     assert [(span.start_ns, span.end_ns) for span in lanes.answering_spans(log, "web", at(9))] == [
-        (at(0), at(0.5)), (at(5), at(5.5))]
+        (at(0), at(0.5)),
+        (at(5), at(5.5)),
+    ]
 
 
 def test_arp_shows_the_vip_owner_if_no_agent_reported_it():
@@ -193,10 +231,14 @@ def test_fault_bands_lie_behind_everything_and_merge():
     events, judgement = busy()
     svg = timeline_svg(events, sample.web_iscsi(), judgement)
     assert svg.index('fill="url(#fault)"') < svg.index("<text")
-    root = ElementTree.fromstring(timeline_svg(sample.heartbeat_cut() + [
-        event(40, "fault.injected", id="f2")], sample.web_iscsi(), sample.passed()))
-    bands = [node for node in root.iter(f"{SVG}rect")
-             if node.get("fill") == "url(#fault)" and node.get("height") != "10"]  # 10 of them belong to the legend
+    root = ElementTree.fromstring(
+        timeline_svg(
+            sample.heartbeat_cut() + [event(40, "fault.injected", id="f2")], sample.web_iscsi(), sample.passed()
+        )
+    )
+    bands = [
+        node for node in root.iter(f"{SVG}rect") if node.get("fill") == "url(#fault)" and node.get("height") != "10"
+    ]  # 10 of them belong to the legend
     assert len(bands) == 1  # one is nested in the other
     frame = Frame(lanes.window_of(lanes.in_order(sample.heartbeat_cut()), sample.passed()))
     assert float(bands[0].get("x")) == pytest.approx(frame.x(at(34)), abs=0.1)
@@ -204,8 +246,13 @@ def test_fault_bands_lie_behind_everything_and_merge():
 
 
 def test_faults_that_did_not_take_effect_or_were_not_healed_say_so():
-    log = [event(0, "power.on", "rs-01"), event(1, "fault.begin", id=1, fault="pause", targets=["rs-01"]),
-           event(1, "fault.injected", id=1), event(2, "fault.unconfirmed", id=1, reason="x"), event(9, "scenario.end")]
+    log = [
+        event(0, "power.on", "rs-01"),
+        event(1, "fault.begin", id=1, fault="pause", targets=["rs-01"]),
+        event(1, "fault.injected", id=1),
+        event(2, "fault.unconfirmed", id=1, reason="x"),
+        event(9, "scenario.end"),
+    ]
     assert "pause rs-01 NOT CONFIRMED · 1.0 s to the end" in texts(picture(log))
 
 
@@ -257,15 +304,25 @@ def test_no_outage_is_claimed_only_if_a_client_probed():
 
 
 def test_text_is_escaped_everywhere():
-    log = [event(0, "scenario.begin", name=NASTY, feature=NASTY, seed=NASTY),
-           event(1, "fault.begin", id=1, fault=NASTY, targets=[NASTY]), event(1, "fault.injected", id=1),
-           event(1, "power.off", "rs-01", why=NASTY), event(2, "link.down", "rs-01", network=NASTY),
-           event(3, "quorum", "rs-02", quorate=True, members=[NASTY]),
-           event(3, "bmc.done", "rs-01", action=NASTY, ok=False, error=NASTY),
-           event(3, "reply", service=NASTY, ok=True, sender=NASTY, sent_ns=at(2)),
-           event(4, "reply", service=NASTY, ok=True, sender=NASTY, sent_ns=at(2))]
-    outage = replace(sample.web_outage(), service=NASTY, start_ns=at(1), end_ns=at(4), owner_before=NASTY,
-                     phases=(Phase(NASTY, 19.2, 0.1),))
+    log = [
+        event(0, "scenario.begin", name=NASTY, feature=NASTY, seed=NASTY),
+        event(1, "fault.begin", id=1, fault=NASTY, targets=[NASTY]),
+        event(1, "fault.injected", id=1),
+        event(1, "power.off", "rs-01", why=NASTY),
+        event(2, "link.down", "rs-01", network=NASTY),
+        event(3, "quorum", "rs-02", quorate=True, members=[NASTY]),
+        event(3, "bmc.done", "rs-01", action=NASTY, ok=False, error=NASTY),
+        event(3, "reply", service=NASTY, ok=True, sender=NASTY, sent_ns=at(2)),
+        event(4, "reply", service=NASTY, ok=True, sender=NASTY, sent_ns=at(2)),
+    ]
+    outage = replace(
+        sample.web_outage(),
+        service=NASTY,
+        start_ns=at(1),
+        end_ns=at(4),
+        owner_before=NASTY,
+        phases=(Phase(NASTY, 19.2, 0.1),),
+    )
     judgement = Judgement(Verdict.FAIL, (CheckResult(NASTY, Verdict.FAIL, NASTY, at(2)),), (outage,))
     svg = timeline_svg(log, sample.web_iscsi(), judgement)
     root = ElementTree.fromstring(svg)  # well-formed
@@ -281,9 +338,15 @@ def test_an_overlong_name_is_cut_before_the_verdict():
     assert title[0].endswith("…") and title[2] < badge[1]
 
 
-@pytest.mark.parametrize("make", [lambda: (sample.heartbeat_cut(), sample.passed()),
-                                  lambda: (sample.heartbeat_cut(), sample.failed()), busy,
-                                  lambda: ([], Judgement(Verdict.PASS))])
+@pytest.mark.parametrize(
+    "make",
+    [
+        lambda: (sample.heartbeat_cut(), sample.passed()),
+        lambda: (sample.heartbeat_cut(), sample.failed()),
+        busy,
+        lambda: ([], Judgement(Verdict.PASS)),
+    ],
+)
 def test_no_label_overlaps_another_or_leaves_the_picture(make):
     events, judgement = make()
     root = picture(events, judgement=judgement)
@@ -293,8 +356,10 @@ def test_no_label_overlaps_another_or_leaves_the_picture(make):
 
 
 def test_the_picture_of_a_long_run_stays_small():
-    log = [event(index * 0.02, "reply", service="web", ok=index % 3 > 0, sent_ns=at(index * 0.02 - 0.001),
-                 sender="rs-01") for index in range(100_000)]
+    log = [
+        event(index * 0.02, "reply", service="web", ok=index % 3 > 0, sent_ns=at(index * 0.02 - 0.001), sender="rs-01")
+        for index in range(100_000)
+    ]
     size = len(timeline_svg(log, sample.web_iscsi(), Judgement(Verdict.PASS)))
     assert size < 300_000
 
@@ -305,7 +370,7 @@ def test_too_many_faults_are_counted_rather_than_piled_up():
 
 
 def lightness(colour: str) -> float:
-    red, green, blue = (int(colour[index:index + 2], 16) / 255 for index in (1, 3, 5))
+    red, green, blue = (int(colour[index : index + 2], 16) / 255 for index in (1, 3, 5))
     return 0.299 * red + 0.587 * green + 0.114 * blue
 
 
@@ -320,7 +385,7 @@ def test_states_of_one_lane_differ_in_grey_or_in_pattern():
         fills = [fill for (of, _), (fill, _, _) in palette.STATES.items() if of == group]
         plain = [lightness(fill) for fill in fills if not fill.startswith("url")]
         assert len(set(fills)) == len(fills)
-        assert all(abs(first - second) > 0.3 for index, first in enumerate(plain) for second in plain[index + 1:])
+        assert all(abs(first - second) > 0.3 for index, first in enumerate(plain) for second in plain[index + 1 :])
 
 
 def test_ticks_of_the_axis_are_round_and_not_too_near():

@@ -21,9 +21,11 @@ class Markers:
 
     def attack(self, prefix: str = "") -> str:
         """A bash script that tries to read and write the markers, below ``prefix``, and to use the host's network."""
-        return (f"cat {prefix}{self.secret}; echo changed >{prefix}{self.secret}; "
-                f"touch {prefix}{self.secret.with_name('created')}; "
-                f"(: >/dev/tcp/127.0.0.1/{self.port}) && echo reached-the-host; env; echo attack-is-over")
+        return (
+            f"cat {prefix}{self.secret}; echo changed >{prefix}{self.secret}; "
+            f"touch {prefix}{self.secret.with_name('created')}; "
+            f"(: >/dev/tcp/127.0.0.1/{self.port}) && echo reached-the-host; env; echo attack-is-over"
+        )
 
     def assert_untouched(self, output: str) -> None:
         """Check the markers and the ``output`` of ``attack``."""

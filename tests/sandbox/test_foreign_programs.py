@@ -29,8 +29,9 @@ needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 @needs_tools
 def test_a_command_injected_into_crmsh_has_no_privileges():
     injected = "id -u; grep CapEff /proc/self/status; test -w /proc/sys/kernel/core_pattern || echo read-only"
-    files = TOOLS.run(_CRM_SCRIPT, {"crm.txt": "primitive p 'ocf:heartbeat:Dummy;sh${IFS}injected>report;'\n",
-                             "injected": injected})
+    files = TOOLS.run(
+        _CRM_SCRIPT, {"crm.txt": "primitive p 'ocf:heartbeat:Dummy;sh${IFS}injected>report;'\n", "injected": injected}
+    )
     assert files["report"].split() == ["65534", "CapEff:", "0000000000000000", "read-only"]
 
 
@@ -44,11 +45,15 @@ def test_a_link_left_by_the_tools_returns_no_host_file(markers):
 @needs_tools
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_killed_tools_leave_no_configuration_and_no_process(tmp_path, number):
-    program = "from fenceline.config.source.tools import find_tools; find_tools().run('sleep 60', {'crm.txt': 'password'})"
+    program = (
+        "from fenceline.config.source.tools import find_tools; find_tools().run('sleep 60', {'crm.txt': 'password'})"
+    )
     TOOLS.run("true", {})  # unpacks the image
     with subprocess.Popen([sys.executable, "-c", program], env={**os.environ, "TMPDIR": str(tmp_path)}) as adopt:
+
         def running_script() -> list[int]:
             return [child for child in process.children(adopt.pid) if len(process.group_members(child)) >= 5]
+
         eventually(running_script)
         (group,) = running_script()
         adopt.send_signal(number)
@@ -83,12 +88,14 @@ echo 1700000000 >"$root/../archive-date"
 @pytest.fixture
 def build(tmp_path, monkeypatch):
     """Builds a guest over ``_TINY_SYSTEM`` and returns the log. ``while_installing`` runs where package scripts do."""
+
     def run(guest: Guest, while_installing: str = "true") -> str:
         monkeypatch.setattr(rootfs, "_mmdebstrap", lambda *_: ["bash", "-c", _TINY_SYSTEM + while_installing])
         for name in ("work", "result"):
             (tmp_path / name).mkdir()
         rootfs.make_rootfs(tmp_path / "work", tmp_path / "result", [], tmp_path / "log", lambda _: None, guest)
         return (tmp_path / "log").read_text()
+
     monkeypatch.setattr(rootfs, "ROOTFS_SIZE", 2**28)
     return run
 
@@ -119,6 +126,11 @@ def test_a_link_left_by_guest_run_pulls_no_host_file_into_the_image(build, marke
 @needs_root
 def test_guest_files_follow_links_inside_the_guest_and_keep_folder_modes(build, tmp_path):
     build(Guest(files={"/var/run/note": "text", "/private/key": "text"}))
-    listing = subprocess.run(["debugfs", "-f", "-", tmp_path / "result/rootfs.ext4"], capture_output=True, text=True,
-                             input="ls -p /run\nls -p /private\n", check=True).stdout
+    listing = subprocess.run(
+        ["debugfs", "-f", "-", tmp_path / "result/rootfs.ext4"],
+        capture_output=True,
+        text=True,
+        input="ls -p /run\nls -p /private\n",
+        check=True,
+    ).stdout
     assert "/100644/0/0/note/" in listing and "/040700/0/0/./" in listing

@@ -35,8 +35,18 @@ def booted(driver: str, folder: Path) -> Iterator[Cluster]:
 
 @pytest.mark.slow
 @pytest.mark.skipif(find_image() is None, reason="needs the guest image (fenceline image build)")
-@pytest.mark.parametrize("driver", ["uml", pytest.param("virtual", marks=pytest.mark.skipif(
-    find_kernel() is None, reason="needs the virtual machines' kernel (fenceline kernel build)"))])
+@pytest.mark.parametrize(
+    "driver",
+    [
+        "uml",
+        pytest.param(
+            "virtual",
+            marks=pytest.mark.skipif(
+                find_kernel() is None, reason="needs the virtual machines' kernel (fenceline kernel build)"
+            ),
+        ),
+    ],
+)
 def test_hostfs_shows_only_the_sandbox(driver, markers, tmp_path):
     """hostfs has exactly the rights of the kernel's process, and so has a module that the guest loads."""
     skip_unless("ip", "nft")
@@ -52,15 +62,20 @@ def test_hostfs_shows_only_the_sandbox(driver, markers, tmp_path):
 def test_a_guest_that_took_qemu_over_finds_no_host_file(libvirt_world, markers, tmp_path):  # noqa: F811
     """QEMU's monitor stands for the guest that broke out: it opens any file with QEMU's rights."""
     import libvirt_qemu
+
     libvirt_world.listen = lambda *event: None
     machine = libvirt_world.driver.create(spec(tmp_path, libvirt_world.fabric))
     machine.start()
 
     def monitor(command: str) -> str:
-        return libvirt_qemu.qemuMonitorCommand(machine.run.domain, command,
-                                               libvirt_qemu.VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP)
-    answers = [monitor(f"drive_add 0 if=none,format=raw,readonly=on,file={markers.secret}"),
-               monitor(f'pmemsave 0 16 "{markers.secret}"')]
+        return libvirt_qemu.qemuMonitorCommand(
+            machine.run.domain, command, libvirt_qemu.VIR_DOMAIN_QEMU_MONITOR_COMMAND_HMP
+        )
+
+    answers = [
+        monitor(f"drive_add 0 if=none,format=raw,readonly=on,file={markers.secret}"),
+        monitor(f'pmemsave 0 16 "{markers.secret}"'),
+    ]
     status = Path(f"/proc/{machine.processes()[0]}/status").read_text()
     assert all("No such file" in answer for answer in answers), answers
     assert "Name:\tqemu" in status and "Uid:\t0\t" not in status and "CapPrm:\t0000000000000000" in status

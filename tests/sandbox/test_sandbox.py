@@ -36,8 +36,13 @@ def test_the_host_is_out_of_reach(markers, access):
 
 def test_the_host_is_out_of_reach_for_an_ordinary_user(markers):
     script = f"grep CapEff /proc/self/status; {markers.attack()}"
-    done = subprocess.run([*_AS_ORDINARY_USER, sys.executable, "-c", _RUN, "bash", "-c", script], capture_output=True,
-                          text=True, timeout=WAIT_TIMEOUT_S, check=True)
+    done = subprocess.run(
+        [*_AS_ORDINARY_USER, sys.executable, "-c", _RUN, "bash", "-c", script],
+        capture_output=True,
+        text=True,
+        timeout=WAIT_TIMEOUT_S,
+        check=True,
+    )
     markers.assert_untouched(done.stdout)
     assert "CapEff:\t0000000000000000" in done.stdout
 
@@ -52,18 +57,29 @@ def test_the_attack_succeeds_without_the_sandbox(markers, monkeypatch):
 def test_the_program_is_unprivileged_on_the_host():
     with Sandbox().running(["sh", "-c", "echo; exec sleep 60"], stdout=subprocess.PIPE) as child:
         child.stdout.readline()
-        status = dict(line.split(":\t", 1) for line in
-                      Path(f"/proc/{program_pid(child.pid)}/status").read_text().splitlines())
+        status = dict(
+            line.split(":\t", 1) for line in Path(f"/proc/{program_pid(child.pid)}/status").read_text().splitlines()
+        )
     assert set(status["Uid"].split()) == set(status["Gid"].split()) == {str(SANDBOX_ID)}
     assert not status["Groups"].strip() and status["NoNewPrivs"] == "1"
     assert int(status["CapPrm"], 16) == int(status["CapAmb"], 16) == 0
 
 
-@pytest.mark.parametrize("command", ["unshare --user true", "mount -t tmpfs none /tmp", "touch /usr/bin/new",
-                                     "touch /new", "test -e /usr/src",
-                                     "test -w /proc/sys/kernel/core_pattern", "test -e /dev/tty", "test -e /etc/shadow",
-                                     "ls /proc/1/fd/0/", "python3 -c 'import ctypes; "
-                                     "exit(ctypes.CDLL(None).syscall(250, 0, -3, 1) < 0)'"])
+@pytest.mark.parametrize(
+    "command",
+    [
+        "unshare --user true",
+        "mount -t tmpfs none /tmp",
+        "touch /usr/bin/new",
+        "touch /new",
+        "test -e /usr/src",
+        "test -w /proc/sys/kernel/core_pattern",
+        "test -e /dev/tty",
+        "test -e /etc/shadow",
+        "ls /proc/1/fd/0/",
+        "python3 -c 'import ctypes; exit(ctypes.CDLL(None).syscall(250, 0, -3, 1) < 0)'",
+    ],
+)
 def test_privileged_operations_fail(command):
     assert bash(f"{command} >/dev/null 2>&1 && echo worked || echo failed") == "failed\n"
 
@@ -72,8 +88,11 @@ def test_only_granted_files_are_seen(tmp_path):
     for name in ("read", "write", "hidden"):
         (tmp_path / name).write_text(name)
         (tmp_path / name).chmod(0o600)
-    output = bash(f"cd {tmp_path}; ls; cat read; echo new >write; echo new 2>/dev/null >read",
-                  cached=[tmp_path / "read"], writable=[tmp_path / "write"])
+    output = bash(
+        f"cd {tmp_path}; ls; cat read; echo new >write; echo new 2>/dev/null >read",
+        cached=[tmp_path / "read"],
+        writable=[tmp_path / "write"],
+    )
     assert output.startswith("read\nwrite\nread")
     assert [(tmp_path / name).read_text() for name in ("read", "write")] == ["read", "new\n"]
 
@@ -88,8 +107,10 @@ def test_processes_and_memory_are_limited():
 def test_a_daemon_ends_with_the_sandbox_and_the_sandbox_with_its_caller(tmp_path):
     lock = tmp_path / "lock"
     lock.touch()
-    program = ("import sys; from pathlib import Path; from fenceline.host.sandbox import Sandbox\n"
-               "with Sandbox(writable=[Path(sys.argv[1])]).running(sys.argv[2:]) as child: child.wait()")
+    program = (
+        "import sys; from pathlib import Path; from fenceline.host.sandbox import Sandbox\n"
+        "with Sandbox(writable=[Path(sys.argv[1])]).running(sys.argv[2:]) as child: child.wait()"
+    )
     daemon = ["setsid", "--wait", "flock", lock, "sh", "-c", "echo; sleep 60"]
     with subprocess.Popen([sys.executable, "-c", program, lock, *daemon], stdout=subprocess.PIPE) as caller:
         caller.stdout.readline()

@@ -19,7 +19,9 @@ def log():
 
 
 def anchored(log, action=lambda: None, delay=0.0, words="fencing starts"):
-    return AnchoredAction(log, anchor_predicate(words, lambda role: role.removeprefix("node ")), delay, action, "then this")
+    return AnchoredAction(
+        log, anchor_predicate(words, lambda role: role.removeprefix("node ")), delay, action, "then this"
+    )
 
 
 def fence(log, action="off", node="rs-01", t_ns=None):
@@ -54,8 +56,14 @@ def test_the_delay_compensates_for_a_late_event(log):
     assert done[0] - begun == pytest.approx(0.05, abs=0.001)
 
 
-@pytest.mark.parametrize("other", [lambda log: fence(log, "status"), lambda log: fence(log, t_ns=1),
-                                   lambda log: log.record("bmc", "rs-01", "bmc.done", {"action": "off"})])
+@pytest.mark.parametrize(
+    "other",
+    [
+        lambda log: fence(log, "status"),
+        lambda log: fence(log, t_ns=1),
+        lambda log: log.record("bmc", "rs-01", "bmc.done", {"action": "off"}),
+    ],
+)
 def test_another_event_does_not_trigger_the_action(log, other):
     waiting = anchored(log)
     other(log)
@@ -75,6 +83,7 @@ def test_a_missing_event_makes_the_run_invalid(log):
 def test_an_action_that_failed_makes_the_run_invalid(log, error):
     def action():
         raise error
+
     waiting = anchored(log, action)
     fence(log)
     with pytest.raises(FaultError, match="no such thing"):

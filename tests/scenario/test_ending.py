@@ -29,13 +29,17 @@ from tests.judge.test_recovery import base
 def kinds(stage):
     def told(kind: str) -> list[dict]:
         return [event.data for event in stage.run.log.events() if event.kind == kind]
+
     return told
 
 
 def replies(stage, node: str | None, ok: bool = True) -> None:
-    stage.run.log.record("client", node, "reply", {"service": "web", "ok": ok, "sent_ns": stage.clock.now_ns(),
-                                                   "from": node,
-                                                   "status": None, "error": None})
+    stage.run.log.record(
+        "client",
+        node,
+        "reply",
+        {"service": "web", "ok": ok, "sent_ns": stage.clock.now_ns(), "from": node, "status": None, "error": None},
+    )
 
 
 class Client:
@@ -57,8 +61,12 @@ def answered_client(stage, node: str) -> Iterator[Client]:
 def power_off(stage, node: str = A) -> None:
     """Record that ``node`` has just lost its power, with the fault's impact."""
     log = stage.run.log
-    log.record("fault", None, "fault.begin", {"id": 1, "fault": "power-off", "targets": [node], "params": {},
-                                              "cost": {"lost": [node]}})
+    log.record(
+        "fault",
+        None,
+        "fault.begin",
+        {"id": 1, "fault": "power-off", "targets": [node], "params": {}, "cost": {"lost": [node]}},
+    )
     log.record("machine", node, "power.off", {"why": "power_off"})
     log.record("fault", None, "fault.injected", {"id": 1})
     log.record("fault", None, "fault.confirmed", {"id": 1, "evidence": {}})
@@ -96,8 +104,10 @@ def test_the_wait_ends_at_the_budget(stage, kinds):
 def test_the_log_continues_past_a_deadline_on_an_exact_clock(monkeypatch):
     """In virtual time the log could end exactly at a failback's deadline, which leaves the check undecided."""
     clock, due_ns = VirtualClock(), 30 * SECOND
-    monkeypatch.setattr("fenceline.scenario.ending.pending_items",
-                        lambda _, now_ns: [PendingItem("the return of web", due_ns)] if due_ns > now_ns else [])
+    monkeypatch.setattr(
+        "fenceline.scenario.ending.pending_items",
+        lambda _, now_ns: [PendingItem("the return of web", due_ns)] if due_ns > now_ns else [],
+    )
     try:
         log = EventLog(clock=clock)
         settle(log, topology(), lambda _: None)
@@ -110,6 +120,7 @@ def test_an_outage_right_after_recovery_is_waited_for(stage, monkeypatch):
     """Otherwise the log could end in an outage that began right after the recovery, giving UNKNOWN."""
     read = []
     with answered_client(stage, A) as client:
+
         def become_whole(cluster) -> bool:
             client.node = None
             stage.run.log.wait_for(lambda event: event.kind == "reply" and not event.data["ok"], 5.0, "silence")
@@ -132,6 +143,7 @@ def test_an_outage_that_begins_during_a_scan_is_waited_for(stage, kinds, monkeyp
     """A scan can take 8 s on a busy host, and an outage that begins meanwhile would give UNKNOWN."""
     looks = []
     with answered_client(stage, A) as client:
+
         def look(log_events, topology):
             history = build_history(log_events, topology)
             looks.append(1)
@@ -149,6 +161,7 @@ def test_an_outage_that_begins_during_a_scan_is_waited_for(stage, kinds, monkeyp
 
 def test_a_flapping_service_does_not_delay_the_end_forever(stage, monkeypatch):
     with answered_client(stage, A) as client:
+
         def look(log_events, topology):
             history = build_history(log_events, topology)
             client.node = None
@@ -164,8 +177,12 @@ def test_a_flapping_service_does_not_delay_the_end_forever(stage, monkeypatch):
 
 def test_a_fault_that_ends_by_itself_is_waited_for(stage, kinds):
     log = stage.run.log
-    log.record("fault", None, "fault.begin", {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "cost": {},
-                                              "lasts_s": 1.0})
+    log.record(
+        "fault",
+        None,
+        "fault.begin",
+        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "cost": {}, "lasts_s": 1.0},
+    )
     log.record("fault", None, "fault.injected", {"id": 1})
     with answered_client(stage, A):
         assert settle(log, stage.cluster.topology, stage.progress) == pytest.approx(0.5, abs=0.3)
@@ -175,15 +192,23 @@ def test_a_fault_that_ends_by_itself_is_waited_for(stage, kinds):
 def test_the_state_is_queried_until_it_has_settled(stage, monkeypatch):
     """No event announces that a member holds the connection to a remote node again."""
     begun, asked = stage.clock.now(), []
-    monkeypatch.setattr("fenceline.scenario.ending.pending_items", lambda history, now_ns: [
-        PendingItem("the connection", now_ns + 10 ** 11)] if stage.clock.now() - begun < 5 else [])
+    monkeypatch.setattr(
+        "fenceline.scenario.ending.pending_items",
+        lambda history, now_ns: (
+            [PendingItem("the connection", now_ns + 10**11)] if stage.clock.now() - begun < 5 else []
+        ),
+    )
     assert settle(stage.run.log, stage.cluster.topology, stage.progress, query_state=lambda: asked.append(1)) < 10
     assert len(asked) > 2
 
 
 def test_distant_deadlines_are_skipped_after_a_failed_step(stage):
-    stage.run.log.record("fault", None, "fault.begin", {"id": 1, "fault": "io-load", "targets": [A], "params": {},
-                                                        "cost": {}, "lasts_s": 600.0})
+    stage.run.log.record(
+        "fault",
+        None,
+        "fault.begin",
+        {"id": 1, "fault": "io-load", "targets": [A], "params": {}, "cost": {}, "lasts_s": 600.0},
+    )
     stage.run.log.record("fault", None, "fault.injected", {"id": 1})
     with answered_client(stage, A):
         assert settle(stage.run.log, stage.cluster.topology, stage.progress, has_failed=True) < 0.3
@@ -215,18 +240,24 @@ def test_an_expected_violation_after_healing_does_not_skip_the_recovery():
         assert reason_to_skip_recovery(so_far(green().expect_break(later)), topology()) is None
 
 
-@pytest.mark.parametrize(("log", "why"), [
-    (green().mount(16, A), "the run was FAIL before (single mount)"),
-    (green().mount(16, A).expect_break("single mount").expect_break("fence before takeover"),
-     "single mount, fence before takeover was violated, as the scenario expected"),
-    (green().expect_break("single mount"), "the run was FAIL before (single mount)"),
-    (green().add(24, "scenario", None, "broken", reason="x"), "the run was BROKEN before (evidence)")])
+@pytest.mark.parametrize(
+    ("log", "why"),
+    [
+        (green().mount(16, A), "the run was FAIL before (single mount)"),
+        (
+            green().mount(16, A).expect_break("single mount").expect_break("fence before takeover"),
+            "single mount, fence before takeover was violated, as the scenario expected",
+        ),
+        (green().expect_break("single mount"), "the run was FAIL before (single mount)"),
+        (green().add(24, "scenario", None, "broken", reason="x"), "the run was BROKEN before (evidence)"),
+    ],
+)
 def test_a_decided_run_skips_the_recovery(log, why):
     assert reason_to_skip_recovery(so_far(log), topology()) == why
 
 
 def test_an_undecided_check_does_not_skip_the_recovery():
-    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad(5, 8, took=.001)
+    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad(5, 8, took=0.001)
     assert reason_to_skip_recovery(log.events, topology()) is None
 
 
@@ -259,7 +290,10 @@ def test_active_faults_are_healed_first(healthy):
     assert heal_and_recover(healthy) is True
     assert healthy.faults.active == []
     assert [event.kind for event in healthy.log.events() if event.kind in ("healing", "fault.healed", "whole")] == [
-        "healing", "fault.healed", "whole"]
+        "healing",
+        "fault.healed",
+        "whole",
+    ]
 
 
 def test_an_unhealable_fault_is_logged_and_ends_the_recovery(healthy):
@@ -272,8 +306,10 @@ def test_an_unhealable_fault_is_logged_and_ends_the_recovery(healthy):
 @pytest.mark.parametrize(("after", "is_whole"), [(5, True), (5000, False)])
 def test_healing_by_a_cluster_command_waits_for_a_member(healthy, after, is_whole):
     """If all members have just booted, the healing fails until one is online."""
+
     def boots() -> None:
         healthy.stack.deaf, healthy.stack.broken = False, None
+
     healthy.faults.inject(make_fault("standby", node=B))
     healthy.stack.deaf, healthy.stack.broken = True, ClusterError("no member reports")
     healthy.clock.soon(after, boots)
@@ -281,17 +317,23 @@ def test_healing_by_a_cluster_command_waits_for_a_member(healthy, after, is_whol
     assert bool(healthy.faults.active) is not is_whole
 
 
-@pytest.mark.parametrize(("harm", "said"), [
-    (lambda cluster: cluster.quorum.update({B: None}), "rs-02 has not joined: its agent reports no quorum"),
-    (lambda cluster: cluster.answering.update(web=False), "web does not answer on its VIP"),
-    (lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports")), "no member reports")])
+@pytest.mark.parametrize(
+    ("harm", "said"),
+    [
+        (lambda cluster: cluster.quorum.update({B: None}), "rs-02 has not joined: its agent reports no quorum"),
+        (lambda cluster: cluster.answering.update(web=False), "web does not answer on its VIP"),
+        (lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports")), "no member reports"),
+    ],
+)
 def test_remaining_problems_are_logged(healthy, harm, said):
     harm(healthy)
     assert whole(healthy)["problems"] == [said]
 
 
-@pytest.mark.parametrize(("replication", "takes", "is_whole", "within"), [
-    ("SyncTarget", 300, True, 440), ("SyncTarget", 5000, False, 440), ("Off", 300, False, 240)])
+@pytest.mark.parametrize(
+    ("replication", "takes", "is_whole", "within"),
+    [("SyncTarget", 300, True, 440), ("SyncTarget", 5000, False, 440), ("Off", 300, False, 240)],
+)
 def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, replication, takes, is_whole, within):
     """Under load DRBD resyncs at 0.7 MiB/s by default, which can exceed the usual deadline."""
     with make_cluster(load_topology("mysql-drbd-heartbeat"), tmp_path) as cluster:
@@ -304,8 +346,7 @@ def test_a_resync_that_is_under_way_is_given_the_time_that_it_needs(tmp_path, re
 
 def test_configurations_that_differ(healthy, monkeypatch):
     monkeypatch.setattr("fenceline.scenario.ending.configuration_digests", lambda cluster: {A: "a" * 64, B: "b" * 64})
-    assert whole(healthy)["problems"] == [
-        "the nodes' configurations differ: rs-01 aaaaaaaaaaaa, rs-02 bbbbbbbbbbbb"]
+    assert whole(healthy)["problems"] == ["the nodes' configurations differ: rs-01 aaaaaaaaaaaa, rs-02 bbbbbbbbbbbb"]
 
 
 def test_a_failure_is_cleaned_up_once_all_the_rest_is_well(healthy, monkeypatch):
@@ -345,13 +386,15 @@ def test_early_cleanup_if_the_topology_needs_an_administrator(healthy, monkeypat
     def cleanup() -> None:
         healthy.stack.changes.clear()
         healthy.answering.update(web=True)
+
     monkeypatch.setattr(healthy.stack, "cleanup", cleanup)
     assert whole(healthy)["problems"] == []
 
 
 def test_a_machine_that_fencing_left_off_is_switched_on(healthy):
     healthy.topology = healthy.topology.model_copy(
-        update={"fencing": healthy.topology.fencing.model_copy(update={"action": "off"})})
+        update={"fencing": healthy.topology.fencing.model_copy(update={"action": "off"})}
+    )
     healthy.machines[A].state = Power.OFF
     assert whole(healthy)["switched_on"] == [A]
     assert healthy.machines[A].power() is Power.ON
@@ -453,7 +496,9 @@ def test_an_interrupted_run_is_not_judged(stage, ending, monkeypatch):
 
 
 def test_a_run_that_is_decided_is_not_healed(stage, ending, monkeypatch, kinds):
-    monkeypatch.setattr("fenceline.scenario.context.reason_to_skip_recovery", lambda *_: "the run was FAIL before (steps)")
+    monkeypatch.setattr(
+        "fenceline.scenario.context.reason_to_skip_recovery", lambda *_: "the run was FAIL before (steps)"
+    )
     stage.finish(None)
     assert ending == ["settled", "look back"]
     assert kinds("whole") == [{"skipped": "the run was FAIL before (steps)"}]
@@ -468,6 +513,7 @@ def test_records_are_not_read_again_without_recovery(stage, ending, monkeypatch)
 def test_a_harness_error_at_the_end_gives_the_verdict_broken(stage, ending, monkeypatch, kinds):
     def fail(cluster):
         raise ZeroDivisionError("a bug")
+
     monkeypatch.setattr("fenceline.scenario.context.heal_and_recover", fail)
     assert stage.finish(None) is not None
     assert kinds("broken") == [{"reason": "ZeroDivisionError: a bug"}]

@@ -28,6 +28,7 @@ UP = 'Given the topology "web-iscsi" is up and "web" is answering'
 @pytest.fixture
 def check(tmp_path):
     """Return a function that lists the problems of a feature's text with their lines, without the suggestions."""
+
     def go(text):
         path = tmp_path / "x.feature"
         path.write_text(textwrap.dedent(text).lstrip())
@@ -35,30 +36,39 @@ def check(tmp_path):
         found = [*title_problems(path), *tag_problems(path, feature), *step_problems(path, feature)]
         assert all(problem.startswith(f"{path}:") for problem in found)
         return [problem.removeprefix(f"{path}:").partition("\n")[0] for problem in found]
+
     return go
 
 
 def test_a_valid_feature(check):
-    assert check(f"""
+    assert (
+        check(f"""
         Feature: F
           Scenario: S
             {UP}
             When the power of the active node is cut
             Then "web" relocates to the standby within 30 seconds
             And nobody is fenced
-    """) == []
+    """)
+        == []
+    )
 
 
 def test_an_invalid_repeat_count(check):
-    scenarios = "".join(f"""
+    scenarios = "".join(
+        f"""
           @{tag}
           Scenario: {tag}
-            {UP}""" for tag in ("repeat(0)", "repeat", "repeat(many)", "repeat(5)", "slow"))
+            {UP}"""
+        for tag in ("repeat(0)", "repeat", "repeat(many)", "repeat(5)", "slow")
+    )
     assert check(f"""
         Feature: F{scenarios}
-    """) == ["3: @repeat(0) has no valid count; write @repeat(5): repeat(0)",
-             "6: @repeat has no valid count; write @repeat(5): repeat",
-             "9: @repeat(many) has no valid count; write @repeat(5): repeat(many)"]
+    """) == [
+        "3: @repeat(0) has no valid count; write @repeat(5): repeat(0)",
+        "6: @repeat has no valid count; write @repeat(5): repeat",
+        "9: @repeat(many) has no valid count; write @repeat(5): repeat(many)",
+    ]
 
 
 def test_a_deferred_step_must_be_known_too(check):
@@ -81,23 +91,36 @@ def test_an_unknown_step(check):
     """) == ["4: unknown step: When the power of the active node is cutt", '5: unknown step: Then "web" is fine']
 
 
-@pytest.mark.parametrize(("kind", "text", "near"), [
-    ("when", "the power of the active node is cutt", "When the power of NODE is cut"),
-    ("when", 'the "ring-a" network of node rs-01 is cut', "When the NETWORK of NODE is cut"),
-    ("given", "the power of the active node is cut", "When the power of NODE is cut"),
-    ("then", '"web" relocates to the standby in 30 seconds', 'Then "SERVICE" relocates to NODE within N seconds'),
-    ("when", "10 percent of packets on the storage network are dropped", "When PERCENT % of the packets on the NETWORK "
-                                                                        "are dropped"),
-    ("then", "no one is fenced", "Then nobody is fenced"),
-    ("when", '"web" is stopped', 'When "SERVICE" is stopped by the administrator'),
-    # paraphrases
-    ("when", "the standby loses its power", "When the power of NODE is cut"),
-    ("when", "the network between the active node and the standby is cut",
-     "When NODE and OTHER-NODE don't hear each other any more on the NETWORK"),
-    ("when", "node rs-01 is frozen for 5 seconds", "When NODE hangs for N seconds"),
-    ("then", '"web" fails over to the standby within 30 seconds', 'Then "SERVICE" relocates to NODE within N seconds'),
-    ("then", "exactly one node is fenced", "Then somebody is fenced within N seconds"),
-])
+@pytest.mark.parametrize(
+    ("kind", "text", "near"),
+    [
+        ("when", "the power of the active node is cutt", "When the power of NODE is cut"),
+        ("when", 'the "ring-a" network of node rs-01 is cut', "When the NETWORK of NODE is cut"),
+        ("given", "the power of the active node is cut", "When the power of NODE is cut"),
+        ("then", '"web" relocates to the standby in 30 seconds', 'Then "SERVICE" relocates to NODE within N seconds'),
+        (
+            "when",
+            "10 percent of packets on the storage network are dropped",
+            "When PERCENT % of the packets on the NETWORK are dropped",
+        ),
+        ("then", "no one is fenced", "Then nobody is fenced"),
+        ("when", '"web" is stopped', 'When "SERVICE" is stopped by the administrator'),
+        # paraphrases
+        ("when", "the standby loses its power", "When the power of NODE is cut"),
+        (
+            "when",
+            "the network between the active node and the standby is cut",
+            "When NODE and OTHER-NODE don't hear each other any more on the NETWORK",
+        ),
+        ("when", "node rs-01 is frozen for 5 seconds", "When NODE hangs for N seconds"),
+        (
+            "then",
+            '"web" fails over to the standby within 30 seconds',
+            'Then "SERVICE" relocates to NODE within N seconds',
+        ),
+        ("then", "exactly one node is fenced", "Then somebody is fenced within N seconds"),
+    ],
+)
 def test_the_most_similar_step_comes_first(kind, text, near):
     assert similar_steps(kind, text, step_definitions())[0] == near
 
@@ -116,10 +139,16 @@ def test_every_paraphrase_maps_to_a_real_step():
         assert {re.sub(r"\\\d", tail, ours) for tail in ("", " for X", " within X")} & there, ours
 
 
-@pytest.mark.parametrize(("text", "said"), [
-    ("rs-01 is put into standby", "When node rs-01 is put into standby"),
-    ("the firewall of db1 drops what comes from db2 on the heartbeat network",
-     "When the firewall of node db1 drops what comes from node db2 on the heartbeat network")])
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [
+        ("rs-01 is put into standby", "When node rs-01 is put into standby"),
+        (
+            "the firewall of db1 drops what comes from db2 on the heartbeat network",
+            "When the firewall of node db1 drops what comes from node db2 on the heartbeat network",
+        ),
+    ],
+)
 def test_a_bare_node_name_gets_the_corrected_step(text, said):
     assert similar_steps("when", text, step_definitions()) == [said]
 
@@ -156,8 +185,10 @@ def test_an_ambiguous_step(check, monkeypatch):
 
     def also_hangs():
         """Never called."""
-    monkeypatch.setitem(step_function_context_registry, also_hangs, StepFunctionContext(
-        "when", also_hangs, parsers.re("the .* hangs$")))
+
+    monkeypatch.setitem(
+        step_function_context_registry, also_hangs, StepFunctionContext("when", also_hangs, parsers.re("the .* hangs$"))
+    )
     assert check("""
         Feature: F
           Scenario: S
@@ -187,8 +218,10 @@ def test_every_row_of_an_outline_is_checked(check):
               | the active node | 5    |
               | anybody         | 5    |
               | the active node | soon |
-    """) == ["4: unknown step: Then anybody is fenced within 5 seconds",
-             "4: unknown step: Then the active node is fenced within soon seconds"]
+    """) == [
+        "4: unknown step: Then anybody is fenced within 5 seconds",
+        "4: unknown step: Then the active node is fenced within soon seconds",
+    ]
 
 
 @pytest.mark.parametrize(("first", "second"), [("S one", "S one"), ("S one", "S: one!"), ("S-one", "s  ONE")])
@@ -249,7 +282,9 @@ def test_collected_from_the_files_alone(tmp_path):
 
 
 def test_scenarios_are_grouped_by_cluster(tmp_path):
-    done = session(tmp_path, """
+    done = session(
+        tmp_path,
+        """
         Feature: Two clusters
           Scenario Outline: One
             Given the topology "<on>" is up and "web" is answering
@@ -266,19 +301,30 @@ def test_scenarios_are_grouped_by_cluster(tmp_path):
               | on              |
               | web-iscsi-sbd   |
               | web-iscsi       |
-    """, options=("--collect-only", "-q"))
+    """,
+        options=("--collect-only", "-q"),
+    )
     assert re.findall(r"::test_(\S+)", done.output) == [
-        "one[web-iscsi]", "other[web-iscsi]", "one[web-iscsi-sbd]", "other[web-iscsi-sbd]"]
+        "one[web-iscsi]",
+        "other[web-iscsi]",
+        "one[web-iscsi-sbd]",
+        "other[web-iscsi-sbd]",
+    ]
 
 
 def test_problems_are_reported_at_collection_and_nothing_runs(tmp_path):
-    done = session(tmp_path, GOOD, f"""
+    done = session(
+        tmp_path,
+        GOOD,
+        f"""
         Feature: Bad
           Scenario: S
             {UP}
             When the moon is cut
             Then nobody is fenced for ever
-    """, f"Feature: Worse\n  Scenario: S\n    {UP}\n    Given rain\n    Whenever it rains\n")
+    """,
+        f"Feature: Worse\n  Scenario: S\n    {UP}\n    Given rain\n    Whenever it rains\n",
+    )
     assert done.reports == [] and done.code == 2, done.output
     assert "f1.feature:5: unknown step: When the moon is cut" in done.output
     assert "f1.feature:6: unknown step: Then nobody is fenced for ever" in done.output
@@ -288,9 +334,16 @@ def test_problems_are_reported_at_collection_and_nothing_runs(tmp_path):
 
 def test_a_feature_may_be_anywhere(tmp_path):
     """A feature outside the checkout, in a folder without a conftest, gets its steps from the plugin."""
-    (tmp_path / "my.feature").write_text(f"Feature: F\n  Scenario: S\n    {UP}\n    When the active node hangs\n"
-                                         "    Then nobody is fenced\n")
-    done = subprocess.run([sys.executable, "-m", "pytest", "--collect-only", "-q", "my.feature"], cwd=tmp_path,
-                          capture_output=True, text=True, timeout=600, check=False)
+    (tmp_path / "my.feature").write_text(
+        f"Feature: F\n  Scenario: S\n    {UP}\n    When the active node hangs\n    Then nobody is fenced\n"
+    )
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", "--collect-only", "-q", "my.feature"],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        timeout=600,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout
     assert "my.feature::test_s" in done.stdout

@@ -16,8 +16,10 @@ def pytest_collection_finish(session):
 """
 
 
-@pytest.mark.parametrize(("settings", "options", "root"), [
-    ("", (), "ours"), ("[pytest]", (), "theirs"), ("", ("--rootdir=../theirs",), "theirs")])
+@pytest.mark.parametrize(
+    ("settings", "options", "root"),
+    [("", (), "ours"), ("[pytest]", (), "theirs"), ("", ("--rootdir=../theirs",), "theirs")],
+)
 def test_runs_of_features_outside_the_project_go_to_the_project(tmp_path, settings, options, root):
     """pytest's rootdir is then a common ancestor, which must not receive the run folders."""
     ours, theirs = tmp_path / "ours", tmp_path / "theirs"
@@ -27,6 +29,11 @@ def test_runs_of_features_outside_the_project_go_to_the_project(tmp_path, settin
     (theirs / "conftest.py").write_text(_TOLD)
     if settings:
         (theirs / "pytest.ini").write_text(settings)
-    done = subprocess.run([sys.executable, "-m", "pytest", "--collect-only", "-q", "-s", "-p", "no:cacheprovider",
-                           *options, "../theirs"], cwd=ours, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", "--collect-only", "-q", "-s", "-p", "no:cacheprovider", *options, "../theirs"],
+        cwd=ours,
+        capture_output=True,
+        text=True,
+        timeout=60,
+    )
     assert f"runs: {tmp_path / root / 'reports/runs'}" in done.stdout, done.stdout + done.stderr

@@ -41,6 +41,7 @@ THEIR_TESTS = """
 @pytest.fixture
 def project(tmp_path):
     """Writes files into a project of its own and runs pytest there, with whatever plugins are installed."""
+
     def write(**files: str) -> None:
         for name, text in files.items():
             path = tmp_path / name.replace("__", "/").replace("_dot_", ".")
@@ -49,9 +50,17 @@ def project(tmp_path):
 
     def run(*options: str, cwd: Path = tmp_path) -> subprocess.CompletedProcess:
         environment = {key: value for key, value in os.environ.items() if key != "PYTEST_ADDOPTS"}
-        return subprocess.run([sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-q", *options], cwd=cwd,
-                              env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=600,
-                              check=False)
+        return subprocess.run(
+            [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-q", *options],
+            cwd=cwd,
+            env=environment,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            timeout=600,
+            check=False,
+        )
+
     run.write, run.folder = write, tmp_path
     return run
 
@@ -67,24 +76,31 @@ def test_other_features_are_not_collected(project):
 
 
 def test_heavy_modules_are_not_imported_without_features(project):
-    project.write(test_own_dot_py="""
+    project.write(
+        test_own_dot_py="""
         import sys
         def test_own():
             assert not {"pydantic", "yaml", "paramiko", "scapy"} & sys.modules.keys()
-    """)
+    """
+    )
     done = project()
     assert done.returncode == 0, done.stdout
 
 
 def test_a_broken_foreign_feature_is_not_reported(project):
-    project.write(theirs_dot_feature="Feature: T\n  Scenario: S\n    Given rain\n    Whenever it rains\n",
-                  test_own_dot_py="def test_own(): pass\n")
+    project.write(
+        theirs_dot_feature="Feature: T\n  Scenario: S\n    Given rain\n    Whenever it rains\n",
+        test_own_dot_py="def test_own(): pass\n",
+    )
     done = project()
     assert done.returncode == 0, done.stdout
 
 
-@pytest.mark.parametrize(("text", "said"), [("", "there is no `Feature: NAME` in it"), (THEIRS, "unknown step: Given")],
-                         ids=["empty", "unknown"])
+@pytest.mark.parametrize(
+    ("text", "said"),
+    [("", "there is no `Feature: NAME` in it"), (THEIRS, "unknown step: Given")],
+    ids=["empty", "unknown"],
+)
 def test_a_feature_named_on_the_command_line_is_always_reported(project, text, said):
     project.write(own_dot_feature=text)
     assert f"own.feature{':3' if text else ''}: {said}" in project("own.feature", "--collect-only").stdout
@@ -100,7 +116,9 @@ def test_every_feature_in_a_feature_folder_is_collected(project):
 
 def test_steps_use_no_fixture_name_that_a_project_may_have(project):
     """The project has its own fixture ``scene`` and uses it in a Fenceline feature."""
-    project.write(ours_dot_feature=OURS.format(topology="web-iscsi"), conftest_dot_py="""
+    project.write(
+        ours_dot_feature=OURS.format(topology="web-iscsi"),
+        conftest_dot_py="""
         import pytest
         @pytest.fixture
         def scene(): raise RuntimeError("the project's own")
@@ -109,7 +127,8 @@ def test_steps_use_no_fixture_name_that_a_project_may_have(project):
             class Scene:
                 def __getattr__(self, name): raise KeyboardInterrupt(f"asked for {name}")
             return Scene()
-    """)
+    """,
+    )
     done = project("--fenceline-driver=uml")
     assert "asked for bring_up" in done.stdout and "the project's own" not in done.stdout, done.stdout
 
@@ -136,11 +155,14 @@ def test_taken_short_options_are_left_alone(project, where):
     if where == "conftest":
         project.write(conftest_dot_py=OTHER)
     plugins = ["-p", "other"] if where == "plugin" else []
-    done = project("-s", *plugins, "-p", "asks", "--driver", "firefox", "--fenceline-driver=uml", "--rebuild",
-                   "--repeat", "3")
+    done = project(
+        "-s", *plugins, "-p", "asks", "--driver", "firefox", "--fenceline-driver=uml", "--rebuild", "--repeat", "3"
+    )
     assert done.returncode == 0, done.stdout
-    assert ("{'driver': 'firefox', 'rebuild': True, 'repeat': 'none', 'fenceline_driver': 'uml', "
-            "'fenceline_repeat': 3, 'fenceline_rebuild': False}") in done.stdout
+    assert (
+        "{'driver': 'firefox', 'rebuild': True, 'repeat': 'none', 'fenceline_driver': 'uml', "
+        "'fenceline_repeat': 3, 'fenceline_rebuild': False}"
+    ) in done.stdout
 
 
 def test_free_short_options_are_added(project):
@@ -160,14 +182,18 @@ def test_a_wrong_driver_is_refused_by_either_name(project):
 
 # -- topologies ------------------------------------------------------------------------------------------------
 
+
 def mine(name: str) -> str:
     return (TOPOLOGY_DIR / "web-iscsi.yaml").read_text().replace("name: web-iscsi", f"name: {name}")
 
 
 def test_the_projects_own_topologies_come_first_then_the_shipped(project):
     hidden = mine("web-iscsi").replace("  web:", "  shop:")
-    project.write(topologies__mine_dot_yaml=mine("mine"), a_dot_feature=OURS.format(topology="mine"),
-                  b_dot_feature=OURS.format(topology="web-iscsi-3").replace('"web"', '"webservice"'))
+    project.write(
+        topologies__mine_dot_yaml=mine("mine"),
+        a_dot_feature=OURS.format(topology="mine"),
+        b_dot_feature=OURS.format(topology="web-iscsi-3").replace('"web"', '"webservice"'),
+    )
     done = project("--collect-only")
     assert "2 tests collected" in done.stdout, done.stdout
     project.write(topologies__web_iscsi_dot_yaml="")
@@ -178,13 +204,18 @@ def test_the_projects_own_topologies_come_first_then_the_shipped(project):
 
 
 def test_other_folders_may_be_named_and_errors_name_every_place(project):
-    project.write(clusters__mine_dot_yaml=mine("mine"), a_dot_feature=OURS.format(topology="mine"),
-                  more__b_dot_feature=OURS.format(topology="nonsense"),
-                  pytest_dot_ini="[pytest]\nfenceline_topologies = clusters spare\n")
+    project.write(
+        clusters__mine_dot_yaml=mine("mine"),
+        a_dot_feature=OURS.format(topology="mine"),
+        more__b_dot_feature=OURS.format(topology="nonsense"),
+        pytest_dot_ini="[pytest]\nfenceline_topologies = clusters spare\n",
+    )
     done = project("--collect-only", cwd=project.folder / "more")
     assert done.returncode == 2
     said = " ".join(done.stdout.split())
-    assert f"no topology 'nonsense': neither a file nor in {project.folder}/clusters (there: mine), nor in " \
-           f"{project.folder}/spare (there: none), nor in the shipped {TOPOLOGY_DIR} (there: " in said, done.stdout
+    assert (
+        f"no topology 'nonsense': neither a file nor in {project.folder}/clusters (there: mine), nor in "
+        f"{project.folder}/spare (there: none), nor in the shipped {TOPOLOGY_DIR} (there: " in said
+    ), done.stdout
     done = project("--collect-only", "a.feature")
     assert "1 test collected" in done.stdout, done.stdout

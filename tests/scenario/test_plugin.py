@@ -125,7 +125,7 @@ class Session:
         return found[0]
 
     def events(self, slug: str) -> list[dict]:
-        folder, = self.folder.glob(f"runs/*-{slug}")
+        (folder,) = self.folder.glob(f"runs/*-{slug}")
         return [json.loads(line) for line in (folder / "events.jsonl").read_text().splitlines()]
 
 
@@ -147,9 +147,28 @@ def started(folder: Path, options: tuple[str, ...]) -> subprocess.Popen:
     environment = {**os.environ, "PYTHONPATH": str(CHECKOUT), "FENCELINE_STATE": str(folder / "state")}
     environment.pop("PYTEST_ADDOPTS", None)
     return subprocess.Popen(
-        [sys.executable, "-m", "pytest", "--rootdir", str(folder), "-p", "no:cacheprovider", "--runs-dir",
-         str(folder / "runs"), "--driver=uml", "-ra", *options, str(folder)], cwd=folder, env=environment,
-        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        [
+            sys.executable,
+            "-m",
+            "pytest",
+            "--rootdir",
+            str(folder),
+            "-p",
+            "no:cacheprovider",
+            "--runs-dir",
+            str(folder / "runs"),
+            "--driver=uml",
+            "-ra",
+            *options,
+            str(folder),
+        ],
+        cwd=folder,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+    )
 
 
 def finished(folder: Path, code: int, output: str) -> Session:
@@ -279,10 +298,15 @@ def test_an_inconclusive_verdict_is_an_error_and_not_a_failed_assertion(run, ver
     assert f"verdict {verdict.upper()}: single mount: as the tag says" in report["text"]
 
 
-@pytest.mark.parametrize(("test", "kind", "assertion"), [
-    ("step_fails", "AssertionError", True), ("fault_fails", "FaultError", False),
-    ("harness_fails", "ZeroDivisionError", False),
-    ("step_fails_in_a_run_that_kept_its_promises", "AssertionError", True)])
+@pytest.mark.parametrize(
+    ("test", "kind", "assertion"),
+    [
+        ("step_fails", "AssertionError", True),
+        ("fault_fails", "FaultError", False),
+        ("harness_fails", "ZeroDivisionError", False),
+        ("step_fails_in_a_run_that_kept_its_promises", "AssertionError", True),
+    ],
+)
 def test_a_steps_own_error_is_kept(run, test, kind, assertion):
     report = run.phase(test)
     assert (report["outcome"], report["kind"], report["assertion"]) == ("failed", kind, assertion)
@@ -293,14 +317,18 @@ def test_a_steps_own_error_is_kept(run, test, kind, assertion):
 def test_only_a_failure_of_the_harness_makes_the_run_broken(run):
     def broken(slug):
         return [event["data"]["reason"] for event in run.events(slug) if event["kind"] == "broken"]
+
     assert broken("harness-fails") == ["ZeroDivisionError: as raised"]
     assert broken("never-formed") == ["it never formed"]
     assert broken("step-fails") == broken("fault-fails") == broken("passes") == []
 
 
 def test_steps_are_logged_with_their_status(run):
-    steps = [(event["data"]["text"], event["data"]["status"]) for event in run.events("step-fails")
-             if event["kind"] == "step"]
+    steps = [
+        (event["data"]["text"], event["data"]["status"])
+        for event in run.events("step-fails")
+        if event["kind"] == "step"
+    ]
     assert steps[-2:] == [("When a step raises AssertionError", word) for word in ("begin", "failed")]
     # the log begins within the Given step, when its topology is known
     assert steps[0] == ('Given the topology "web-iscsi" is up and "web" is answering', "passed")
@@ -308,9 +336,10 @@ def test_steps_are_logged_with_their_status(run):
     assert status == "error"
 
 
-@pytest.mark.parametrize(("test", "kind", "text"), [
-    ("never_formed", "ClusterError", "it never formed"),
-    ("fixture_fails", "HostError", "the fixture has no disk")])
+@pytest.mark.parametrize(
+    ("test", "kind", "text"),
+    [("never_formed", "ClusterError", "it never formed"), ("fixture_fails", "HostError", "the fixture has no disk")],
+)
 def test_a_set_up_that_failed_stays_reported(run, test, kind, text):
     report = run.phase(test)
     assert (report["outcome"], report["kind"], report["assertion"]) == ("failed", kind, False)
@@ -338,7 +367,12 @@ def test_active_faults_are_healed_after_the_scenario(run):
     healed = [event["kind"] for event in run.events("passes") if event["kind"].startswith("fault.")]
     assert healed == ["fault.begin", "fault.injected", "fault.confirmed", "fault.healed"]
     assert [event["kind"] for event in run.events("passes")][-5:] == [
-        "fault.healed", "state", "whole", "settled", "scenario.end"]
+        "fault.healed",
+        "state",
+        "whole",
+        "settled",
+        "scenario.end",
+    ]
     assert run.phase("passes", "teardown")["outcome"] == "passed"
     assert run.phase("fails")["clusters"][0].count("down") == 0  # and the cluster was used again
 
@@ -365,7 +399,8 @@ def test_logs_of_a_run_that_went_wrong_are_saved(run):
     assert (folders["fails"] / "logs").is_dir() and not (folders["passes"] / "logs").exists()
     for name in ("passes", "fails", "never-formed"):
         assert {"run.json", "topology.yaml", "events.jsonl", "verdict.json"} <= {
-            path.name for path in folders[name].iterdir()}
+            path.name for path in folders[name].iterdir()
+        }
     assert json.loads((folders["passes"] / "run.json").read_text())["seed"] == 7
 
 
@@ -389,11 +424,14 @@ def test_no_cluster_outlives_the_session_and_rebuild_means_it(tmp_path):
 
 def test_a_runs_folder_that_can_not_be_made_is_reported(tmp_path):
     (tmp_path / "runs").touch()
-    done = session(tmp_path, """
+    done = session(
+        tmp_path,
+        """
         Feature: F
           Scenario: One
             Given the topology "web-iscsi" is up and "web" is answering
-    """)
+    """,
+    )
     assert done.code == 1
     assert done.phase("one")["kind"] in ("NotADirectoryError", "FileExistsError"), done.output
 
@@ -450,7 +488,7 @@ def test_two_features_may_have_a_scenario_of_the_same_name(tmp_path):
 
 def test_the_picture_is_saved_beside_the_page(tmp_path):
     session(tmp_path, REPEATED, options=("-k", "once"), conftest=CONFTEST.replace("_can_write_text", "_changed"))
-    folder, = tmp_path.glob("runs/*-once")
+    (folder,) = tmp_path.glob("runs/*-once")
     assert (folder / "timeline.svg").read_text().startswith("<svg")
     assert (folder / "timeline.png").read_bytes().startswith(b"\x89PNG") and (folder / "report.html").is_file()
 
@@ -480,7 +518,8 @@ def test_sigterm_takes_the_cluster_down_like_ctrl_c(tmp_path, options):
 def test_a_session_without_features_keeps_its_signals(tmp_path):
     """The plugin is loaded wherever it is installed."""
     (tmp_path / "test_own.py").write_text(
-        "import signal\ndef test_own(): assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL\n")
+        "import signal\ndef test_own(): assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL\n"
+    )
     assert session(tmp_path).code == 0
 
 
@@ -504,10 +543,13 @@ def test_a_fault_that_the_host_can_not_inject_is_refused_before_a_cluster_is_bui
           Scenario: Without it
             Given the topology "web-iscsi" is up and "web" is answering
     """
-    plain = CONFTEST + """
+    plain = (
+        CONFTEST
+        + """
 from fenceline.machines.doctor.host_info import HostInfo
 HostInfo.which = lambda self, program: None
 """
+    )
     done = session(tmp_path, feature, conftest=plain)
     refused = done.phase("put_off")
     assert refused["kind"] == "NotJudged" and not refused["assertion"]

@@ -22,6 +22,7 @@ OPTIONS = ClusterOptions("uml")
 @pytest.fixture
 def world(tmp_path, web, monkeypatch):
     """A pool of fake clusters; ``world.begin`` counts its calls and switches the log."""
+
     class Clusters:
         def __init__(self):
             self.lines: list[str] = []
@@ -45,6 +46,7 @@ def world(tmp_path, web, monkeypatch):
 
         def said(self, text):
             return any(text in line for line in self.lines)
+
     made, clock = Clusters(), SimulatedClock()
     monkeypatch.setattr(pool_module, "Cluster", made.make)
     monkeypatch.setattr(pool_module, "make_clock", lambda *_: clock)
@@ -120,12 +122,16 @@ def test_a_cluster_with_other_timing_is_not_reused(world, web):
     assert world.acquire(web.model_copy(update={"boot_deadline": 99.0})) is not first
 
 
-@pytest.mark.parametrize("harm", [
-    lambda cluster: cluster.quorum.update({"rs-02": None}),
-    lambda cluster: setattr(cluster.machines["rs-02"], "state", Power.OFF),
-    lambda cluster: cluster.answering.update(web=False),
-    lambda cluster: setattr(cluster.stack, "changes", {"failures": ("x",)}),
-    lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports"))])
+@pytest.mark.parametrize(
+    "harm",
+    [
+        lambda cluster: cluster.quorum.update({"rs-02": None}),
+        lambda cluster: setattr(cluster.machines["rs-02"], "state", Power.OFF),
+        lambda cluster: cluster.answering.update(web=False),
+        lambda cluster: setattr(cluster.stack, "changes", {"failures": ("x",)}),
+        lambda cluster: setattr(cluster.stack, "broken", ClusterError("no member reports")),
+    ],
+)
 def test_an_unhealthy_cluster_is_rebuilt(world, harm):
     first = world.acquire()
     world.pool.release(first)
@@ -149,7 +155,7 @@ def test_an_unhealable_cluster_is_taken_down(world):
     cluster = world.acquire()
     cluster.faults.inject(make_fault("standby", node="rs-02"))
     cluster.stack.deaf = True
-    problem, = world.pool.release(cluster)
+    (problem,) = world.pool.release(cluster)
     assert problem.startswith("standby: ")
     assert cluster.calls[-1] == "down"
     assert world.acquire() is not cluster
@@ -170,6 +176,7 @@ def test_a_new_clusters_placement_is_reset(world, monkeypatch):
 def test_a_new_cluster_whose_service_does_not_move_back_is_not_kept(world, monkeypatch):
     def up(self):
         self.owners["web"], self.stack.deaf = "rs-02", True
+
     monkeypatch.setattr(FakeCluster, "up", up)
     with pytest.raises(ClusterError, match="web to move back to rs-01"):
         world.acquire()
@@ -179,6 +186,7 @@ def test_a_new_cluster_whose_service_does_not_move_back_is_not_kept(world, monke
 def test_a_cluster_that_does_not_come_up_is_not_kept(world, monkeypatch):
     def fail(self):
         raise MachineError("rs-01 never booted")
+
     monkeypatch.setattr(FakeCluster, "up", fail)
     with pytest.raises(MachineError):
         world.acquire()
@@ -213,8 +221,10 @@ def test_a_moving_service_is_waited_for_by_its_client_and_the_cluster_is_asked_o
     monkeypatch.setattr(type(cluster.client), "targets_of", lambda self, service: [], raising=False)
 
     def answered(node):
-        cluster.log.record("client", node, "reply", {"service": "web", "ok": True, "from": node,
-                                                     "sent_ns": cluster.clock.now_ns()})
+        cluster.log.record(
+            "client", node, "reply", {"service": "web", "ok": True, "from": node, "sent_ns": cluster.clock.now_ns()}
+        )
+
     asked, looked = [], []
     state, wait_for = cluster.stack.state, cluster.log.wait_for
 
@@ -222,6 +232,7 @@ def test_a_moving_service_is_waited_for_by_its_client_and_the_cluster_is_asked_o
         looked.append(what)
         answered("rs-01" if cluster.stack.moves else "rs-02")
         return wait_for(predicate, within, what, since_ns)
+
     monkeypatch.setattr(cluster.log, "wait_for", wait)
     monkeypatch.setattr(cluster.stack, "state", lambda *a, **k: (asked.append(bool(cluster.stack.moves)), state())[1])
     reset_placement(cluster)
@@ -254,21 +265,33 @@ def test_an_unhealthy_clusters_placement_is_not_reset(cluster):
     assert cluster.stack.calls == []
 
 
-@pytest.mark.parametrize("judgement", [
-    Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "both"),)),
-    Judgement(Verdict.PASS, (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)),
-    Judgement(Verdict.BROKEN), Judgement(Verdict.INVALID), Judgement(Verdict.UNKNOWN)])
+@pytest.mark.parametrize(
+    "judgement",
+    [
+        Judgement(Verdict.FAIL, (CheckResult("single mount", Verdict.FAIL, "both"),)),
+        Judgement(Verdict.PASS, (CheckResult("single mount", Verdict.PASS, f"{VIOLATED_AS_EXPECTED}: both"),)),
+        Judgement(Verdict.BROKEN),
+        Judgement(Verdict.INVALID),
+        Judgement(Verdict.UNKNOWN),
+    ],
+)
 def test_a_cluster_with_a_violation_is_never_reused(world, judgement):
     cluster = world.acquire()
     assert world.pool.release(cluster, judgement) == []
     assert world.acquire() is not cluster
 
 
-@pytest.mark.parametrize("judgement", [
-    Judgement(Verdict.PASS),
-    # an ineffective fault, such as packet loss that hit no packet, must not end a soak test
-    Judgement(Verdict.INVALID, (CheckResult("evidence", Verdict.INVALID, "no effect"), CheckResult("quorum", Verdict.PASS, "")
-                                ))])
+@pytest.mark.parametrize(
+    "judgement",
+    [
+        Judgement(Verdict.PASS),
+        # an ineffective fault, such as packet loss that hit no packet, must not end a soak test
+        Judgement(
+            Verdict.INVALID,
+            (CheckResult("evidence", Verdict.INVALID, "no effect"), CheckResult("quorum", Verdict.PASS, "")),
+        ),
+    ],
+)
 def test_a_cluster_without_violations_is_reused(world, judgement):
     cluster = world.acquire()
     assert world.pool.release(cluster, judgement) == []
@@ -282,6 +305,7 @@ def test_a_failed_cleanup_is_retried(world, monkeypatch):
     def cleanup():
         if error := next(answers):
             raise error
+
     monkeypatch.setattr(cluster.stack, "cleanup", cleanup)
     assert world.pool.release(cluster) == []
     assert world.acquire() is cluster and next(answers, "asked twice") == "asked twice"

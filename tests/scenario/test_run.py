@@ -41,7 +41,9 @@ def test_two_runs_never_share_a_folder(tmp_path, monkeypatch):
         @staticmethod
         def now(zone):
             from datetime import UTC, datetime
+
             return datetime(2026, 1, 1, tzinfo=UTC)
+
     monkeypatch.setattr(module, "datetime", Frozen)
     Run.new_folder(tmp_path, "a")
     Run.new_folder(tmp_path, "a")
@@ -60,11 +62,19 @@ def test_the_runs_description_is_written_first(run, web):
     run.begin(web, {"pacemaker": "2.1.5"})
     assert sorted(path.name for path in run.folder.iterdir()) == ["events.jsonl", "run.json", "topology.yaml"]
     raw = json.loads((run.folder / "run.json").read_text())
-    assert {**raw, "scenario": INFO.scenario, "origin": INFO.origin, "tags": ["smoke"], "seed": 42, "driver": "uml",
-            "topology": "web-iscsi", "versions": {"pacemaker": "2.1.5"}} == raw
+    assert {
+        **raw,
+        "scenario": INFO.scenario,
+        "origin": INFO.origin,
+        "tags": ["smoke"],
+        "seed": 42,
+        "driver": "uml",
+        "topology": "web-iscsi",
+        "versions": {"pacemaker": "2.1.5"},
+    } == raw
     assert raw["begun"].startswith("20") and raw["host_kernel"]
     assert load_topology(str(run.folder / "topology.yaml")) == web
-    event, = run.log.events()
+    (event,) = run.log.events()
     assert (event.kind, event.data["seed"]) == ("scenario.begin", 42)
     run.log.close()  # its writer is a thread, and may be a moment behind
     assert json.loads((run.folder / "events.jsonl").read_text())["kind"] == "scenario.begin"
@@ -72,8 +82,9 @@ def test_the_runs_description_is_written_first(run, web):
 
 def test_the_saved_verdict_equals_that_of_judging_the_folder(run):
     run.begin(logs.topology(), {})
-    run.log.record("guest", logs.A, "mount", {"mountpoint": logs.MOUNT, "source": "/dev/sda", "fstype": "ext4",
-                                              "mounted": True})
+    run.log.record(
+        "guest", logs.A, "mount", {"mountpoint": logs.MOUNT, "source": "/dev/sda", "fstype": "ext4", "mounted": True}
+    )
     judgement = run.end()
     assert judgement is run.judgement and judgement.verdict is not Verdict.PASS  # a run without load proves nothing
     raw = json.loads((run.folder / "verdict.json").read_text())
@@ -82,9 +93,13 @@ def test_the_saved_verdict_equals_that_of_judging_the_folder(run):
     assert run.log.events()[-1].kind == "scenario.end"
 
 
-@pytest.mark.parametrize(("error", "reason"), [
-    (MachineError("rs-01 never booted", "the console's tail"), "rs-01 never booted"),
-    (ZeroDivisionError("division by zero"), "ZeroDivisionError: division by zero")])
+@pytest.mark.parametrize(
+    ("error", "reason"),
+    [
+        (MachineError("rs-01 never booted", "the console's tail"), "rs-01 never booted"),
+        (ZeroDivisionError("division by zero"), "ZeroDivisionError: division by zero"),
+    ],
+)
 def test_a_harness_failure_is_logged_and_decides_the_verdict(run, error, reason):
     run.begin(logs.topology(), {})
     run.broken(error)
@@ -96,8 +111,11 @@ def test_a_harness_failure_is_logged_and_decides_the_verdict(run, error, reason)
 def test_a_failure_to_collect_evidence_still_gives_a_verdict(run):
     def fail():
         raise HostError("tcpdump survives SIGKILL for 3 s: pids 4711")
+
     run.begin(logs.topology(), {})
-    run.collect_final_evidence(SimpleNamespace(append_client=SimpleNamespace(services=()), capture=SimpleNamespace(stop=fail)))
+    run.collect_final_evidence(
+        SimpleNamespace(append_client=SimpleNamespace(services=()), capture=SimpleNamespace(stop=fail))
+    )
     judgement = run.end()
     assert judgement.verdict is Verdict.BROKEN and "tcpdump survives" in judgement.reason
 
@@ -108,6 +126,7 @@ def test_a_verdict_that_can_not_be_written_is_a_verdict(run, monkeypatch):
     def full(descriptor, mode):
         os.write(descriptor, b'{"verdict"')
         raise OSError(28, "No space left on device")
+
     monkeypatch.setattr(os, "fchmod", full)
     assert run.end().verdict is not Verdict.PASS
     assert not (run.folder / "verdict.json").exists()
@@ -135,6 +154,7 @@ def test_a_run_in_virtual_time_records_its_trace_hash_and_fingerprint(tmp_path, 
         # although no cluster was built
         assert len(facts["code"]) == 12 and {"kernel", "image"} <= set(facts["versions"])
         return facts["course"], facts["bursts"], made.bursts
+
     assert course("tick") == course("tick")
     assert course("tick")[0] != course("burst")[0]
     assert course("tick")[1:] == (0, 0) and course("burst", "burst")[1:] == (2, 2)

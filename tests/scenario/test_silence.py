@@ -30,7 +30,7 @@ def test_silence_is_logged_with_the_queried_nodes(scene):
     scene.cluster.stack.broken = SILENT
     with pytest.raises(ClusterSilent):
         scene.cluster.state()
-    event, = kinds(scene, "state.unknown")
+    (event,) = kinds(scene, "state.unknown")
     assert event.data["nodes"] == ("rs-01", "rs-02") and event.data["unreachable"] == ()
     assert event.data["asked_ns"] <= event.t_ns
     scene.cluster.stack.broken = ClusterError("no member reports the cluster's state")
@@ -54,8 +54,9 @@ def test_a_silent_cluster_is_queried_further_and_the_run_is_not_broken(scene):
     scene.finish(SILENT)
     assert not kinds(scene, "broken")
     asked = kinds(scene, "state.unknown")
-    assert len(asked) > 1 and (
-        asked[-1].t_ns - asked[0].data["asked_ns"]) / 1e9 >= status_timeout_s(scene.cluster.topology)
+    assert len(asked) > 1 and (asked[-1].t_ns - asked[0].data["asked_ns"]) / 1e9 >= status_timeout_s(
+        scene.cluster.topology
+    )
 
 
 def test_an_answer_ends_the_queries(scene):

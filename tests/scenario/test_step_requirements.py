@@ -12,13 +12,13 @@ from fenceline.scenario.static_context import StaticContext
 from fenceline.stacks.capabilities import missing_capabilities_reason, capabilities_of, packet_kinds
 from fenceline.steps.patterns import _with_context_fixture, phrase, then
 
-FEATURE = '''Feature: f
+FEATURE = """Feature: f
   Scenario: s
     Given the topology "{topology}" is up and "web" is answering{with_changes}
     When {when}
     Then {then}
-'''
-CUT = 'the power of the active node is cut'
+"""
+CUT = "the power of the active node is cut"
 BACK = '"web" relocates to the standby within 30 seconds'
 
 
@@ -29,10 +29,12 @@ def problems(tmp_path):
 
         from fenceline.scenario.feature_checks import step_definitions
         from fenceline.scenario.step_requirements import capability_problems
+
         path = tmp_path / f"f{abs(hash((topology, when, then, changes)))}.feature"
         extra = f', with\n      """\n      {changes}\n      """' if changes else ""
         path.write_text(FEATURE.format(topology=topology, when=when, then=then, with_changes=extra))
         return list(capability_problems(path, get_feature(str(tmp_path), path.name), step_definitions()))
+
     return collect
 
 
@@ -41,25 +43,33 @@ def test_supported_steps_are_accepted(problems):
         assert problems(topology) == []
 
 
-@pytest.mark.parametrize(("topology", "when", "then", "word"), [
-    ("web-nfs-heartbeat", CUT, "the surviving partition has quorum", "quorum"),
-    ("web-nfs-heartbeat", CUT, "no service ran without quorum", "quorum"),
-    ("web-nfs-heartbeat", CUT, "the active node is fenced within 20 seconds", "fencing"),
-    ("web-nfs-heartbeat", 'the daemon "corosync" is killed on the active node', BACK, "daemon corosync"),
-    ("web-nfs-heartbeat", "the DC hangs", BACK, "DC"),
-    ("lvs-keepalived", "the power of the DC is cut", BACK, "DC"),
-    ("web-iscsi", 'the daemon "heartbeat" is killed on the active node', BACK, "daemon heartbeat"),
-    ("lvs-keepalived", "the active node is put into standby", BACK, "standby"),
-    ("lvs-keepalived", "50 ms after the standby has the VIP: the active node is put into standby", BACK, "standby"),
-    ("web-iscsi", "the vrrp packets on the heartbeat network are dropped", BACK, "packets vrrp"),
-    ("lvs-keepalived", "the heartbeat packets on the heartbeat network are dropped", BACK, "packets heartbeat"),
-    ("web-nfs-heartbeat", "the totem packets on the heartbeat network are dropped", BACK, "packets totem"),
-    ("web-nfs-heartbeat", "the cluster is put into maintenance mode", BACK, "maintenance"),
-    ("lvs-keepalived", "the cluster is put into maintenance mode", BACK, "maintenance"),
-    ("lvs-keepalived", "fencing is switched off in the cluster's configuration", BACK, "fencing"),
-    ("web-nfs-heartbeat", "50 ms after fencing starts: the cluster is put into maintenance mode", BACK, "maintenance"),
-    ("web-nfs-heartbeat", CUT, '"web" is restarted in place on the active node within 5 seconds', "restart"),
-])
+@pytest.mark.parametrize(
+    ("topology", "when", "then", "word"),
+    [
+        ("web-nfs-heartbeat", CUT, "the surviving partition has quorum", "quorum"),
+        ("web-nfs-heartbeat", CUT, "no service ran without quorum", "quorum"),
+        ("web-nfs-heartbeat", CUT, "the active node is fenced within 20 seconds", "fencing"),
+        ("web-nfs-heartbeat", 'the daemon "corosync" is killed on the active node', BACK, "daemon corosync"),
+        ("web-nfs-heartbeat", "the DC hangs", BACK, "DC"),
+        ("lvs-keepalived", "the power of the DC is cut", BACK, "DC"),
+        ("web-iscsi", 'the daemon "heartbeat" is killed on the active node', BACK, "daemon heartbeat"),
+        ("lvs-keepalived", "the active node is put into standby", BACK, "standby"),
+        ("lvs-keepalived", "50 ms after the standby has the VIP: the active node is put into standby", BACK, "standby"),
+        ("web-iscsi", "the vrrp packets on the heartbeat network are dropped", BACK, "packets vrrp"),
+        ("lvs-keepalived", "the heartbeat packets on the heartbeat network are dropped", BACK, "packets heartbeat"),
+        ("web-nfs-heartbeat", "the totem packets on the heartbeat network are dropped", BACK, "packets totem"),
+        ("web-nfs-heartbeat", "the cluster is put into maintenance mode", BACK, "maintenance"),
+        ("lvs-keepalived", "the cluster is put into maintenance mode", BACK, "maintenance"),
+        ("lvs-keepalived", "fencing is switched off in the cluster's configuration", BACK, "fencing"),
+        (
+            "web-nfs-heartbeat",
+            "50 ms after fencing starts: the cluster is put into maintenance mode",
+            BACK,
+            "maintenance",
+        ),
+        ("web-nfs-heartbeat", CUT, '"web" is restarted in place on the active node within 5 seconds', "restart"),
+    ],
+)
 def test_unsupported_steps_are_reported_with_the_stack(problems, topology, when, then, word):
     found = problems(topology, when, then)
     assert len(found) == 1
@@ -68,34 +78,62 @@ def test_unsupported_steps_are_reported_with_the_stack(problems, topology, when,
     assert ".feature:" in found[0]
 
 
-@pytest.mark.parametrize(("when", "then", "told"), [
-    ("the power of node rs-09 is cut", BACK, "'node rs-09' is not a node of this topology; use the active node"),
-    (CUT, "the second standby is fenced within 9 seconds", "'the second standby' is not a node of this topology"),
-    ('the network "ring" of the active node is cut', BACK, 'web-iscsi has no network "ring"; its networks are'),
-    ('the disk behind the LUN "data" fails', BACK, "no LUN 'data' in web-iscsi; there are www"),
-    ('the node that serves "shop" now hangs', BACK, "no service 'shop'; there are web"),
-    (CUT, '"shop" answers within 9 seconds', "web-iscsi has no service 'shop'; there are web"),
-    (CUT, 'the invariant "two mounts" is violated within 9 seconds', "no promise 'two mounts'"),
-    ('the fault "network-cutt" is injected with node=rs-01', BACK, "the nearest: network-cut"),
-    ("9 ms after the VIP moves: the power of the standby is cut", BACK, "'the VIP moves' is not an event that a step can wait for"),
-    ("9 ms after node rs-09 boots: the power of the standby is cut", BACK, "'node rs-09' is not a node of this topology"),
-])
+@pytest.mark.parametrize(
+    ("when", "then", "told"),
+    [
+        ("the power of node rs-09 is cut", BACK, "'node rs-09' is not a node of this topology; use the active node"),
+        (CUT, "the second standby is fenced within 9 seconds", "'the second standby' is not a node of this topology"),
+        ('the network "ring" of the active node is cut', BACK, 'web-iscsi has no network "ring"; its networks are'),
+        ('the disk behind the LUN "data" fails', BACK, "no LUN 'data' in web-iscsi; there are www"),
+        ('the node that serves "shop" now hangs', BACK, "no service 'shop'; there are web"),
+        (CUT, '"shop" answers within 9 seconds', "web-iscsi has no service 'shop'; there are web"),
+        (CUT, 'the invariant "two mounts" is violated within 9 seconds', "no promise 'two mounts'"),
+        ('the fault "network-cutt" is injected with node=rs-01', BACK, "the nearest: network-cut"),
+        (
+            "9 ms after the VIP moves: the power of the standby is cut",
+            BACK,
+            "'the VIP moves' is not an event that a step can wait for",
+        ),
+        (
+            "9 ms after node rs-09 boots: the power of the standby is cut",
+            BACK,
+            "'node rs-09' is not a node of this topology",
+        ),
+    ],
+)
 def test_an_unknown_name_is_reported_at_collection(problems, when, then, told):
     """Otherwise the error would come minutes later, from the running cluster, and make the run BROKEN."""
     (found,) = problems("web-iscsi", when, then)
     assert told in found
 
 
-@pytest.mark.parametrize(("when", "then_when", "told"), [
-    (CUT, "the networks of the active node are restored", "nothing to heal in this scenario: it is for network-cut"),
-    ("the heartbeat network of the active node is cut", "the networks of the active node are restored", ""),
-    ("9 ms after fencing starts: the heartbeat network of the active node is cut",
-     "the networks of the active node are restored", ""),
-    ("9 ms after fencing starts: the networks of the active node are restored",
-     "the heartbeat network of the active node is cut", ""),
-    ('the fault "network-cut" is injected with node=rs-01 networks=heartbeat', "the networks of node rs-01 are restored", ""),
-    ("the active node hangs", "the active node is switched on", ""),  # also a node that fencing left off
-])
+@pytest.mark.parametrize(
+    ("when", "then_when", "told"),
+    [
+        (
+            CUT,
+            "the networks of the active node are restored",
+            "nothing to heal in this scenario: it is for network-cut",
+        ),
+        ("the heartbeat network of the active node is cut", "the networks of the active node are restored", ""),
+        (
+            "9 ms after fencing starts: the heartbeat network of the active node is cut",
+            "the networks of the active node are restored",
+            "",
+        ),
+        (
+            "9 ms after fencing starts: the networks of the active node are restored",
+            "the heartbeat network of the active node is cut",
+            "",
+        ),
+        (
+            'the fault "network-cut" is injected with node=rs-01 networks=heartbeat',
+            "the networks of node rs-01 are restored",
+            "",
+        ),
+        ("the active node hangs", "the active node is switched on", ""),  # also a node that fencing left off
+    ],
+)
 def test_a_healing_without_a_fault_is_reported_at_collection(problems, when, then_when, told):
     found = problems("web-iscsi", f"{when}\n    And {then_when}")
     assert told in found[0] if told else found == []
@@ -103,8 +141,10 @@ def test_a_healing_without_a_fault_is_reported_at_collection(problems, when, the
 
 def test_every_possible_active_node_is_considered(problems):
     """The first node is not in that network, but the service may start on the other node."""
-    changes = ("{nodes: {rs-01: {networks: [heartbeat, service, storage, management]}}, "
-               "networks: {ring: {role: heartbeat, subnet: 10.71.9.0/24}}}")
+    changes = (
+        "{nodes: {rs-01: {networks: [heartbeat, service, storage, management]}}, "
+        "networks: {ring: {role: heartbeat, subnet: 10.71.9.0/24}}}"
+    )
     when = 'the network "ring" of the active node is cut'
     assert problems("web-iscsi", when, changes=changes) == []
     assert problems("web-iscsi", when.replace("the active node", "node rs-01"), changes=changes)
@@ -118,6 +158,7 @@ def test_arguments_of_third_party_steps_are_not_checked():
 
     @then(phrase("<service> is well on <node>"))
     def ours(scene, service, node): ...
+
     theirs.understand(reading, {"service": "cron", "node": "rs-01"})
     with pytest.raises(FaultError, match="no service 'cron'"):
         ours.understand(reading, {"service": "cron", "node": "node rs-01"})
@@ -125,15 +166,24 @@ def test_arguments_of_third_party_steps_are_not_checked():
 
 def test_arguments_that_need_a_running_cluster_are_not_checked():
     def step(scene): ...
+
     step.understand = lambda scene, words: scene.cluster.stack.state()
     context = SimpleNamespace(step_func=step, parser=SimpleNamespace(parse_arguments=lambda text: {}))
     assert _unknown_reference(context, "x", [StaticContext(load_topology("web-iscsi"), "web", "rs-01")]) is None
 
 
-@pytest.mark.parametrize("when", [
-    "the DC hangs", "the node that serves now hangs", 'the node that serves "web" now hangs', "the storage host hangs",
-    "node rs-02 is put into maintenance", "the heartbeat network splits into the standby and the others",
-    'the process of "web" hangs'])
+@pytest.mark.parametrize(
+    "when",
+    [
+        "the DC hangs",
+        "the node that serves now hangs",
+        'the node that serves "web" now hangs',
+        "the storage host hangs",
+        "node rs-02 is put into maintenance",
+        "the heartbeat network splits into the standby and the others",
+        'the process of "web" hangs',
+    ],
+)
 def test_roles_that_need_a_running_cluster_are_accepted(problems, when):
     assert problems("web-iscsi", when) == []
 
@@ -175,12 +225,14 @@ def test_an_unsupported_row_is_refused_and_not_skipped(tmp_path):
     from fenceline.model.load import load_topology
     from fenceline.scenario.feature_checks import step_definitions
     from fenceline.scenario.step_requirements import capability_problems
+
     farm = next(iter(load_topology("gfs2-iscsi").services))
     path = tmp_path / "farm.feature"
     path.write_text("Feature: f\n" + FARM.replace("farm", farm))
     found = list(capability_problems(path, get_feature(str(tmp_path), path.name), step_definitions()))
-    assert [word for line in found for word in ("process web", f"failover {farm}", "has no service 'web'")
-            if word in line] == ["process web", f"failover {farm}", "has no service 'web'"]
+    assert [
+        word for line in found for word in ("process web", f"failover {farm}", "has no service 'web'") if word in line
+    ] == ["process web", f"failover {farm}", "has no service 'web'"]
     assert not any("web-iscsi" in line for line in found)
 
 
@@ -203,6 +255,7 @@ def test_drbd_is_offered_where_it_is():
 @pytest.mark.parametrize("above", [True, False])
 def test_needs_may_be_above_or_below_the_step_decorator(above):
     def lunch(scene): ...
+
     pattern = phrase("it is time for lunch")
     needs("quorum")(then(pattern)(lunch)) if above else then(pattern)(needs("quorum")(lunch))
     context = SimpleNamespace(step_func=_with_context_fixture(lunch), parser=pattern)

@@ -14,13 +14,21 @@ from fenceline.scenario.sweep_step import SweepRange, arm_sweep, is_swept
 from tests.scenario.test_plugin import CONFTEST, session
 
 S = 10**9
-COURSE = [Event(1 * S, "x", "a", "bmc.request", {"action": "off"}), Event(2 * S, "x", "a", "power.off"),
-          Event(2 * S, "x", "b", "write"), Event(3 * S, "x", "b", "tick"), Event(4 * S, "x", "b", "write"),
-          Event(5 * S, "x", "b", "address", {"present": True}), Event(6 * S, "x", "b", "power.off")]
+COURSE = [
+    Event(1 * S, "x", "a", "bmc.request", {"action": "off"}),
+    Event(2 * S, "x", "a", "power.off"),
+    Event(2 * S, "x", "b", "write"),
+    Event(3 * S, "x", "b", "tick"),
+    Event(4 * S, "x", "b", "write"),
+    Event(5 * S, "x", "b", "address", {"present": True}),
+    Event(6 * S, "x", "b", "power.off"),
+]
 
 
 def span(first="fencing starts", last="the other has the VIP", since_ns=0, most=0):
-    return SweepRange(*(anchor_predicate(words, lambda name: "b") for words in (first, last)), (first, last), since_ns, most)
+    return SweepRange(
+        *(anchor_predicate(words, lambda name: "b") for words in (first, last)), (first, last), since_ns, most
+    )
 
 
 def test_the_points_lie_between_the_two_events():
@@ -34,7 +42,9 @@ def test_a_missing_event_is_reported():
     with pytest.raises(FaultError, match="'the other boots' did not occur"):
         span(last="the other boots").points(COURSE)
     with pytest.raises(FaultError, match="nothing happened between"):
-        SweepRange(lambda event: event.kind == "tick", lambda event: event.kind == "tick", ("a", "b"), 0, 0).points(COURSE)
+        SweepRange(lambda event: event.kind == "tick", lambda event: event.kind == "tick", ("a", "b"), 0, 0).points(
+            COURSE
+        )
 
 
 def test_a_sweep_needs_virtual_time_and_may_occur_once():
@@ -46,7 +56,9 @@ def test_a_sweep_needs_virtual_time_and_may_occur_once():
         arm_sweep(scene, "fencing starts", "fencing starts", 0, print, "it")
 
 
-STEPS = CONFTEST + """
+STEPS = (
+    CONFTEST
+    + """
 from fenceline.machines.drivers import make_clock
 fenceline.scenario.pool.make_clock = make_clock  # the real driver's clock, which is deterministic
 
@@ -64,6 +76,7 @@ def course(fenceline_scene):
 def more(fenceline_scene):
     fenceline_scene.run.log.record("scenario", None, "more", {})
 """
+)
 
 FEATURE = """
     Feature: Sweeps
@@ -76,12 +89,18 @@ FEATURE = """
 
 
 def test_a_scenario_runs_without_the_step_and_then_at_each_point(tmp_path):
-    run = session(tmp_path, FEATURE, options=("--fenceline-driver=virtual", "--fenceline-seed=7", "-rA"),
-                  conftest=STEPS)
+    run = session(
+        tmp_path, FEATURE, options=("--fenceline-driver=virtual", "--fenceline-seed=7", "-rA"), conftest=STEPS
+    )
     assert "3 passed" in run.output, run.output
-    courses = [[(event["t_ns"], event["kind"]) for event in map(json.loads, path.read_text().splitlines())
-                if event["kind"] in ("bmc.request", "power.off", "address", "listen", "more")]
-               for path in sorted(tmp_path.glob("runs/*/events.jsonl"))]
+    courses = [
+        [
+            (event["t_ns"], event["kind"])
+            for event in map(json.loads, path.read_text().splitlines())
+            if event["kind"] in ("bmc.request", "power.off", "address", "listen", "more")
+        ]
+        for path in sorted(tmp_path.glob("runs/*/events.jsonl"))
+    ]
     alone, first, last = courses
     assert [kind for _, kind in alone] == ["bmc.request", "power.off", "address", "listen"]
     for course, (at, _) in ((first, alone[0]), (last, alone[2])):

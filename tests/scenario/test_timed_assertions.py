@@ -42,6 +42,7 @@ def test_a_fault_that_is_injected_meanwhile_moves_no_deadline(stage):
     def it(event):
         stage.moments.last_fault_ns += 3600 * SECOND  # as an injecting thread does
         return event.kind == "it"
+
     stage.run.log.record("test", None, "it")
     assert stage.since_fault.expect_event(it, 30, "it").kind == "it"
     assert stage.since_fault.begin_ns == stage.moments.last_fault_ns

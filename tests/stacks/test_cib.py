@@ -10,12 +10,13 @@ from fenceline.model.load import TOPOLOGY_DIR, load_with_overrides, load_topolog
 from fenceline.stacks.pacemaker.cib import cib_xml
 from tests.model.sample import raw
 
-PACEMAKER = [path.stem for path in sorted(TOPOLOGY_DIR.glob("*.yaml"))
-             if load_topology(path.stem).stack.kind == "pacemaker"]
+PACEMAKER = [
+    path.stem for path in sorted(TOPOLOGY_DIR.glob("*.yaml")) if load_topology(path.stem).stack.kind == "pacemaker"
+]
 
 
 def cib(topology) -> ET.Element:
-    return ET.fromstring(cib_xml(topology, "s3<&\"cret"))
+    return ET.fromstring(cib_xml(topology, 's3<&"cret'))
 
 
 def changed(**changes) -> ET.Element:
@@ -31,7 +32,11 @@ def primitive(root: ET.Element, name: str) -> ET.Element:
 
 
 def locations(root: ET.Element, resource: str) -> dict[str, str]:
-    return {element.get("node"): element.get("score") for element in root.iter("rsc_location") if element.get("rsc") == resource}
+    return {
+        element.get("node"): element.get("score")
+        for element in root.iter("rsc_location")
+        if element.get("rsc") == resource
+    }
 
 
 @pytest.mark.parametrize("name", PACEMAKER)
@@ -53,17 +58,36 @@ def test_header_suits_pacemaker_2_1_5(web):
     assert root.get("validate-with") == "pacemaker-3.9" and root.get("crm_feature_set") == "3.16.1"
     assert [child.tag for child in root] == ["configuration", "status"]
     assert [child.tag for child in root.find("configuration")] == [
-        "crm_config", "nodes", "resources", "constraints", "rsc_defaults"]
+        "crm_config",
+        "nodes",
+        "resources",
+        "constraints",
+        "rsc_defaults",
+    ]
     assert [(node.get("id"), node.get("uname")) for node in root.iter("node")] == [("1", "rs-01"), ("2", "rs-02")]
 
 
 def test_properties():
-    values = pairs(changed(stack={"kind": "pacemaker", "dc_deadtime": "500ms", "start_failure_is_fatal": False,
-                                 "quorum": {"policy": "two_node", "without_quorum": "freeze"}},
-                          fencing={"action": "off", "timeout": "90s"}).find("configuration/crm_config"))
-    assert {"cluster-name": "web-iscsi", "dc-deadtime": "500ms", "stonith-enabled": "true", "stonith-action": "off",
-            "stonith-timeout": "90s", "no-quorum-policy": "freeze", "start-failure-is-fatal": "false"
-            }.items() <= values.items()
+    values = pairs(
+        changed(
+            stack={
+                "kind": "pacemaker",
+                "dc_deadtime": "500ms",
+                "start_failure_is_fatal": False,
+                "quorum": {"policy": "two_node", "without_quorum": "freeze"},
+            },
+            fencing={"action": "off", "timeout": "90s"},
+        ).find("configuration/crm_config")
+    )
+    assert {
+        "cluster-name": "web-iscsi",
+        "dc-deadtime": "500ms",
+        "stonith-enabled": "true",
+        "stonith-action": "off",
+        "stonith-timeout": "90s",
+        "no-quorum-policy": "freeze",
+        "start-failure-is-fatal": "false",
+    }.items() <= values.items()
 
 
 def test_each_node_has_a_fence_device_that_is_banned_from_it(web):
@@ -72,7 +96,7 @@ def test_each_node_has_a_fence_device_that_is_banned_from_it(web):
         device = primitive(root, f"fence-{node}")
         assert (device.get("class"), device.get("type")) == ("stonith", "fence_ipmilan")
         values = pairs(device.find("instance_attributes"))
-        assert values["ip"] == address and values["pcmk_host_list"] == node and values["password"] == "s3<&\"cret"
+        assert values["ip"] == address and values["pcmk_host_list"] == node and values["password"] == 's3<&"cret'
         assert values["lanplus"] == "1" and values.get("pcmk_delay_base") == delay
         assert locations(root, f"fence-{node}") == {node: "-INFINITY"}
         assert device.findall("operations/op") == []
@@ -81,11 +105,13 @@ def test_each_node_has_a_fence_device_that_is_banned_from_it(web):
 @pytest.mark.parametrize(("name", "unprobed"), [("web-iscsi-3", 0), ("web-16", 16)])
 def test_large_clusters_do_not_probe_fence_devices(name, unprobed):
     never = cib(load_topology(name)).findall(".//rsc_location[@resource-discovery='never']")
-    assert [(element.get("rsc")[:6], element.find("rule").get("score")) for element in never] == [("fence-", "0")] * unprobed
+    assert [(element.get("rsc")[:6], element.find("rule").get("score")) for element in never] == [
+        ("fence-", "0")
+    ] * unprobed
 
 
 def test_fence_device_with_a_monitor():
-    operation, = primitive(changed(fencing={"watch": "10s"}), "fence-rs-01").findall("operations/op")
+    (operation,) = primitive(changed(fencing={"watch": "10s"}), "fence-rs-01").findall("operations/op")
     assert (operation.get("name"), operation.get("interval")) == ("monitor", "10s")
 
 
@@ -98,34 +124,50 @@ def test_no_fence_devices_without_fencing():
 def test_group_keeps_its_order(web):
     root = cib(web)
     assert [element.get("id") for element in root.find(".//group[@id='web']").findall("primitive")] == [
-        "web-filesystem", "web-vip", "web-daemon"]
+        "web-filesystem",
+        "web-vip",
+        "web-daemon",
+    ]
     disk = primitive(root, "web-filesystem")
     assert (disk.get("class"), disk.get("provider"), disk.get("type")) == ("ocf", "heartbeat", "Filesystem")
     values = pairs(disk.find("instance_attributes"))
     assert (values["device"], values["directory"], values["fstype"]) == ("/dev/fenceline/www", "/srv/www", "ext4")
     assert pairs(disk.find("operations/op[@name='monitor']")) == {"OCF_CHECK_LEVEL": "20"}
     assert pairs(primitive(root, "web-vip").find("instance_attributes")) == {
-        "ip": "192.168.98.244", "cidr_netmask": "24"}
+        "ip": "192.168.98.244",
+        "cidr_netmask": "24",
+    }
     assert {op.get("name"): op.get("interval") for op in primitive(root, "web-daemon").iter("op")} == {
-        "monitor": "2s", "start": "0ms", "stop": "0ms"}
+        "monitor": "2s",
+        "start": "0ms",
+        "stop": "0ms",
+    }
 
 
-@pytest.mark.parametrize(("agent", "wanted"), [
-    ("systemd:nginx", {"class": "systemd", "type": "nginx", "provider": None}),
-    ("lsb:nginx", {"class": "lsb", "type": "nginx", "provider": None}),
-    ("ocf:heartbeat:nginx", {"class": "ocf", "type": "nginx", "provider": "heartbeat"})])
+@pytest.mark.parametrize(
+    ("agent", "wanted"),
+    [
+        ("systemd:nginx", {"class": "systemd", "type": "nginx", "provider": None}),
+        ("lsb:nginx", {"class": "lsb", "type": "nginx", "provider": None}),
+        ("ocf:heartbeat:nginx", {"class": "ocf", "type": "nginx", "provider": "heartbeat"}),
+    ],
+)
 def test_agents(agent, wanted):
     daemon = primitive(changed(services__web__group__2={"kind": "daemon", "agent": agent}), "web-daemon")
     assert {key: daemon.get(key) for key in wanted} == wanted
     assert bool(pairs(daemon.find("instance_attributes"))) is agent.startswith("ocf")
 
 
-@pytest.mark.parametrize(("domain", "scores"), [
-    ({"nodes": ["rs-01", "rs-02"]}, {"rs-01": "200", "rs-02": "100"}),
-    ({"nodes": ["rs-02", "rs-01"]}, {"rs-02": "200", "rs-01": "100"}),
-    ({"nodes": ["rs-01", "rs-02"], "ordered": False}, {"rs-01": "100", "rs-02": "100"}),
-    ({"nodes": ["rs-02"], "restricted": True}, {"rs-02": "100", "rs-01": "-INFINITY"}),
-    ({}, {})])
+@pytest.mark.parametrize(
+    ("domain", "scores"),
+    [
+        ({"nodes": ["rs-01", "rs-02"]}, {"rs-01": "200", "rs-02": "100"}),
+        ({"nodes": ["rs-02", "rs-01"]}, {"rs-02": "200", "rs-01": "100"}),
+        ({"nodes": ["rs-01", "rs-02"], "ordered": False}, {"rs-01": "100", "rs-02": "100"}),
+        ({"nodes": ["rs-02"], "restricted": True}, {"rs-02": "100", "rs-01": "-INFINITY"}),
+        ({}, {}),
+    ],
+)
 def test_a_failover_domain(domain, scores):
     assert locations(changed(services__web__domain=domain), "web") == scores
 
@@ -144,11 +186,15 @@ def test_a_migration_threshold():
     assert pairs(root.find("configuration/rsc_defaults"))["migration-threshold"] == "3"
 
 
-@pytest.mark.parametrize(("mistakes", "order", "meta"), [
-    ([], ["filesystem", "vip", "daemon"], {"resource-stickiness": "100000"}),
-    (["vip-first"], ["vip", "filesystem", "daemon"], {"resource-stickiness": "100000"}),
-    (["not-sticky"], ["filesystem", "vip", "daemon"], {"resource-stickiness": "0"}),
-    (["not-together"], ["filesystem", "vip", "daemon"], {"resource-stickiness": "100000", "collocated": "false"})])
+@pytest.mark.parametrize(
+    ("mistakes", "order", "meta"),
+    [
+        ([], ["filesystem", "vip", "daemon"], {"resource-stickiness": "100000"}),
+        (["vip-first"], ["vip", "filesystem", "daemon"], {"resource-stickiness": "100000"}),
+        (["not-sticky"], ["filesystem", "vip", "daemon"], {"resource-stickiness": "0"}),
+        (["not-together"], ["filesystem", "vip", "daemon"], {"resource-stickiness": "100000", "collocated": "false"}),
+    ],
+)
 def test_seeded_defects(mistakes, order, meta):
     group = changed(services__web__mistakes=mistakes).find(".//group")
     assert [element.get("id") for element in group.findall("primitive")] == [f"web-{kind}" for kind in order]
@@ -159,12 +205,14 @@ def test_sticky_defect_prevents_failback():
     def stickiness(*mistakes):
         group = changed(services__web__domain__failback=True, services__web__mistakes=list(mistakes)).find(".//group")
         return pairs(group.find("meta_attributes"))["resource-stickiness"]
+
     assert (stickiness(), stickiness("sticky")) == ("0", "100000")
 
 
 def test_not_announced_defect_sets_send_arp_opts():
     def vip_parameters(**fields):
         return pairs(changed(**fields).find(".//primitive[@id='web-vip']/instance_attributes"))
+
     assert vip_parameters()["ip"] == vip_parameters(services__web__mistakes=["not-announced"])["ip"]
     assert "send_arp_opts" not in vip_parameters()
     assert vip_parameters(services__web__mistakes=["not-announced"])["send_arp_opts"] == "-U"
@@ -179,17 +227,23 @@ def cib_with_services(**services):
 
 def test_services_that_depend_on_each_other():
     root = cib_with_services(app={"after": ["web"], "colocated_with": ["web"]})
-    order, = root.iter("rsc_order")
+    (order,) = root.iter("rsc_order")
     assert (order.get("first"), order.get("then"), order.get("kind")) == ("web", "app", "Mandatory")
-    colocation, = root.iter("rsc_colocation")
+    (colocation,) = root.iter("rsc_colocation")
     assert (colocation.get("rsc"), colocation.get("with-rsc"), colocation.get("score")) == ("app", "web", "INFINITY")
-    apart, = cib_with_services(app={"apart_from": ["web"]}).iter("rsc_colocation")
+    (apart,) = cib_with_services(app={"apart_from": ["web"]}).iter("rsc_colocation")
     assert apart.get("score") == "-INFINITY"
 
 
-@pytest.mark.parametrize(("recovery", "start", "monitor", "meta"), [
-    ("restart", None, None, {}), ("relocate", None, None, {"migration-threshold": "1", "failure-timeout": "60s"}),
-    ("restart-disable", "stop", None, {}), ("disable", "stop", "stop", {})])
+@pytest.mark.parametrize(
+    ("recovery", "start", "monitor", "meta"),
+    [
+        ("restart", None, None, {}),
+        ("relocate", None, None, {"migration-threshold": "1", "failure-timeout": "60s"}),
+        ("restart-disable", "stop", None, {}),
+        ("disable", "stop", "stop", {}),
+    ],
+)
 def test_recovery_policies(recovery, start, monitor, meta):
     root = cib_with_services(web={"recovery": recovery})
     for resource_id in ("web-vip", "web-daemon"):
@@ -213,16 +267,21 @@ class TestActiveOnAll:
             assert [child.tag for child in clone] == ["meta_attributes", inside]
 
     def test_the_group_follows_the_lock_manager(self, root):
-        order, = root.iter("rsc_order")
+        (order,) = root.iter("rsc_order")
         assert (order.get("first"), order.get("then")) == ("dlm-clone", "farm-clone")
-        constraint, = root.iter("rsc_colocation")
-        assert (constraint.get("rsc"), constraint.get("with-rsc"), constraint.get("score")) == ("farm-clone", "dlm-clone", "INFINITY")
+        (constraint,) = root.iter("rsc_colocation")
+        assert (constraint.get("rsc"), constraint.get("with-rsc"), constraint.get("score")) == (
+            "farm-clone",
+            "dlm-clone",
+            "INFINITY",
+        )
         assert not [element for element in root.iter("rsc_location") if element.get("rsc").startswith("farm")]
 
     def test_the_parameters(self, root):
-        assert {key: pairs(primitive(root, "farm-filesystem").find("instance_attributes"))[key]
-                for key in ("device", "directory", "fstype")} == {
-            "device": "/dev/fenceline/shared", "directory": "/srv/shared", "fstype": "gfs2"}
+        assert {
+            key: pairs(primitive(root, "farm-filesystem").find("instance_attributes"))[key]
+            for key in ("device", "directory", "fstype")
+        } == {"device": "/dev/fenceline/shared", "directory": "/srv/shared", "fstype": "gfs2"}
         assert pairs(primitive(root, "farm-daemon"))["shared"] == "1"
         assert primitive(root, "dlm").find("instance_attributes") is None
 
@@ -242,39 +301,67 @@ class TestActiveOnAll:
         managers = root.findall(".//clone[@id='dlm-clone']/group/primitive")
         assert [element.get("id") for element in managers] == ["dlm", "lvmlockd"]
         assert [element.get("id") for element in root.findall(".//clone[@id='farm-clone']/group/primitive")] == [
-            "farm-volume", "farm-filesystem", "farm-daemon"]
+            "farm-volume",
+            "farm-filesystem",
+            "farm-daemon",
+        ]
         assert pairs(primitive(root, "farm-volume")) == {
-            "vgname": "vg-shared", "lvname": "shared", "vg_access_mode": "lvmlockd", "activation_mode": "shared"}
+            "vgname": "vg-shared",
+            "lvname": "shared",
+            "vg_access_mode": "lvmlockd",
+            "activation_mode": "shared",
+        }
 
     def test_constraints_on_a_cloned_service_name_its_clone(self):
         root = cib(load_topology("kvm-ocfs2"))
         assert {(element.get("first"), element.get("then")) for element in root.iter("rsc_order")} == {
-            ("dlm-clone", "images-clone"), ("images-clone", "guest-1"), ("images-clone", "guest-2")}
+            ("dlm-clone", "images-clone"),
+            ("images-clone", "guest-1"),
+            ("images-clone", "guest-2"),
+        }
         assert {(element.get("with-rsc"), element.get("rsc")) for element in root.iter("rsc_colocation")} == {
-            ("dlm-clone", "images-clone"), ("images-clone", "guest-1"), ("images-clone", "guest-2")}
-        assert pairs(primitive(root, "guest-1-daemon")) == {
-            "root": "/srv/images/guest-1", "port": "8081", "sync": "1"}
+            ("dlm-clone", "images-clone"),
+            ("images-clone", "guest-1"),
+            ("images-clone", "guest-2"),
+        }
+        assert pairs(primitive(root, "guest-1-daemon")) == {"root": "/srv/images/guest-1", "port": "8081", "sync": "1"}
 
     def test_on_a_dual_primary_the_clone_follows_both_promotions(self):
         root = cib(load_topology("gfs2-drbd"))
-        order, = [element for element in root.iter("rsc_order") if element.get("first") == "drbd-shared-clone"]
+        (order,) = [element for element in root.iter("rsc_order") if element.get("first") == "drbd-shared-clone"]
         assert (order.get("then"), order.get("first-action")) == ("farm-clone", "promote")
-        constraint, = [element for element in root.iter("rsc_colocation") if element.get("with-rsc") == "drbd-shared-clone"]
+        (constraint,) = [
+            element for element in root.iter("rsc_colocation") if element.get("with-rsc") == "drbd-shared-clone"
+        ]
         assert (constraint.get("rsc"), constraint.get("with-rsc-role")) == ("farm-clone", "Promoted")
         assert pairs(primitive(root, "farm-filesystem"))["device"] == "/dev/drbd0"
 
+
 def test_group_with_two_drbd_disks_needs_both_promoted():
     """A group that depended only on the first disk could start without the second."""
-    topology = load_with_overrides("ledger-drbd", (), {
-        "storage": {"drbd": [{"name": name, "size": "64M", "filesystem": "ext4"} for name in ("r0", "r1")]},
-        "services": {"ledger": {"group": [
-            {"kind": "filesystem", "drbd": "r0", "mountpoint": "/srv/ledger"},
-            {"kind": "filesystem", "drbd": "r1", "mountpoint": "/srv/logs"},
-            {"kind": "vip", "address": "192.168.75.244"},
-            {"kind": "daemon", "name": "ledger", "agent": "ocf:fenceline:ledger"}]}}}, "the test")
+    topology = load_with_overrides(
+        "ledger-drbd",
+        (),
+        {
+            "storage": {"drbd": [{"name": name, "size": "64M", "filesystem": "ext4"} for name in ("r0", "r1")]},
+            "services": {
+                "ledger": {
+                    "group": [
+                        {"kind": "filesystem", "drbd": "r0", "mountpoint": "/srv/ledger"},
+                        {"kind": "filesystem", "drbd": "r1", "mountpoint": "/srv/logs"},
+                        {"kind": "vip", "address": "192.168.75.244"},
+                        {"kind": "daemon", "name": "ledger", "agent": "ocf:fenceline:ledger"},
+                    ]
+                }
+            },
+        },
+        "the test",
+    )
     root = cib(topology)
     clones = ["drbd-r0-clone", "drbd-r1-clone"]
-    assert [element.get("with-rsc") for element in root.iter("rsc_colocation") if element.get("rsc") == "ledger"] == clones
+    assert [
+        element.get("with-rsc") for element in root.iter("rsc_colocation") if element.get("rsc") == "ledger"
+    ] == clones
     assert [element.get("first") for element in root.iter("rsc_order") if element.get("then") == "ledger"] == clones
     assert pairs(primitive(root, "ledger-filesystem-2"))["device"] == "/dev/drbd1"
 
@@ -291,10 +378,13 @@ def test_drbd_is_promoted_where_its_group_runs():
     assert set(monitors) == {"Promoted", "Unpromoted"} and len(set(monitors.values())) == 2
     together = root.find(".//rsc_colocation")
     assert (together.get("rsc"), together.get("with-rsc"), together.get("with-rsc-role"), together.get("score")) == (
-        "ledger", "drbd-r0-clone", "Promoted", "INFINITY")
+        "ledger",
+        "drbd-r0-clone",
+        "Promoted",
+        "INFINITY",
+    )
     order = root.find(".//rsc_order")
-    assert (order.get("first"), order.get("first-action"), order.get("then")) == (
-        "drbd-r0-clone", "promote", "ledger")
+    assert (order.get("first"), order.get("first-action"), order.get("then")) == ("drbd-r0-clone", "promote", "ledger")
     assert pairs(primitive(root, "ledger-filesystem").find("instance_attributes"))["device"] == "/dev/drbd0"
 
 
@@ -312,7 +402,10 @@ def test_remote_nodes():
     assert [node.get("uname") for node in root.iter("node")] == ["node1", "node2"]
     connection = primitive(root, "remote1")
     assert (connection.get("class"), connection.get("provider"), connection.get("type")) == (
-        "ocf", "pacemaker", "remote")
+        "ocf",
+        "pacemaker",
+        "remote",
+    )
     assert pairs(connection)["server"] == "10.78.1.31"
     assert pairs(primitive(root, "fence-remote1"))["pcmk_host_list"] == "remote1"
     assert locations(root, "web")["remote1"] == "300"
@@ -320,5 +413,7 @@ def test_remote_nodes():
 
 def test_virtual_machine_has_its_own_order_for_live_migration():
     """Regression: a machine migrated to a newly joined host nine seconds before that host mounted the images."""
-    orders = {(element.get("first"), element.get("then")) for element in cib(load_topology("kvm-machines")).iter("rsc_order")}
+    orders = {
+        (element.get("first"), element.get("then")) for element in cib(load_topology("kvm-machines")).iter("rsc_order")
+    }
     assert {("images-clone", "guest-1-daemon"), ("images-clone", "guest-2-daemon")} <= orders

@@ -27,7 +27,8 @@ def test_stack_implements_exactly_its_declared_abilities(topology, sessions):
     loaded = load_topology(topology)
     stack = make_stack(loaded, sessions, "pw", lambda name: True)
     assert {ability for ability, kind in ABILITIES.items() if isinstance(stack, kind)} == (
-        ABILITIES.keys() & loaded.stack.abilities)
+        ABILITIES.keys() & loaded.stack.abilities
+    )
     for ability in ABILITIES.keys() - loaded.stack.abilities:
         with pytest.raises(ClusterError, match=f"the {loaded.stack.kind} stack offers no {ability}"):
             require_ability(stack, ability)
@@ -46,6 +47,7 @@ def test_first_reachable_member_runs_the_command(sessions):
     def run(*names, node=None):
         OnlineStack(sessions, *names).command(["do", "it"], node, 5)
         return [name for name, session in sessions.items() if session.commands]
+
     assert run("n1", "n2") == ["n2"]
     with pytest.raises(ClusterError, match="no member is online to run `do it`"):
         run("n1")
@@ -54,9 +56,13 @@ def test_first_reachable_member_runs_the_command(sessions):
     assert run("n2", node="n1") == ["n1", "n2"]  # an explicit node is always used
 
 
-@pytest.mark.parametrize(("topology", "running", "stopped", "nobody"), [
-    ("web-nfs-heartbeat", HB_ACTIVE, HB_STOPPED, "no member reports the cluster's state"),
-    ("lvs-keepalived", MASTER, MASTER.replace("running\n", "stopped\n"), "no director reports its state")])
+@pytest.mark.parametrize(
+    ("topology", "running", "stopped", "nobody"),
+    [
+        ("web-nfs-heartbeat", HB_ACTIVE, HB_STOPPED, "no member reports the cluster's state"),
+        ("lvs-keepalived", MASTER, MASTER.replace("running\n", "stopped\n"), "no director reports its state"),
+    ],
+)
 def test_choice_of_the_member_that_reports_the_state(topology, running, stopped, nobody, sessions):
     loaded, off = load_topology(topology), set()
     stack = make_stack(loaded, sessions, "pw", lambda name: name not in off)
@@ -85,8 +91,9 @@ def test_choice_of_the_member_that_reports_the_state(topology, running, stopped,
     assert sessions[second].commands == []
 
 
-@pytest.mark.parametrize(("topology", "node"), [
-    ("web-iscsi", "rs-02"), ("web-nfs-heartbeat", "node2"), ("lvs-keepalived", "lb2")])
+@pytest.mark.parametrize(
+    ("topology", "node"), [("web-iscsi", "rs-02"), ("web-nfs-heartbeat", "node2"), ("lvs-keepalived", "lb2")]
+)
 def test_every_stack_gives_slow_machines_more_time(topology, node, sessions, monkeypatch):
     given = []
 
@@ -111,7 +118,8 @@ def test_heartbeat_unit_survives_a_self_restart():
     make_stack(topology, {}, "pw", lambda name: True).seed_member("vm01", seed)
     assert seed.files["/etc/systemd/system/heartbeat.service.d/fenceline.conf"][0] == "[Service]\nRemainAfterExit=yes\n"
     assert seed.files["/etc/ha.d/haresources"][0] == (
-        "vm01 drbddisk::r Filesystem::/dev/drbd0::/data::ext3::noatime IPaddr2::192.168.63.150/24 mariadb\n")
+        "vm01 drbddisk::r Filesystem::/dev/drbd0::/data::ext3::noatime IPaddr2::192.168.63.150/24 mariadb\n"
+    )
     assert "/etc/mysql/my.cnf" in seed.files
     # an init script has no parameters
     assert not [path for path in seed.files if path.startswith("/etc/ha.d/conf/OCF")]

@@ -40,11 +40,19 @@ def conf(**stack) -> dict:
 def test_two_nodes(web):
     settings = parsed(corosync_conf(web))
     assert settings["totem"] == {
-        "version": "2", "cluster_name": "web-iscsi", "transport": "knet", "token": "1000", "token_coefficient": "0",
-        "crypto_cipher": "aes256", "crypto_hash": "sha256", "interface": [{"linknumber": "0"}]}
+        "version": "2",
+        "cluster_name": "web-iscsi",
+        "transport": "knet",
+        "token": "1000",
+        "token_coefficient": "0",
+        "crypto_cipher": "aes256",
+        "crypto_hash": "sha256",
+        "interface": [{"linknumber": "0"}],
+    }
     assert settings["nodelist"]["node"] == [
         {"name": "rs-01", "nodeid": "1", "ring0_addr": "10.71.1.11"},
-        {"name": "rs-02", "nodeid": "2", "ring0_addr": "10.71.1.12"}]
+        {"name": "rs-02", "nodeid": "2", "ring0_addr": "10.71.1.12"},
+    ]
     assert settings["quorum"] == {"provider": "corosync_votequorum", "two_node": "1", "wait_for_all": "1"}
 
 
@@ -53,7 +61,11 @@ def test_majority_and_two_links():
     assert settings["totem"]["link_mode"] == "passive"
     assert [interface["linknumber"] for interface in settings["totem"]["interface"]] == ["0", "1"]
     assert settings["nodelist"]["node"][2] == {
-        "name": "node3", "nodeid": "3", "ring0_addr": "10.72.1.13", "ring1_addr": "10.72.2.13"}
+        "name": "node3",
+        "nodeid": "3",
+        "ring0_addr": "10.72.1.13",
+        "ring1_addr": "10.72.2.13",
+    }
     assert settings["quorum"] == {"provider": "corosync_votequorum", "wait_for_all": "1"}
 
 
@@ -66,10 +78,15 @@ def test_a_quorum_device():
 
 
 def test_lms_device_has_one_vote_less_than_the_nodes():
-    topology = parse_topology(raw(
-        nodes={"a": {}, "b": {}, "c": {}, "san-01": {"role": "storage"}, "q": {"role": "quorum-device"}}, fencing={},
-        services={}, stack={"kind": "pacemaker", "quorum": {"policy": "qdevice", "device": "q", "algorithm": "lms"}}),
-        "x")
+    topology = parse_topology(
+        raw(
+            nodes={"a": {}, "b": {}, "c": {}, "san-01": {"role": "storage"}, "q": {"role": "quorum-device"}},
+            fencing={},
+            services={},
+            stack={"kind": "pacemaker", "quorum": {"policy": "qdevice", "device": "q", "algorithm": "lms"}},
+        ),
+        "x",
+    )
     assert parsed(corosync_conf(topology))["quorum"]["device"]["votes"] == "2"
 
 

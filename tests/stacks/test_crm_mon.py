@@ -38,20 +38,26 @@ def test_a_healthy_cluster(problems):
     assert healthy.owner("web") == "rs-01"
     assert healthy.failures == healthy.fencing == () and not healthy.maintenance
     assert healthy.versions == {"pacemaker": "2.1.5-a3f44794f94"}
-    assert [(resource.name, resource.agent, resource.role, resource.nodes, resource.group) for resource in healthy.resources] == [
+    assert [
+        (resource.name, resource.agent, resource.role, resource.nodes, resource.group) for resource in healthy.resources
+    ] == [
         ("fence-rs-01", "stonith:fence_ipmilan", "Started", ("rs-02",), None),
         ("fence-rs-02", "stonith:fence_ipmilan", "Started", ("rs-01",), None),
         ("web-filesystem", "ocf:heartbeat:Filesystem", "Started", ("rs-01",), "web"),
         ("web-vip", "ocf:heartbeat:IPaddr2", "Started", ("rs-01",), "web"),
-        ("web-daemon", "ocf:heartbeat:nginx", "Started", ("rs-01",), "web")]
+        ("web-daemon", "ocf:heartbeat:nginx", "Started", ("rs-01",), "web"),
+    ]
     assert problems("healthy") == []
 
 
 def test_a_promotable_clone(problems):
     """Recorded on ledger-drbd: its instances have one name."""
     promoted = state("drbd-promoted")
-    assert [(resource.name, resource.role, resource.nodes, resource.group) for resource in promoted.resources if resource.agent == "ocf:linbit:drbd"] == [
-        ("drbd-r0", "Promoted", ("node1",), None), ("drbd-r0", "Unpromoted", ("node2",), None)]
+    assert [
+        (resource.name, resource.role, resource.nodes, resource.group)
+        for resource in promoted.resources
+        if resource.agent == "ocf:linbit:drbd"
+    ] == [("drbd-r0", "Promoted", ("node1",), None), ("drbd-r0", "Unpromoted", ("node2",), None)]
     assert promoted.owner("ledger") == "node1"
     moved = state("drbd-node-lost")  # after node1 lost its power, and came back
     assert [resource.nodes for resource in moved.resources if resource.role == "Promoted"] == [("node2",)]
@@ -63,8 +69,9 @@ def test_a_failed_resource(problems):
     assert failed.owner("web") is None
     assert failed.failures == ("web-filesystem_monitor_5000 on rs-01: error: Filesystem not accessible",)
     assert problems("resource-failed") == [
-        "web-filesystem is Started (failed)", "failed action: web-filesystem_monitor_5000 on rs-01: error: "
-        "Filesystem not accessible"]
+        "web-filesystem is Started (failed)",
+        "failed action: web-filesystem_monitor_5000 on rs-01: error: Filesystem not accessible",
+    ]
 
 
 def test_a_reason_that_crm_mon_escaped_twice():
@@ -81,8 +88,12 @@ def test_a_node_that_is_unclean(problems):
 def test_a_cluster_without_a_dc(problems):
     forming = state("no-dc")
     assert forming.coordinator is None and not forming.quorate
-    assert {"no DC has been elected", "the partition of the DC has no quorum", "rs-01 is pending",
-            "web-vip is Stopped"} <= set(problems("no-dc"))
+    assert {
+        "no DC has been elected",
+        "the partition of the DC has no quorum",
+        "rs-01 is pending",
+        "web-vip is Stopped",
+    } <= set(problems("no-dc"))
 
 
 def test_a_partition_without_quorum(problems):
@@ -109,15 +120,23 @@ def test_a_node_in_standby(problems):
 def test_fencing_and_maintenance():
     fenced = state("fenced")
     assert fenced.maintenance and fenced.members[1].maintenance and not fenced.resources[0].managed
-    assert [(event["action"], event["target"], event["status"], event["delegate"], event["completed"])
-            for event in fenced.fencing] == [
-        ("reboot", "rs-01", "failed", "rs-02", "2026-11-21 04:44:58.301175Z"), ("reboot", "rs-01", "pending", "", "")]
+    assert [
+        (event["action"], event["target"], event["status"], event["delegate"], event["completed"])
+        for event in fenced.fencing
+    ] == [("reboot", "rs-01", "failed", "rs-02", "2026-11-21 04:44:58.301175Z"), ("reboot", "rs-01", "pending", "", "")]
 
 
 def test_fencing_by_hand():
     event = state("fenced-by-hand").fencing[0]
-    assert event == {"action": "off", "target": "gfs-02", "client": "stonith_admin.1543", "origin": "gfs-01",
-                     "status": "success", "delegate": "a human", "completed": "2026-11-21 09:14:40Z"}
+    assert event == {
+        "action": "off",
+        "target": "gfs-02",
+        "client": "stonith_admin.1543",
+        "origin": "gfs-01",
+        "status": "success",
+        "delegate": "a human",
+        "completed": "2026-11-21 09:14:40Z",
+    }
 
 
 @pytest.mark.parametrize("path", sorted(DATA.glob("*.xml")), ids=lambda path: path.stem)
@@ -129,7 +148,8 @@ def test_every_recorded_document_is_a_state_or_an_error(path):
     else:
         assert len(snapshot.members) == 2
         first = {"drbd-node-lost": "node1", "drbd-promoted": "node1", "fenced-by-hand": "gfs-01"}.get(
-            path.stem, "rs-01")
+            path.stem, "rs-01"
+        )
         assert snapshot.as_dict()["members"][0]["name"] == first
 
 
@@ -143,9 +163,17 @@ def test_successful_output_without_a_summary():
         state("no-cib")
 
 
-@pytest.mark.parametrize("text", [
-    "", "Connection to cluster failed: Connection refused", "<pacemaker-result>", "<html/>",
-    '<other><status code="0"/></other>', "\x00\x01"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "",
+        "Connection to cluster failed: Connection refused",
+        "<pacemaker-result>",
+        "<html/>",
+        '<other><status code="0"/></other>',
+        "\x00\x01",
+    ],
+)
 def test_garbage(text):
     with pytest.raises(ClusterError, match="rs-01: crm_mon"):
         parse("rs-01", text)
@@ -159,11 +187,15 @@ def test_a_document_cut_short():
 
 
 def test_service_outside_its_domain_is_a_problem(web, tmp_path):
-    outside = SimpleNamespace(topology=SimpleNamespace(
-        service_nodes=web.cluster_nodes, stack=web.stack, services=web.services,
-        preferred_nodes=lambda service: ("rs-02",)))
+    outside = SimpleNamespace(
+        topology=SimpleNamespace(
+            service_nodes=web.cluster_nodes,
+            stack=web.stack,
+            services=web.services,
+            preferred_nodes=lambda service: ("rs-02",),
+        )
+    )
     assert state_problems(outside, state("healthy")) == ["web runs on rs-01, outside of its failover domain"]
-
 
 
 CLONES = (DATA / "clones" / "kvm-ocfs2.xml").read_text()
@@ -174,8 +206,11 @@ def test_clones_of_a_resource_and_of_a_group():
     snapshot = parse("host-01", CLONES)
     clones = [resource for resource in snapshot.resources if resource.name in ("dlm", "images-filesystem")]
     assert sorted((resource.name, resource.group or "", resource.nodes) for resource in clones) == [
-        ("dlm", "", ("host-01",)), ("dlm", "", ("host-02",)),
-        ("images-filesystem", "images", ("host-01",)), ("images-filesystem", "images", ("host-02",))]
+        ("dlm", "", ("host-01",)),
+        ("dlm", "", ("host-02",)),
+        ("images-filesystem", "images", ("host-01",)),
+        ("images-filesystem", "images", ("host-02",)),
+    ]
     assert snapshot.owner("images") is None and snapshot.owners("images") == ("host-01", "host-02")
     assert snapshot.owner("guest-1") == "host-01" and snapshot.owners("guest-1") == ("host-01",)
     assert snapshot.owners("moon") == ()
@@ -185,8 +220,9 @@ def test_clones_in_a_healthy_cluster_are_no_problem(tmp_path):
     with make_cluster(load_topology("kvm-ocfs2"), tmp_path) as cluster:
         assert state_problems(cluster, parse("host-01", CLONES)) == []
         second = CLONES.index('<group id="images:1"')
-        stopped = CLONES[:second] + CLONES[second:].replace('role="Started" active="true"',
-                                                            'role="Stopped" active="false"', 1)
+        stopped = CLONES[:second] + CLONES[second:].replace(
+            'role="Started" active="true"', 'role="Stopped" active="false"', 1
+        )
         assert state_problems(cluster, parse("host-01", stopped)) == ["images-filesystem is Stopped"]
 
 

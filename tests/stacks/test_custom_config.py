@@ -29,8 +29,7 @@ def test_members_get_the_files_with_placeholders_filled(topology):
     seed = Seed()
     stack.seed_member("rs-01", seed)
     bmc, management = bmc_address(topology, "rs-02"), management_address(topology, "rs-01")
-    assert seed.files["/etc/fenceline/cib.xml"][0] == (
-        f"<cib>{bmc} fenceline secret {management} @bmc moon@</cib>")
+    assert seed.files["/etc/fenceline/cib.xml"][0] == (f"<cib>{bmc} fenceline secret {management} @bmc moon@</cib>")
     assert seed.files["/etc/corosync/corosync.conf"][0] == "totem {\n}\n"
     assert seed.files["/usr/sbin/fence_x"] == ("#!/bin/sh\n", 0o755)
     assert "own-setup.sh" in "\n".join(seed.setup)
@@ -52,14 +51,22 @@ def test_missing_cib_is_an_error(topology, tmp_path):
 def test_cib_ids_are_mapped_to_service_names(topology):
     def resource(name, group):
         return ResourceState(name, "ocf:x", "Started", ("rs-01",), True, False, True, group)
-    state = ClusterState("rs-01", True, "rs-01", (), (resource("fs", "grp_web"), resource("grp_web", None), resource("fence", None)))
+
+    state = ClusterState(
+        "rs-01", True, "rs-01", (), (resource("fs", "grp_web"), resource("grp_web", None), resource("fence", None))
+    )
     renamed = custom_config.with_service_names(topology, state)
-    assert [(renamed_resource.name, renamed_resource.group) for renamed_resource in renamed.resources] == [("fs", "web"), ("web", None), ("fence", None)]
+    assert [(renamed_resource.name, renamed_resource.group) for renamed_resource in renamed.resources] == [
+        ("fs", "web"),
+        ("web", None),
+        ("fence", None),
+    ]
     assert custom_config.resource_id(topology, "web") == "grp_web"
 
 
 def test_folder_is_relative_to_the_topology_file(tmp_path):
     from fenceline.model.load import dump_topology
+
     text = dump_topology(load_topology("web-iscsi")).replace("  config: null\n", "  config: ../adopted\n")
     (tmp_path / "topologies").mkdir()
     (tmp_path / "topologies" / "x.yaml").write_text(text)

@@ -17,7 +17,9 @@ from tests.stacks.test_corosync import parsed
 
 
 def levels(root) -> dict[tuple[str, str], str]:
-    return {(element.get("target"), element.get("index")): element.get("devices") for element in root.iter("fencing-level")}
+    return {
+        (element.get("target"), element.get("index")): element.get("devices") for element in root.iter("fencing-level")
+    }
 
 
 def test_levels_of_a_bmc_and_two_units():
@@ -33,14 +35,22 @@ def test_levels_of_a_bmc_and_two_units():
     assert pairs(primitive(root, "fence-rs-01"))["login_timeout"] == "2"
     assert pairs(root.find(".//crm_config"))["priority-fencing-delay"] == "4s"
     assert [child.tag for child in root.find("configuration")] == [
-        "crm_config", "nodes", "resources", "constraints", "fencing-topology", "rsc_defaults"]
+        "crm_config",
+        "nodes",
+        "resources",
+        "constraints",
+        "fencing-topology",
+        "rsc_defaults",
+    ]
 
 
 def test_two_outlets_of_one_unit_are_two_devices_of_one_level():
     pdus = {"pdu-a": {"outlets": {1: "rs-01", 2: "rs-01", 3: "rs-02", 4: "rs-02"}}}
     root = changed(**fencing([["pdu-a"]], pdus=pdus))
-    assert levels(root) == {("rs-01", "1"): "fence-rs-01-pdu-a-1,fence-rs-01-pdu-a-2",
-                            ("rs-02", "1"): "fence-rs-02-pdu-a-3,fence-rs-02-pdu-a-4"}
+    assert levels(root) == {
+        ("rs-01", "1"): "fence-rs-01-pdu-a-1,fence-rs-01-pdu-a-2",
+        ("rs-02", "1"): "fence-rs-02-pdu-a-3,fence-rs-02-pdu-a-4",
+    }
     assert primitive(root, "fence-rs-01") is None
 
 
@@ -57,8 +67,9 @@ def test_scsi_fencing_is_one_device_that_provides_unfencing():
 
 
 def test_node_without_disk_access_cannot_fence_by_scsi():
-    topology = load_topology("web-iscsi").model_copy(update={
-        "fencing": load_topology("web-iscsi").fencing.model_copy(update={"method": "scsi"})})
+    topology = load_topology("web-iscsi").model_copy(
+        update={"fencing": load_topology("web-iscsi").fencing.model_copy(update={"method": "scsi"})}
+    )
     assert common_impacts.path_lost(topology, "san-01", frozenset({"rs-01"})).disarmed == {"rs-01"}
     assert common_impacts.machine_lost(topology, "san-01").unfenceable == {"rs-01", "rs-02"}
     assert not common_impacts.path_lost(load_topology("web-iscsi"), "san-01", frozenset({"rs-01"})).disarmed
@@ -79,7 +90,9 @@ def test_second_level_covers_a_failed_first_level():
     assert unfenceable_nodes(topology, bmc) == unfenceable_nodes(topology, unit) == frozenset()
     assert unfenceable_nodes(topology, bmc | unit) == {"rs-01"}
     assert bmc.fencing_slower == {("rs-01", topology.fencing.timeout)} and not bmc.slower_s
-    assert common_impacts.fence_device_failed(load_topology("web-iscsi"), "rs-01", "ipmi") == Impact(unfenceable=frozenset({"rs-01"}))
+    assert common_impacts.fence_device_failed(load_topology("web-iscsi"), "rs-01", "ipmi") == Impact(
+        unfenceable=frozenset({"rs-01"})
+    )
 
 
 def test_only_sbd_fences_without_the_management_network():
@@ -90,43 +103,93 @@ def test_only_sbd_fences_without_the_management_network():
 
 def test_quorum_device_settings():
     heuristics = {"mode": "on", "interval": "20s", "commands": {"way-out": "/usr/bin/ping -q -c 1 10.71.4.1"}}
-    topology = parse_topology(raw(**quorum("qdevice", tie_breaker="rs-02", device_timeout="5s", sync_timeout="9s",
-                                           connect_timeout="1s", heuristics=heuristics)), "x")
+    topology = parse_topology(
+        raw(
+            **quorum(
+                "qdevice",
+                tie_breaker="rs-02",
+                device_timeout="5s",
+                sync_timeout="9s",
+                connect_timeout="1s",
+                heuristics=heuristics,
+            )
+        ),
+        "x",
+    )
     device = parsed(corosync_conf(topology))["quorum"]["device"]
     assert (device["timeout"], device["sync_timeout"], device["net"]["connect_timeout"]) == ("5000", "9000", "1000")
     assert device["net"]["tie_breaker"] == "2" and topology.stack.quorum_device_s == 9.0
-    assert device["heuristics"] == {"mode": "on", "interval": "20000", "timeout": "5000", "sync_timeout": "15000",
-                                    "exec_way_out": "/usr/bin/ping -q -c 1 10.71.4.1"}
+    assert device["heuristics"] == {
+        "mode": "on",
+        "interval": "20000",
+        "timeout": "5000",
+        "sync_timeout": "15000",
+        "exec_way_out": "/usr/bin/ping -q -c 1 10.71.4.1",
+    }
 
 
 def test_votes_tie_breaker_and_last_man_standing():
-    topology = parse_topology(raw(nodes__rs_01__votes=2, nodes__rs_03={}, fencing__delay={}, stack={
-        "kind": "pacemaker", "quorum": {"policy": "majority", "auto_tie_breaker": "rs-02", "last_man_standing": True,
-                                        "last_man_standing_window": "4s"}}), "x")
+    topology = parse_topology(
+        raw(
+            nodes__rs_01__votes=2,
+            nodes__rs_03={},
+            fencing__delay={},
+            stack={
+                "kind": "pacemaker",
+                "quorum": {
+                    "policy": "majority",
+                    "auto_tie_breaker": "rs-02",
+                    "last_man_standing": True,
+                    "last_man_standing_window": "4s",
+                },
+            },
+        ),
+        "x",
+    )
     settings = parsed(corosync_conf(topology))
     assert [element.get("quorum_votes") for element in settings["nodelist"]["node"]] == ["2", None, None]
-    assert settings["quorum"]["auto_tie_breaker_node"] == "2" and settings["quorum"]["last_man_standing_window"] == "4000"
+    assert (
+        settings["quorum"]["auto_tie_breaker_node"] == "2" and settings["quorum"]["last_man_standing_window"] == "4000"
+    )
 
 
-@pytest.mark.parametrize(("breaker", "votes", "part", "wanted"), [
-    (None, 1, {"rs-01"}, False), ("lowest", 1, {"rs-01"}, True), ("lowest", 1, {"rs-02"}, False),
-    ("highest", 1, {"rs-02"}, True), ("rs-02", 1, {"rs-02"}, True), (None, 2, {"rs-01"}, True),
-    ("lowest", 2, {"rs-02"}, False)])
+@pytest.mark.parametrize(
+    ("breaker", "votes", "part", "wanted"),
+    [
+        (None, 1, {"rs-01"}, False),
+        ("lowest", 1, {"rs-01"}, True),
+        ("lowest", 1, {"rs-02"}, False),
+        ("highest", 1, {"rs-02"}, True),
+        ("rs-02", 1, {"rs-02"}, True),
+        (None, 2, {"rs-01"}, True),
+        ("lowest", 2, {"rs-02"}, False),
+    ],
+)
 def test_which_partition_has_quorum(breaker, votes, part, wanted):
     defects = ["one-node-is-quorum"] if votes > 1 else []
-    topology = parse_topology(raw(nodes__rs_01__votes=votes, mistakes=defects, stack={
-        "kind": "pacemaker", "quorum": {"policy": "majority", "auto_tie_breaker": breaker}}), "x")
+    topology = parse_topology(
+        raw(
+            nodes__rs_01__votes=votes,
+            mistakes=defects,
+            stack={"kind": "pacemaker", "quorum": {"policy": "majority", "auto_tie_breaker": breaker}},
+        ),
+        "x",
+    )
     assert has_quorum(topology, Impact(), frozenset(part)) is wanted
 
 
 def test_a_ping_resource_and_its_rule():
     root = changed(**ping(hosts=["client", "san-01"], multiplier=10))
     assert pairs(root.find(".//clone[@id='ping-clone']/primitive/instance_attributes"))["host_list"] == (
-        "192.168.98.9 10.71.3.41")
-    rule, = root.iter("rule")
+        "192.168.98.9 10.71.3.41"
+    )
+    (rule,) = root.iter("rule")
     assert rule.get("score") == "-INFINITY"
-    assert {(element.get("operation"), element.get("value")) for element in rule} == {("not_defined", None), ("lt", "10")}
-    rule, = changed(**ping(rule="prefer")).iter("rule")
+    assert {(element.get("operation"), element.get("value")) for element in rule} == {
+        ("not_defined", None),
+        ("lt", "10"),
+    }
+    (rule,) = changed(**ping(rule="prefer")).iter("rule")
     assert rule.get("score-attribute") == "pingd"
 
 
@@ -134,6 +197,7 @@ def test_services_that_a_lost_ping_node_stops():
     def stopped(**fields):
         topology = parse_topology(raw(**ping(**fields)), "x")
         return topology.stack.stopped_without(topology, {"client"})
+
     assert stopped() == {"web"} and stopped(rule="prefer") == stopped(hosts=["client", "san-01"]) == frozenset()
     assert stopped(hosts=["client", "san-01"], least=2) == {"web"}
 

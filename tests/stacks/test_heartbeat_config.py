@@ -33,14 +33,21 @@ def test_custom_times():
     stack = {"keepalive": "1500ms", "warntime": "3s", "deadtime": "6s", "initdead": "30s", "deadping": "6s"}
     settings = directives(config.ha_cf(changed(stack=stack), "node1", "pw"))
     assert (settings["keepalive"], settings["deadtime"], settings["warntime"], settings["deadping"]) == (
-        ["1500ms"], ["6"], ["3"], ["6"])
+        ["1500ms"],
+        ["6"],
+        ["3"],
+        ["6"],
+    )
 
 
-@pytest.mark.parametrize(("media", "word", "arguments"), [
-    ("mcast", "mcast", "eth0 239.0.0.1 694 1 0"),
-    ("bcast", "bcast", "eth0"),
-    ("ucast", "ucast", "eth0 10.74.1.12"),
-])
+@pytest.mark.parametrize(
+    ("media", "word", "arguments"),
+    [
+        ("mcast", "mcast", "eth0 239.0.0.1 694 1 0"),
+        ("bcast", "bcast", "eth0"),
+        ("ucast", "ucast", "eth0 10.74.1.12"),
+    ],
+)
 def test_media(media, word, arguments):
     settings = directives(config.ha_cf(changed(stack={"media": media}), "node1", "pw"))
     assert settings[word] == [arguments]
@@ -72,7 +79,8 @@ def test_each_node_fences_its_peer_with_the_peers_bmc():
     settings = directives(config.ha_cf(changed(fencing={"method": "ipmi"}), "node1", "secret"))
     assert settings["stonith_host"] == [
         "node1 external/ipmi node2 10.74.4.112 fenceline secret lanplus",
-        "node2 external/ipmi node1 10.74.4.111 fenceline secret lanplus"]
+        "node2 external/ipmi node1 10.74.4.111 fenceline secret lanplus",
+    ]
     assert "stonith_host" not in directives(config.ha_cf(changed(), "node1", "secret"))
 
 
@@ -92,35 +100,48 @@ def test_haresources_has_the_group_in_its_order_on_its_preferred_node():
 
 
 def test_a_drbd_resource_is_promoted_before_its_file_system_is_mounted():
-    topology = changed(storage={"nfs": None, "drbd": [{"name": "r0", "filesystem": "ext3"}]}, services={"web": {"group": [
-        {"kind": "filesystem", "drbd": "r0", "mountpoint": "/data"},
-        {"kind": "vip", "address": "192.168.60.200"},
-        {"kind": "daemon", "name": "nginx"}]}})
+    topology = changed(
+        storage={"nfs": None, "drbd": [{"name": "r0", "filesystem": "ext3"}]},
+        services={
+            "web": {
+                "group": [
+                    {"kind": "filesystem", "drbd": "r0", "mountpoint": "/data"},
+                    {"kind": "vip", "address": "192.168.60.200"},
+                    {"kind": "daemon", "name": "nginx"},
+                ]
+            }
+        },
+    )
     entries = config.haresources(topology).split()
     assert entries[1:3] == ["drbddisk::r0", "Filesystem::/dev/drbd0::/data::ext3::noatime"]
 
 
 def test_an_init_script_is_named_as_it_is():
-    group = [{"kind": "vip", "address": "192.168.60.200"},
-             {"kind": "daemon", "name": "nginx", "agent": "lsb:nginx", "document_root": "/var/www"}]
+    group = [
+        {"kind": "vip", "address": "192.168.60.200"},
+        {"kind": "daemon", "name": "nginx", "agent": "lsb:nginx", "document_root": "/var/www"},
+    ]
     assert config.haresources(changed(services={"web": {"group": group}})).split()[-1] == "nginx"
 
 
-@pytest.mark.parametrize(("changes", "path"), [
-    ({"stack": {"deadtime": "1s"}}, "stack.deadtime"),
-    ({"stack": {"initdead": "2s"}}, "stack.initdead"),
-    ({"stack": {"ping": ["nobody"]}}, "stack.ping"),
-    ({"stack": {"ping": ["node2"]}}, "stack.ping"),
-    ({"stack": {"ping": [], "ipfail": True}}, "stack.ipfail"),
-    ({"stack": {"media": "mcast", "mcast_group": "10.0.0.1"}}, "stack.mcast_group"),
-    ({"stack": {"ping_group": {"empty": []}}}, "stack.ping_group.empty"),
-    ({"nodes": {"node3": {}}}, "nodes"),
-    ({"fencing": {"method": "ipmi", "action": "off"}}, "fencing.action"),
-    ({"services": {"web": {"domain": {"ordered": False}}}}, "services.web.domain.ordered"),
-    ({"services": {"web": {"domain": {"restricted": True, "nodes": ["node1"]}}}}, "services.web.domain.restricted"),
-    ({"storage": {"nfs": {"server": "node1"}}}, "storage.nfs.server"),
-    ({"nodes": {"client": {"role": "storage"}}}, "nodes.client"),
-])
+@pytest.mark.parametrize(
+    ("changes", "path"),
+    [
+        ({"stack": {"deadtime": "1s"}}, "stack.deadtime"),
+        ({"stack": {"initdead": "2s"}}, "stack.initdead"),
+        ({"stack": {"ping": ["nobody"]}}, "stack.ping"),
+        ({"stack": {"ping": ["node2"]}}, "stack.ping"),
+        ({"stack": {"ping": [], "ipfail": True}}, "stack.ipfail"),
+        ({"stack": {"media": "mcast", "mcast_group": "10.0.0.1"}}, "stack.mcast_group"),
+        ({"stack": {"ping_group": {"empty": []}}}, "stack.ping_group.empty"),
+        ({"nodes": {"node3": {}}}, "nodes"),
+        ({"fencing": {"method": "ipmi", "action": "off"}}, "fencing.action"),
+        ({"services": {"web": {"domain": {"ordered": False}}}}, "services.web.domain.ordered"),
+        ({"services": {"web": {"domain": {"restricted": True, "nodes": ["node1"]}}}}, "services.web.domain.restricted"),
+        ({"storage": {"nfs": {"server": "node1"}}}, "storage.nfs.server"),
+        ({"nodes": {"client": {"role": "storage"}}}, "nodes.client"),
+    ],
+)
 def test_unsupported_settings_are_reported_with_their_path(changes, path):
     with pytest.raises(TopologyError) as caught:
         changed(**changes)
@@ -128,6 +149,7 @@ def test_unsupported_settings_are_reported_with_their_path(changes, path):
 
 
 def test_extra_directives():
-    settings = directives(config.ha_cf(changed(stack={"extra": {"compression": "bz2", "rtprio": 5, "hopfudge": [1, 2]}}),
-                                    "node1", "pw"))
+    settings = directives(
+        config.ha_cf(changed(stack={"extra": {"compression": "bz2", "rtprio": 5, "hopfudge": [1, 2]}}), "node1", "pw")
+    )
     assert (settings["compression"], settings["rtprio"], settings["hopfudge"]) == (["bz2"], ["5"], ["1", "2"])

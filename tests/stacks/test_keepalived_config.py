@@ -51,9 +51,11 @@ def test_the_preferred_director_has_the_higher_priority():
 
 def test_notify_script_keeps_the_last_state(tmp_path):
     """Separate notify scripts would run concurrently, so two quick state changes could be written out of order."""
-    (tmp_path / "fifo").write_text('INSTANCE "web" BACKUP 200\nINSTANCE "mail" FAULT 200\nGROUP "all" MASTER 200\n'
-                                   'INSTANCE "web" MASTER 200\nINSTANCE "web" MASTER_RX_LOWER_PRI 200\n'
-                                   'INSTANCE "web" BACKUP 200\nINSTANCE "web" BACKUP_PRIORITY 190\n')
+    (tmp_path / "fifo").write_text(
+        'INSTANCE "web" BACKUP 200\nINSTANCE "mail" FAULT 200\nGROUP "all" MASTER 200\n'
+        'INSTANCE "web" MASTER 200\nINSTANCE "web" MASTER_RX_LOWER_PRI 200\n'
+        'INSTANCE "web" BACKUP 200\nINSTANCE "web" BACKUP_PRIORITY 190\n'
+    )
     script = tmp_path / "notify"
     script.write_text(config.NOTIFY_SCRIPT.replace(config.RUN, str(tmp_path)))
     subprocess.run(["sh", script, tmp_path / "fifo"], check=True, timeout=WAIT_TIMEOUT_S)
@@ -83,7 +85,9 @@ def test_every_real_server_is_checked():
     server = block(blocks(config.keepalived_conf(changed(), "lb1")), "virtual_server 192.168.70.200 80")
     assert {"delay_loop 1", "lb_algo rr", "lb_kind DR", "protocol TCP"} <= {x for x in server if isinstance(x, str)}
     assert [name for name, _ in (x for x in server if isinstance(x, tuple))] == [
-        "real_server 192.168.70.61 80", "real_server 192.168.70.62 80"]
+        "real_server 192.168.70.61 80",
+        "real_server 192.168.70.62 80",
+    ]
     assert "status_code 200" in block(block(block(server, "real_server"), "HTTP_GET"), "url")
 
 
@@ -92,7 +96,9 @@ def test_haproxy_hands_requests_to_every_real_server():
     text = config.haproxy_cfg(topology, "web", topology.services["web"])
     assert "bind 192.168.71.200:80 transparent" in text
     assert [line.split()[1:3] for line in text.splitlines() if line.startswith("    server ")] == [
-        ["www1", "192.168.71.61:80"], ["www2", "192.168.71.62:80"]]
+        ["www1", "192.168.71.61:80"],
+        ["www2", "192.168.71.62:80"],
+    ]
 
 
 SHOP = {"group": [{"kind": "vip", "address": "192.168.70.201"}], "domain": {"nodes": ["lb1", "lb2"]}}
@@ -100,19 +106,24 @@ BY_PROCESS = {"check": "process"}
 
 
 def test_track_scripts_apply_to_their_services():
-    scripts = {"clients": {"script": "/usr/bin/ping -c 1 192.168.70.9", "fall": 2, "weight": -30},
-               "disk": {"script": "/usr/bin/test -w /", "services": ["shop"]}}
+    scripts = {
+        "clients": {"script": "/usr/bin/ping -c 1 192.168.70.9", "fall": 2, "weight": -30},
+        "disk": {"script": "/usr/bin/test -w /", "services": ["shop"]},
+    }
     tree = blocks(config.keepalived_conf(changed(stack={"track_scripts": scripts}, services={"shop": SHOP}), "lb1"))
     assert {'script "/usr/bin/ping -c 1 192.168.70.9"', "interval 1", "fall 2", "rise 1", "weight -30"} == set(
-        block(tree, "vrrp_script clients"))
+        block(tree, "vrrp_script clients")
+    )
     assert not any(line.startswith("weight") for line in block(tree, "vrrp_script disk"))
     assert block(block(tree, "vrrp_instance web"), "track_script") == ["clients"]
     assert block(block(tree, "vrrp_instance shop"), "track_script") == ["clients", "disk"]
 
 
 def test_sync_group():
-    topology = changed(stack={"sync_groups": {"front": ["web", "shop"]}},
-                       services={"web": {"domain": {"failback": False}}, "shop": SHOP})
+    topology = changed(
+        stack={"sync_groups": {"front": ["web", "shop"]}},
+        services={"web": {"domain": {"failback": False}}, "shop": SHOP},
+    )
     group = block(blocks(config.keepalived_conf(topology, "lb2")), "vrrp_sync_group front")
     assert block(group, "group") == ["web", "shop"]
     assert "sync_group_tracking_weight" in group
@@ -142,14 +153,20 @@ def test_preempt_delay():
 
 
 def group_with(forwarding):
-    return [{"kind": "vip", "address": "192.168.70.200"},
-            {"kind": "virtual-server", "real_servers": ["www1", "www2"], "forwarding": forwarding}]
+    return [
+        {"kind": "vip", "address": "192.168.70.200"},
+        {"kind": "virtual-server", "real_servers": ["www1", "www2"], "forwarding": forwarding},
+    ]
 
 
-@pytest.mark.parametrize(("forwarding", "has", "has_not"), [
-    ("dr", "192.168.70.200/32 dev lo", "tunl0"),
-    ("tun", "192.168.70.200/32 dev tunl0", "dev lo"),
-    ("nat", "ip route add 192.168.70.9/32 via 192.168.70.200", "192.168.70.200/32")])
+@pytest.mark.parametrize(
+    ("forwarding", "has", "has_not"),
+    [
+        ("dr", "192.168.70.200/32 dev lo", "tunl0"),
+        ("tun", "192.168.70.200/32 dev tunl0", "dev lo"),
+        ("nat", "ip route add 192.168.70.9/32 via 192.168.70.200", "192.168.70.200/32"),
+    ],
+)
 def test_return_path_of_each_forwarding_method(forwarding, has, has_not):
     topology = changed(services={"web": {"group": group_with(forwarding)}})
     assert f"    lb_kind {forwarding.upper()}\n" in config.keepalived_conf(topology, "lb1")
@@ -161,25 +178,56 @@ def test_return_path_of_each_forwarding_method(forwarding, has, has_not):
     assert ("ip_forward" in "\n".join(director.setup)) is (forwarding == "nat")
 
 
-@pytest.mark.parametrize(("changes", "path"), [
-    ({"stack": {"sync_groups": {"front": ["web"]}}}, "stack.sync_groups.front"),
-    ({"stack": {"sync_groups": {"front": ["web", "mail"]}}}, "stack.sync_groups.front"),
-    ({"stack": {"sync_groups": {"a": ["web", "shop"], "b": ["web", "shop"]}}, "services": {"shop": SHOP}},
-     "stack.sync_groups.b"),
-    ({"stack": {"sync_groups": {"a": ["web", "shop"]}}, "services": {"shop": SHOP | {"domain": {"failback": True}}}},
-     "stack.sync_groups.a"),
-    ({"stack": {"track_scripts": {"c": {"script": "/bin/true", "services": ["mail"]}}}},
-     "stack.track_scripts.c.services"),
-    ({"fencing": {"method": "ipmi"}}, "fencing.method"),
-    ({"stack": {"router_id_first": 200}, "services": {
-        f"s{n}": {"group": [{"kind": "vip", "address": f"192.168.70.{n}"}]} for n in range(130, 190)}},
-     "stack.router_id_first"),
-    ({"services": {"web": {"group": [{"kind": "virtual-server", "real_servers": ["lb1"]}]}}},
-     "services.web.group.0.real_servers"),
-    ({"services": {"web": {"group": [{"kind": "virtual-server", "real_servers": ["www1"]}]}}}, "services.web.group"),
-    ({"services": {"web": {"group": [{"kind": "vip", "address": "192.168.70.200"},
-                                     {"kind": "daemon", "name": "haproxy"}]}}}, "services.web.group.1.real_servers"),
-])
+@pytest.mark.parametrize(
+    ("changes", "path"),
+    [
+        ({"stack": {"sync_groups": {"front": ["web"]}}}, "stack.sync_groups.front"),
+        ({"stack": {"sync_groups": {"front": ["web", "mail"]}}}, "stack.sync_groups.front"),
+        (
+            {"stack": {"sync_groups": {"a": ["web", "shop"], "b": ["web", "shop"]}}, "services": {"shop": SHOP}},
+            "stack.sync_groups.b",
+        ),
+        (
+            {
+                "stack": {"sync_groups": {"a": ["web", "shop"]}},
+                "services": {"shop": SHOP | {"domain": {"failback": True}}},
+            },
+            "stack.sync_groups.a",
+        ),
+        (
+            {"stack": {"track_scripts": {"c": {"script": "/bin/true", "services": ["mail"]}}}},
+            "stack.track_scripts.c.services",
+        ),
+        ({"fencing": {"method": "ipmi"}}, "fencing.method"),
+        (
+            {
+                "stack": {"router_id_first": 200},
+                "services": {
+                    f"s{n}": {"group": [{"kind": "vip", "address": f"192.168.70.{n}"}]} for n in range(130, 190)
+                },
+            },
+            "stack.router_id_first",
+        ),
+        (
+            {"services": {"web": {"group": [{"kind": "virtual-server", "real_servers": ["lb1"]}]}}},
+            "services.web.group.0.real_servers",
+        ),
+        (
+            {"services": {"web": {"group": [{"kind": "virtual-server", "real_servers": ["www1"]}]}}},
+            "services.web.group",
+        ),
+        (
+            {
+                "services": {
+                    "web": {
+                        "group": [{"kind": "vip", "address": "192.168.70.200"}, {"kind": "daemon", "name": "haproxy"}]
+                    }
+                }
+            },
+            "services.web.group.1.real_servers",
+        ),
+    ],
+)
 def test_unsupported_settings_are_reported_with_their_path(changes, path):
     with pytest.raises(TopologyError) as caught:
         changed(**changes)
@@ -194,11 +242,20 @@ def test_a_balancer_is_for_keepalived_only():
 
 
 def test_extra_keywords_and_seeded_defects():
-    topology = changed(mistakes=["equal-priorities", "two-masters", "master-without-preemption"], stack={
-        "priorities": {"lb1": 100, "lb2": 100}, "states": {"lb1": "MASTER", "lb2": "MASTER"},
-        "extra": {"global_defs": {"vrrp_garp_master_refresh": 10}, "vrrp_instance": {"garp_master_repeat": 2},
-                  "virtual_server": {"persistence_timeout": 30}, "real_server": {"weight": 7, "inhibit_on_failure": ""},
-                  "text": "static_routes {\n}"}})
+    topology = changed(
+        mistakes=["equal-priorities", "two-masters", "master-without-preemption"],
+        stack={
+            "priorities": {"lb1": 100, "lb2": 100},
+            "states": {"lb1": "MASTER", "lb2": "MASTER"},
+            "extra": {
+                "global_defs": {"vrrp_garp_master_refresh": 10},
+                "vrrp_instance": {"garp_master_repeat": 2},
+                "virtual_server": {"persistence_timeout": 30},
+                "real_server": {"weight": 7, "inhibit_on_failure": ""},
+                "text": "static_routes {\n}",
+            },
+        },
+    )
     tree = blocks(config.keepalived_conf(topology, topology.cluster_nodes[1]))
     instance = block(tree, "vrrp_instance")
     assert "vrrp_garp_master_refresh 10" in block(tree, "global_defs") and "garp_master_repeat 2" in instance

@@ -121,7 +121,8 @@ def test_only_the_given_node_is_queried(stack, sessions):
         stack.state("rs-02")
     # timeout(1) kills a hung crm_mon, which would otherwise keep using the node's CPU.
     assert [(node, *command[:3]) for node, session in sessions.items() for command in session.commands] == [
-        ("rs-02", "timeout", "10", "crm_mon")]
+        ("rs-02", "timeout", "10", "crm_mon")
+    ]
 
 
 def test_commands(stack, sessions):
@@ -132,9 +133,13 @@ def test_commands(stack, sessions):
     stack.standby("rs-01", False)
     stack.cleanup()
     assert [" ".join(c[2:]) for c in sessions["rs-01"].commands if "crm_mon" not in c] == [
-        "crm_resource --move --resource web --node rs-02", "crm_resource --move --resource web",
-        "crm_resource --clear --resource web", "crm_attribute --node rs-01 --name standby --update on",
-        "crm_attribute --node rs-01 --name standby --update off", "crm_resource --cleanup"]
+        "crm_resource --move --resource web --node rs-02",
+        "crm_resource --move --resource web",
+        "crm_resource --clear --resource web",
+        "crm_attribute --node rs-01 --name standby --update on",
+        "crm_attribute --node rs-01 --name standby --update off",
+        "crm_resource --cleanup",
+    ]
 
 
 def test_a_command_goes_to_a_member_whose_pacemaker_runs(stack, sessions):
@@ -160,6 +165,7 @@ def test_a_move_in_the_middle_of_a_migration_waits_for_its_end(stack, sessions):
         if statuses[0]:
             raise CommandFailed("rs-01: `crm_resource` gave 109", "", statuses.pop(0))
         return 0
+
     sessions["rs-01"].answer = answer
     stack.move("web", "rs-02")
     assert [c[3] for c in sessions["rs-01"].commands if "crm_mon" not in c] == ["--move", "--wait", "--move"]
@@ -172,15 +178,20 @@ def test_nobody_is_online(stack, sessions):
         stack.cleanup()
 
 
-@pytest.mark.parametrize(("constraints", "found"), [
-    ('<rsc_location id="cli-prefer-web" rsc="web"/>', True),
-    ('<rsc_location id="cli-ban-web-on-rs-01" rsc="web"/>', True),
-    ('<rsc_location id="cli-prefer-web2" rsc="web2"/>', False),
-    ('<rsc_location id="web-on-rs-01" rsc="web"/>', False),
-    ("", False)])
+@pytest.mark.parametrize(
+    ("constraints", "found"),
+    [
+        ('<rsc_location id="cli-prefer-web" rsc="web"/>', True),
+        ('<rsc_location id="cli-ban-web-on-rs-01" rsc="web"/>', True),
+        ('<rsc_location id="cli-prefer-web2" rsc="web2"/>', False),
+        ('<rsc_location id="web-on-rs-01" rsc="web"/>', False),
+        ("", False),
+    ],
+)
 def test_the_constraints_of_a_move(stack, sessions, constraints, found):
-    sessions["rs-01"].answer = lambda command: HEALTHY if "crm_mon" in command else (
-        0, f"<constraints>{constraints}</constraints>")
+    sessions["rs-01"].answer = lambda command: (
+        HEALTHY if "crm_mon" in command else (0, f"<constraints>{constraints}</constraints>")
+    )
     assert stack.has_moves("web") is found
 
 
@@ -194,8 +205,15 @@ def test_configured_ban_survives_a_move(stack, sessions, monkeypatch):
     documents.append(documents[0].replace("cli-ban-web-on-rs-02", "cli-prefer-web"))
     assert stack.has_moves("web")
     stack.clear_moves("web")
-    assert sessions["rs-01"].commands[-1][2:] == ["cibadmin", "--modify", "--allow-create", "--scope",
-                                                  "constraints", "--xml-text", ban]
+    assert sessions["rs-01"].commands[-1][2:] == [
+        "cibadmin",
+        "--modify",
+        "--allow-create",
+        "--scope",
+        "constraints",
+        "--xml-text",
+        ban,
+    ]
 
 
 def test_seed_of_a_member(stack):
@@ -207,27 +225,36 @@ def test_seed_of_a_member(stack):
     assert "add_header X-Node $hostname;" in seed.files["/etc/nginx/fenceline-web.conf"][0]
     assert "listen 80;" in seed.files["/etc/nginx/fenceline-web.conf"][0]
     assert seed.late[-1] == "systemctl start pacemaker.service"
-    assert "primary component" in seed.late[-2], "without this wait, a new cluster can lose all its members while it forms"
+    assert "primary component" in seed.late[-2], (
+        "without this wait, a new cluster can lose all its members while it forms"
+    )
     other = Seed()
     stack.seed_member("rs-02", other)
     assert other.files["/etc/corosync/authkey"] == seed.files["/etc/corosync/authkey"]
 
 
-@pytest.mark.parametrize("forked", ["Forked child 139 for process pacemaker-based",
-                                    "Forked process 139 using user 101 (hacluster) and group 102 for subdaemon "
-                                    "pacemaker-based"], ids=["2.1", "3.0"])
+@pytest.mark.parametrize(
+    "forked",
+    [
+        "Forked child 139 for process pacemaker-based",
+        "Forked process 139 using user 101 (hacluster) and group 102 for subdaemon pacemaker-based",
+    ],
+    ids=["2.1", "3.0"],
+)
 @pytest.mark.parametrize("then", ["Pacemaker CIB manager successfully started and accepting connections", "Exiting"])
 def test_cib_manager_has_priority_only_until_it_listens(web, tmp_path, forked, then):
     seed = Seed()
     PacemakerStack(web, {}, "secret", lambda node: True).seed_member("rs-01", seed)
     script = seed.files["/etc/fenceline/cib-manager-first"][0].replace(LOGS[1], str(tmp_path / "log"))
-    (tmp_path / "tail").write_text(f"#!/bin/sh\nprintf '%s\\n' 'Forked child 7 for process pacemaker-execd' '{forked}' "
-                                   f"'{then}'\n")
+    (tmp_path / "tail").write_text(
+        f"#!/bin/sh\nprintf '%s\\n' 'Forked child 7 for process pacemaker-execd' '{forked}' '{then}'\n"
+    )
     (tmp_path / "renice").write_text('#!/bin/sh\necho "$*"\n')
     for name in ("tail", "renice"):
         (tmp_path / name).chmod(0o755)
-    done = subprocess.run(["/bin/bash", "-c", script], env={"PATH": str(tmp_path)}, capture_output=True, text=True,
-                          timeout=60)
+    done = subprocess.run(
+        ["/bin/bash", "-c", script], env={"PATH": str(tmp_path)}, capture_output=True, text=True, timeout=60
+    )
     assert done.stdout.splitlines() == ["-20 -p 139", "0 -p 139"]
 
 

@@ -21,8 +21,11 @@ def disk():
 
 @pytest.fixture
 def diskless():
-    document = raw(fencing={"method": "sbd", "sbd": {"watchdog_timeout": "7s"}}, nodes__q={"role": "quorum-device"},
-               stack__quorum={"policy": "qdevice", "device": "q"})
+    document = raw(
+        fencing={"method": "sbd", "sbd": {"watchdog_timeout": "7s"}},
+        nodes__q={"role": "quorum-device"},
+        stack__quorum={"policy": "qdevice", "device": "q"},
+    )
     return parse_topology(document, "x")
 
 
@@ -54,8 +57,13 @@ def test_ipmi_fencing_has_no_sbd_device(web):
 
 def test_three_disks():
     luns = [{"name": name, "size": "4M", "filesystem": None} for name in ("a", "b", "c")]
-    topology = parse_topology(raw(storage__iscsi__luns=[raw()["storage"]["iscsi"]["luns"][0], *luns],
-                                  fencing={"method": "sbd", "sbd": {"luns": ["a", "b", "c"]}}), "x")
+    topology = parse_topology(
+        raw(
+            storage__iscsi__luns=[raw()["storage"]["iscsi"]["luns"][0], *luns],
+            fencing={"method": "sbd", "sbd": {"luns": ["a", "b", "c"]}},
+        ),
+        "x",
+    )
     assert sbd.devices(topology) == "/dev/fenceline/a;/dev/fenceline/b;/dev/fenceline/c"
     assert pairs(primitive(cib(topology), "fence-sbd")) == {"sbd_device": sbd.devices(topology)}
     assert sum("dump" in line for line in seeds(topology, "rs-01").late) == 3
@@ -66,8 +74,10 @@ def test_a_member_feeds_its_watchdog_and_starts_corosync_when_the_disk_is_there(
     settings = seed.files["/etc/default/sbd"][0].splitlines()
     assert {'SBD_DEVICE="/dev/fenceline/sbd"', "SBD_WATCHDOG_TIMEOUT=5", "SBD_PACEMAKER=yes"} <= set(settings)
     assert "corosync.service" not in seed.units
-    order = [next(index for index, line in enumerate(seed.late) if command in line)
-             for command in ("sbd -d /dev/fenceline/sbd dump", "allocate rs-01", "restart corosync", "start pacemaker")]
+    order = [
+        next(index for index, line in enumerate(seed.late) if command in line)
+        for command in ("sbd -d /dev/fenceline/sbd dump", "allocate rs-01", "restart corosync", "start pacemaker")
+    ]
     assert order == sorted(order)
 
 
@@ -92,9 +102,8 @@ def test_without_sbd_corosync_starts_at_boot(web):
 
 
 def test_the_disk_is_prepared_once(disk, web):
-    line, = seeds(disk, "san-01").setup
-    assert line == ("sbd -d /dev/mapper/fl-sbd dump >/dev/null 2>&1 || "
-                    "sbd -d /dev/mapper/fl-sbd -1 5 -4 10 create")
+    (line,) = seeds(disk, "san-01").setup
+    assert line == ("sbd -d /dev/mapper/fl-sbd dump >/dev/null 2>&1 || sbd -d /dev/mapper/fl-sbd -1 5 -4 10 create")
     assert seeds(web, "san-01").setup == []
 
 
@@ -113,6 +122,8 @@ def test_capabilities(disk, web):
 @pytest.mark.parametrize(("msgwait", "wanted"), [(GONE, 10.0), ("15s", 15.0)])
 def test_msgwait(msgwait, wanted):
     settings = {"luns": ["sbd"]} | ({} if msgwait is GONE else {"msgwait": msgwait})
-    topology = parse_topology(raw(fencing={"method": "sbd", "sbd": settings},
-                                  storage__iscsi__luns__1={"name": "sbd", "filesystem": None}), "x")
+    topology = parse_topology(
+        raw(fencing={"method": "sbd", "sbd": settings}, storage__iscsi__luns__1={"name": "sbd", "filesystem": None}),
+        "x",
+    )
     assert topology.fencing.sbd.message_wait == wanted

@@ -15,7 +15,8 @@ SOCKETS = """\
    0: 00000000:0016 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1318 1 0000000000000000 100
 """
 HTTP = "   1: 00000000:0050 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1400 1 0 100\n"
-HB_ACTIVE = """\
+HB_ACTIVE = (
+    """\
 hb Heartbeat is running on this machine.
 node node2 active
 node node1 active
@@ -27,8 +28,12 @@ rsc all
 -- mounts
 /dev/root / ext4 rw,noatime 0 0
 10.74.3.41:/srv/export/htdoc /var/www/html nfs4 rw,noatime,vers=4.2,hard,proto=tcp,timeo=50,retrans=2 0 0
-""" + SOCKETS + HTTP
-HB_IDLE = """\
+"""
+    + SOCKETS
+    + HTTP
+)
+HB_IDLE = (
+    """\
 hb Heartbeat is running on this machine.
 node node2 active
 node node1 active
@@ -37,14 +42,18 @@ rsc none
 3: eth1    inet 192.168.60.12/24 brd 192.168.60.255 scope global eth1\\       valid_lft forever preferred_lft forever
 -- mounts
 /dev/root / ext4 rw,noatime 0 0
-""" + SOCKETS
-HB_STOPPED = HB_IDLE.replace("is running", "is stopped").replace("node node2 active\nnode node1 active\nrsc none",
-                                                                 "rsc Cannot signon with heartbeat")
+"""
+    + SOCKETS
+)
+HB_STOPPED = HB_IDLE.replace("is running", "is stopped").replace(
+    "node node2 active\nnode node1 active\nrsc none", "rsc Cannot signon with heartbeat"
+)
 
 
 def hb_state(seen_by="node1", standby=(), **texts):
-    return heartbeat.cluster_state(HEARTBEAT, {node: heartbeat.parse(node, text) for node, text in texts.items()}, seen_by,
-                                   frozenset(standby))
+    return heartbeat.cluster_state(
+        HEARTBEAT, {node: heartbeat.parse(node, text) for node, text in texts.items()}, seen_by, frozenset(standby)
+    )
 
 
 def test_heartbeat_status_is_parsed():
@@ -73,9 +82,18 @@ def test_unclaimed_service_has_no_owner():
     assert hb_state(node1=HB_ACTIVE.replace("rsc all", "rsc none"), node2=HB_IDLE).owner("web") is None
 
 
-@pytest.mark.parametrize(("node", "holds", "has"), [
-    ("node1", "local", True), ("node1", "foreign", False), ("node2", "foreign", True), ("node2", "local", False),
-    ("node2", "all", True), ("node1", "none", False), ("node1", "transition", False)])
+@pytest.mark.parametrize(
+    ("node", "holds", "has"),
+    [
+        ("node1", "local", True),
+        ("node1", "foreign", False),
+        ("node2", "foreign", True),
+        ("node2", "local", False),
+        ("node2", "all", True),
+        ("node1", "none", False),
+        ("node1", "transition", False),
+    ],
+)
 def test_local_and_foreign_are_seen_from_the_preferred_node(node, holds, has):
     status = heartbeat.parse(node, HB_IDLE.replace("rsc none", f"rsc {holds}"))
     assert heartbeat.holds_service(status, "node1") is has
@@ -114,14 +132,18 @@ TCP  C0A846C8:0050 rr
   -> C0A8463E:0050      Route   1      0          37
   -> C0A8463D:0050      Route   1      1          36
 """
-MASTER = """\
+MASTER = (
+    """\
 running
 vrrp web MASTER
 -- addresses
 3: eth1    inet 192.168.70.11/24 brd 192.168.70.255 scope global eth1\\       valid_lft forever preferred_lft forever
 3: eth1    inet 192.168.70.200/24 scope global secondary eth1\\       valid_lft forever preferred_lft forever
 -- ipvs
-""" + IPVS + SOCKETS
+"""
+    + IPVS
+    + SOCKETS
+)
 BACKUP = MASTER.replace("MASTER", "BACKUP").replace("192.168.70.200", "192.168.70.12")
 
 
@@ -168,10 +190,13 @@ def test_stopped_and_faulty_directors_are_reported():
 
 def test_process_check_needs_kernel_process_events():
     by_process = LVS.model_copy(update={"stack": LVS.stack.model_copy(update={"check": "process"})})
-    statuses = {"lb1": keepalived.parse("lb1", MASTER.replace("running\n", "running\nuntracked\n", 1)),
-            "lb2": keepalived.parse("lb2", BACKUP)}
+    statuses = {
+        "lb1": keepalived.parse("lb1", MASTER.replace("running\n", "running\nuntracked\n", 1)),
+        "lb2": keepalived.parse("lb2", BACKUP),
+    }
     assert keepalived.cluster_state(by_process, statuses, "lb1").failures == (
-        "the kernel of lb1 sends no process events to keepalived: set check: script",)
+        "the kernel of lb1 sends no process events to keepalived: set check: script",
+    )
     assert keepalived.cluster_state(LVS, statuses, "lb1").failures == ()
 
 

@@ -18,8 +18,9 @@ def started(name, start):
     return {unit for unit in topology.stack.units(topology) if unit in boot_commands}
 
 
-@pytest.mark.parametrize("name", ["web-iscsi", "web-iscsi-sbd", "web-iscsi-qdevice", "web-nfs-heartbeat",
-                                  "lvs-keepalived"])
+@pytest.mark.parametrize(
+    "name", ["web-iscsi", "web-iscsi-sbd", "web-iscsi-qdevice", "web-nfs-heartbeat", "lvs-keepalived"]
+)
 def test_it_starts_at_boot_or_never(name):
     topology = load_with_overrides(name, (), None, "a test")
     assert started(name, "boot") == set(topology.stack.units(topology))
@@ -27,7 +28,10 @@ def test_it_starts_at_boot_or_never(name):
 
 
 def test_scenario_cannot_wait_for_a_stack_that_never_starts():
-    steps = [SimpleNamespace(name='the topology "web-iscsi" is up and "web" is answering, with',
-                             docstring="stack: {start: never}")]
+    steps = [
+        SimpleNamespace(
+            name='the topology "web-iscsi" is up and "web" is answering, with', docstring="stack: {start: never}"
+        )
+    ]
     with pytest.raises(TopologyError, match="never starts its cluster software"):
         topology_of(steps)

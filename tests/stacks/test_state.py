@@ -17,20 +17,23 @@ def state(*resources):
     return ClusterState("a", True, "a", (MemberState("a", True), MemberState("b", False)), resources)
 
 
-@pytest.mark.parametrize(("resources", "owner"), [
-    ((resource("x", "a"), resource("y", "a")), "a"),
-    ((resource("x", "a"), resource("y", "b")), None),                 # spread over two nodes
-    ((resource("x", "a"), resource("y", "a", "b")), None),  # one resource on both
-    ((resource("x", "a"), resource("y", active=False)), None),        # partly started
-    ((resource("x", "a"), resource("y", "a", failed=True)), None),
-    ((resource("x", active=False), resource("y", active=False)), None),
-    ((resource("x"),), None),  # reported as active, but on no node
-    ((resource("x", "b", group="other"),), None),
-    ((), None),
-    ((resource("x", "b"), resource("y", "b")), None),                 # on a node that is lost
-    ((resource("web", "a", group=None),), "a"),                   # not a group, but one resource of that name
-    ((resource("x", "a"), resource("z", "b", group="other")), "a"),
-])
+@pytest.mark.parametrize(
+    ("resources", "owner"),
+    [
+        ((resource("x", "a"), resource("y", "a")), "a"),
+        ((resource("x", "a"), resource("y", "b")), None),  # spread over two nodes
+        ((resource("x", "a"), resource("y", "a", "b")), None),  # one resource on both
+        ((resource("x", "a"), resource("y", active=False)), None),  # partly started
+        ((resource("x", "a"), resource("y", "a", failed=True)), None),
+        ((resource("x", active=False), resource("y", active=False)), None),
+        ((resource("x"),), None),  # reported as active, but on no node
+        ((resource("x", "b", group="other"),), None),
+        ((), None),
+        ((resource("x", "b"), resource("y", "b")), None),  # on a node that is lost
+        ((resource("web", "a", group=None),), "a"),  # not a group, but one resource of that name
+        ((resource("x", "a"), resource("z", "b", group="other")), "a"),
+    ],
+)
 def test_owner(resources, owner):
     assert state(*resources).owner("web") == owner
 
@@ -42,4 +45,10 @@ def test_online():
 def test_a_snapshot_goes_into_the_log():
     raw = json.loads(json.dumps(state(resource("x", "a")).as_dict()))
     assert raw["resources"][0]["nodes"] == ["a"] and raw["members"][1] == {
-        "name": "b", "online": False, "standby": False, "pending": False, "unclean": False, "maintenance": False}
+        "name": "b",
+        "online": False,
+        "standby": False,
+        "pending": False,
+        "unclean": False,
+        "maintenance": False,
+    }

@@ -11,18 +11,32 @@ from tests.judge import logs
 @pytest.fixture
 def say(stage):
     """Return a function that records an event, by default at the current time."""
+
     def go(node, kind, seconds_ago=0.0, **data):
         return stage.run.log.record("test", node, kind, data, t_ns=stage.clock.ago(seconds_ago))
+
     return go
 
 
 @pytest.fixture
 def reply(stage):
     """Return a function that records a reply or a failed request, sent now or ``asked`` seconds ago."""
+
     def go(node=None, ok=True, service="web", asked=0.0, kind="reply"):
-        stage.run.log.record("client", node, kind, {
-            "service": service, "ok": ok, "sent_ns": stage.clock.ago(asked), "from": node,
-            "status": 200 if ok else None, "error": None if ok else "refused"})
+        stage.run.log.record(
+            "client",
+            node,
+            kind,
+            {
+                "service": service,
+                "ok": ok,
+                "sent_ns": stage.clock.ago(asked),
+                "from": node,
+                "status": 200 if ok else None,
+                "error": None if ok else "refused",
+            },
+        )
+
     return go
 
 
@@ -42,6 +56,7 @@ def judged(tmp_path):
         for event in log.events:
             cluster.log.emit(event)
         return context
+
     yield go
     for manager in clusters:
         manager.__exit__(None, None, None)

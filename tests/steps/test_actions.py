@@ -15,8 +15,11 @@ def stage(tmp_path):
 
 def test_cable_is_cut_for_the_given_time(stage):
     actions.cut_for_a_while(stage, "heartbeat network", "the standby", "2")
-    seen = [(event.kind, event.node, event.t_ns / 1e9) for event in stage.run.log.events()
-            if event.kind in ("link.down", "link.up")]
+    seen = [
+        (event.kind, event.node, event.t_ns / 1e9)
+        for event in stage.run.log.events()
+        if event.kind in ("link.down", "link.up")
+    ]
     assert [(kind, node) for kind, node, _ in seen] == [("link.down", "rs-02"), ("link.up", "rs-02")]
     assert seen[1][2] - seen[0][2] == pytest.approx(2, abs=0.3)
     assert not stage.cluster.faults.active_by_name("network-cut")

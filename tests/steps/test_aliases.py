@@ -14,10 +14,18 @@ FORMER_STEPS = [
     ("then", 'the promise "whole again" is broken within 9 seconds', "invariant_violated", ["whole again", "9"]),
     ("when", "the cluster is whole again within 9 seconds", "has_recovered", ["9"]),
     ("then", "the cluster is whole again within 1 second", "has_recovered", ["1"]),
-    ("when", "the cluster software is restarted on one node after the other, whole again within 9 seconds each time",
-     "software_restarted_one_by_one", ["9"]),
-    ("when", "the cluster software is restarted on 2 nodes at a time, whole again within 9 seconds each time",
-     "software_restarted_in_batches", ["2", "9"]),
+    (
+        "when",
+        "the cluster software is restarted on one node after the other, whole again within 9 seconds each time",
+        "software_restarted_one_by_one",
+        ["9"],
+    ),
+    (
+        "when",
+        "the cluster software is restarted on 2 nodes at a time, whole again within 9 seconds each time",
+        "software_restarted_in_batches",
+        ["2", "9"],
+    ),
     ("when", "the networks of the active node are mended", "heal network-cut", ["the active node"]),
     ("when", "the storage network of node rs-01 is mended", "heal network-cut", ["storage network", "node rs-01"]),
     ("when", 'the network "ring-a" of the standby is mended', "heal network-cut", ['network "ring-a"', "the standby"]),
@@ -28,22 +36,33 @@ FORMER_STEPS = [
     ("when", 'the daemon "corosync" goes on on the standby', "heal daemon-stop", ["corosync", "the standby"]),
     ("when", '"web" does what it is told again on the standby', "heal agent-fails", ["web", "the standby"]),
     ("when", 'the configuration of "web" is spoilt on the standby', "configuration-spoilt", ["web", "the standby"]),
-    ("when", 'the configuration of "web" on the standby is put right', "heal configuration-spoilt",
-     ["web", "the standby"]),
+    (
+        "when",
+        'the configuration of "web" on the standby is put right',
+        "heal configuration-spoilt",
+        ["web", "the standby"],
+    ),
     ("when", 'a stranger answers for the VIP of "web"', "vip-stranger", ["web"]),
     ("when", 'nobody hears who announces the VIP of "web"', "garp-drop", ["web"]),
     ("when", 'the fault "hang" comes with node=rs-01', "fault_is_injected", ["hang", "node=rs-01"]),
     ("when", "all that was to come has come within 9 seconds", "scheduled_steps_have_run", ["9"]),
     ("then", 'DRBD tells of a split brain of "r0" within 9 seconds', "split_brain_reported", ["r0", "9"]),
     ("then", 'at most 3 acknowledged records of "web" are lost, as its protocol may', "lost_at_most", ["3", "web"]),
-    ("then", "no node has anything to show that it should not: core files, crashes, full disks, empty logs",
-     "audited", []),
+    (
+        "then",
+        "no node has anything to show that it should not: core files, crashes, full disks, empty logs",
+        "audited",
+        [],
+    ),
 ]
 
 
 def resolve(keyword: str, text: str) -> set[tuple[str, tuple[str, ...]]]:
-    return {(definition.step_func.__name__, tuple((definition.parser.parse_arguments(text) or {}).values()))
-            for definition in load_steps() if definition.type == keyword and definition.parser.is_matching(text)}
+    return {
+        (definition.step_func.__name__, tuple((definition.parser.parse_arguments(text) or {}).values()))
+        for definition in load_steps()
+        if definition.type == keyword and definition.parser.is_matching(text)
+    }
 
 
 @pytest.mark.parametrize(("keyword", "text", "function", "arguments"), FORMER_STEPS)
@@ -54,7 +73,8 @@ def test_former_text_resolves_like_the_current_one(keyword, text, function, argu
 
 def test_scheduled_step_passes_a_former_text_on_unchanged():
     assert resolve("when", "9 ms after fencing starts: the partition is mended") == {
-        ("after_moment", ("9", "fencing starts", "the partition is mended"))}
+        ("after_moment", ("9", "fencing starts", "the partition is mended"))
+    }
 
 
 @pytest.mark.parametrize("former", ALIASES)

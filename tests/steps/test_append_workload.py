@@ -16,16 +16,31 @@ def write(stage):
         records: list = []
 
         def read_back(self, service):
-            stage.run.log.record("client", None, "ledger.read", {
-                "service": service, "sent_ns": stage.clock.now_ns(), "from": None, "records": list(self.records)})
+            stage.run.log.record(
+                "client",
+                None,
+                "ledger.read",
+                {"service": service, "sent_ns": stage.clock.now_ns(), "from": None, "records": list(self.records)},
+            )
 
     stage.cluster.append_client = Client()
 
     def go(number, ok=True):
-        stage.run.log.record("client", "rs-01" if ok else None, "append", {
-            "service": "web", "id": number, "ok": ok, "sent_ns": stage.clock.now_ns() - 1, "from": "rs-01",
-            "error": None})
+        stage.run.log.record(
+            "client",
+            "rs-01" if ok else None,
+            "append",
+            {
+                "service": "web",
+                "id": number,
+                "ok": ok,
+                "sent_ns": stage.clock.now_ns() - 1,
+                "from": "rs-01",
+                "error": None,
+            },
+        )
         stage.cluster.append_client.records = [*stage.cluster.append_client.records, [number, "rs-01", number]]
+
     return go
 
 
@@ -49,6 +64,7 @@ def test_more_records_on_an_overloaded_host(stage, write):
     def late():
         stage.run.log.record("host", None, "host.waited", {"over": 0.5, "seconds": {"rs-01": 0.5}})
         write(7)
+
     stage.clock.soon(0.3, late)
     stage.clock.soon(0.6, write, 8)
     with pytest.raises(Undecided, match="2 more acknowledged records .* waited for a CPU of the host"):
@@ -67,5 +83,10 @@ def test_nothing_and_something_lost(stage, write):
     green(append_workload.nothing_lost, stage, "web")
     red(append_workload.something_lost, stage, "web")
     stage.cluster.append_client.records = [[1, "rs-01", 1]]
-    red(append_workload.nothing_lost, stage, "web", match="no lost acknowledgement: 1 acknowledged records of web were lost")
+    red(
+        append_workload.nothing_lost,
+        stage,
+        "web",
+        match="no lost acknowledgement: 1 acknowledged records of web were lost",
+    )
     green(append_workload.something_lost, stage, "web")

@@ -52,8 +52,12 @@ def test_answers(stage, reply):
 
 def test_answers_by_a_node_that_is_lost_do_not_count(stage, reply):
     log = stage.run.log
-    log.record("fault", None, "fault.begin", {"id": 1, "fault": "cut-off", "targets": ["rs-01"], "params": {},
-                                              "cost": {"lost": ["rs-01"]}})
+    log.record(
+        "fault",
+        None,
+        "fault.begin",
+        {"id": 1, "fault": "cut-off", "targets": ["rs-01"], "params": {}, "cost": {"lost": ["rs-01"]}},
+    )
     log.record("fault", None, "fault.injected", {"id": 1})
     with keep(stage, reply, "rs-01"):
         red(assertions.answers, stage, "web", "4", match="web answering: not within")
@@ -65,8 +69,18 @@ def test_answers_by_a_node_that_is_lost_do_not_count(stage, reply):
 def test_answers_count_if_all_nodes_are_lost(stage, reply):
     """Lost nodes are known from impacts. If all are lost, impacts cannot say which replies to ignore."""
     log = stage.run.log
-    log.record("fault", None, "fault.begin", {"id": 1, "fault": "meteorite", "targets": ["rs-01", "rs-02"],
-                                              "params": {}, "cost": {"lost": ["rs-01", "rs-02"]}})
+    log.record(
+        "fault",
+        None,
+        "fault.begin",
+        {
+            "id": 1,
+            "fault": "meteorite",
+            "targets": ["rs-01", "rs-02"],
+            "params": {},
+            "cost": {"lost": ["rs-01", "rs-02"]},
+        },
+    )
     log.record("fault", None, "fault.injected", {"id": 1})
     with keep(stage, reply, "rs-01"):
         green(assertions.answers, stage, "web", "5")
@@ -97,9 +111,16 @@ def test_stays_with_real_servers(tmp_path, monkeypatch):
         monkeypatch.setattr(cluster.agents, "holdings_of", lambda node: [f"address {vip['ip']}"] * (node == "lb1"))
 
         def answer():
-            data = {"service": "web", "ok": True, "sent_ns": context.clock.now_ns(), "from": "www1", "status": 200,
-                    "error": None}
+            data = {
+                "service": "web",
+                "ok": True,
+                "sent_ns": context.clock.now_ns(),
+                "from": "www1",
+                "status": 200,
+                "error": None,
+            }
             cluster.log.record("client", "www1", "reply", data)
+
         context.clock.soon(0.2, answer)
         green(assertions.stays, context, "web", A, "0.1")
         red(assertions.stays, context, "web", B, "0.1", match="lb2 does not have 192.168.70.200; it has nothing")
@@ -186,6 +207,7 @@ def test_survivor_without_pacemaker_need_not_report(stage, monkeypatch):
         if node == "rs-01":
             raise ClusterSilent("no member reports the cluster's state", nodes=("rs-01",))
         return real(node, within)
+
     monkeypatch.setattr(stage.cluster.stack, "state", state)
     green(assertions.survivors_have_quorum, stage)
     stage.cluster.stack.changes = {"quorate": False}
@@ -207,7 +229,9 @@ def test_runs_nowhere(stage):
     cluster.holdings = {"rs-02": ["mount /srv/www"]}
     red(assertions.runs_nowhere, stage, "web", SOON, match="no node to hold a resource of web")
     cluster.machines["rs-02"].state = Power.OFF
-    with pytest.raises(Undecided, match=r"true [\d.]+ s after the fault, but it is unknown whether it was true within 0.2 s"):
+    with pytest.raises(
+        Undecided, match=r"true [\d.]+ s after the fault, but it is unknown whether it was true within 0.2 s"
+    ):
         assertions.runs_nowhere(stage, "web", SOON)
     fault_was(stage, 0)
     green(assertions.runs_nowhere, stage, "web", SOON)
@@ -227,13 +251,24 @@ def test_resources_of_other_services_do_not_count(tmp_path):
         context = make_context(cluster, tmp_path, "web")
         services = cluster.topology.services
         mine = services["web"]
-        theirs = [f"{kind} {value}" for name, other_service in services.items() if name != "web" for kind, value in (
-            ("address", other_service.vip and other_service.vip.address), ("mount", other_service.filesystem and other_service.filesystem.mountpoint),
-            ("listen", other_service.daemon and other_service.daemon.port)) if value]
+        theirs = [
+            f"{kind} {value}"
+            for name, other_service in services.items()
+            if name != "web"
+            for kind, value in (
+                ("address", other_service.vip and other_service.vip.address),
+                ("mount", other_service.filesystem and other_service.filesystem.mountpoint),
+                ("listen", other_service.daemon and other_service.daemon.port),
+            )
+            if value
+        ]
         assert theirs
         node = context.node(A)
         cluster.holdings = {name: theirs for name in cluster.topology.cluster_nodes}
-        for step in (lambda: assertions.runs_nowhere(context, "web", "5"), lambda: assertions.node_stops(context, A, "web", "5")):
+        for step in (
+            lambda: assertions.runs_nowhere(context, "web", "5"),
+            lambda: assertions.node_stops(context, A, "web", "5"),
+        ):
             cluster.holdings[node] = theirs
             fault_was(context, 0)
             green(step)
@@ -299,15 +334,19 @@ def test_same_configuration(stage):
 
 
 def test_audited(stage):
-    fine = ("df Filesystem 1024-blocks Used Available Capacity Mounted on\ndf /dev/root 1000 400 600 40% /\n"
-            "df tmpfs 1000 10 990 1% /var/log\nlog /var/log/corosync/corosync.log 812\n")
+    fine = (
+        "df Filesystem 1024-blocks Used Available Capacity Mounted on\ndf /dev/root 1000 400 600 40% /\n"
+        "df tmpfs 1000 10 990 1% /var/log\nlog /var/log/corosync/corosync.log 812\n"
+    )
     for session in stage.cluster.sessions.values():
         session.answer = lambda command: (0, fine)
     green(assertions.audited, stage)
-    for line, pattern in (("core /var/lib/pacemaker/cores/core.812", "rs-02: core file .*/core.812"),
-                        ("crash [ 12.1] corosync[99]: segfault at 0 ip 00", "rs-02: a process crashed: .*segfault"),
-                        ("df /dev/sdb 100 97 3 97% /srv", "rs-02: /srv has only 3 % free"),
-                        ("log /var/log/pacemaker/pacemaker.log 0", "rs-02: nothing was logged to .*pacemaker.log")):
+    for line, pattern in (
+        ("core /var/lib/pacemaker/cores/core.812", "rs-02: core file .*/core.812"),
+        ("crash [ 12.1] corosync[99]: segfault at 0 ip 00", "rs-02: a process crashed: .*segfault"),
+        ("df /dev/sdb 100 97 3 97% /srv", "rs-02: /srv has only 3 % free"),
+        ("log /var/log/pacemaker/pacemaker.log 0", "rs-02: nothing was logged to .*pacemaker.log"),
+    ):
         stage.cluster.sessions["rs-02"].answer = lambda command, line=line: (0, f"{fine}{line}\n")
         red(assertions.audited, stage, match=pattern)
 
@@ -321,9 +360,17 @@ def test_an_unknown_node_is_not_the_clusters_failure(stage, words):
         assertions.is_fenced(stage, words, SOON)
 
 
-@pytest.mark.parametrize(("words", "node"), [
-    (A, "rs-01"), (B, "rs-02"), ("the node that holds the VIP", "rs-01"), ("node rs-02", "rs-02"),
-    ('the node "san-01"', "san-01"), ("the storage host", "san-01")])
+@pytest.mark.parametrize(
+    ("words", "node"),
+    [
+        (A, "rs-01"),
+        (B, "rs-02"),
+        ("the node that holds the VIP", "rs-01"),
+        ("node rs-02", "rs-02"),
+        ('the node "san-01"', "san-01"),
+        ("the storage host", "san-01"),
+    ],
+)
 def test_roles_are_resolved(stage, words, node):
     assert stage.node(words) == node
 
@@ -341,7 +388,8 @@ def test_unmet_wait_makes_the_run_invalid(stage, say):
     assert evidence.verdict is Verdict.INVALID
     assert "awaited" in [event["data"].get("fault") for event in evidence.evidence]
     assert [event.data["reason"] for event in stage.run.log.events() if event.kind == "fault.unconfirmed"] == [
-        "waited 0.1 s for the moon; it did not happen"]
+        "waited 0.1 s for the moon; it did not happen"
+    ]
     say(None, "moon")
     assert stage.await_event(lambda event: event.kind == "moon", 0.1, "the moon") >= 0
 

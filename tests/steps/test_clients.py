@@ -12,8 +12,9 @@ from tests.steps.colours import green, invariant_holds, red
 def log(error: str = "no answer within 2 s", kind: str = "append") -> logs.Log:
     """Return a log with an outage of 3.1 s, during which a request of the client ended with ``error``."""
     run_log = logs.green()
-    return run_log.add(11.0, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(10.5), error=error,
-                    **{"from": None})
+    return run_log.add(
+        11.0, "client", None, kind, service="web", id=1, ok=False, sent_ns=logs.ns(10.5), error=error, **{"from": None}
+    )
 
 
 def test_only_a_pause(judged):  # noqa: F811 - the fixture
@@ -35,14 +36,21 @@ def test_a_new_owner_announced_itself(judged):  # noqa: F811 - the fixture
     def moved():
         log = logs.Log().watched(0.05).baseline().ready(2).ticks(0.1, 40, logs.A, logs.B)
         return log.vip(9.5, logs.A, False).vip(10, logs.B)
+
     green(invariant_holds("new owner announces itself"), judged(moved().sent(10.2, logs.B).end(40)))
-    red(invariant_holds("new owner announces itself"), judged(moved().end(40)), match="new owner announces itself: .*to nobody")
+    red(
+        invariant_holds("new owner announces itself"),
+        judged(moved().end(40)),
+        match="new owner announces itself: .*to nobody",
+    )
 
 
 def test_clients_behind_a_router_are_answered(stage):
     def say(kind="reply.routed", ok=True, asked=0.0, service="web"):
-        stage.run.log.record("client", "rs-02", kind, {
-            "service": service, "ok": ok, "sent_ns": stage.clock.ago(asked), "from": "rs-02"})
+        stage.run.log.record(
+            "client", "rs-02", kind, {"service": service, "ok": ok, "sent_ns": stage.clock.ago(asked), "from": "rs-02"}
+        )
+
     say("reply")
     say(ok=False)
     say(asked=5)

@@ -18,13 +18,24 @@ BOTH = [[1, A, 1], [2, B, 1]]
 @pytest.fixture
 def farm(tmp_path):
     """Return a context with two healthy nodes that append to one workload. ``read`` holds the records of each node."""
+
     class Client:
         services = ("web",)
 
         def read_back(self, service):
             for node, records in context.read.items():
-                context.run.log.record("client", node, "ledger.read", {
-                    "service": service, "sent_ns": context.clock.now_ns(), "from": node, "to": node, "records": records})
+                context.run.log.record(
+                    "client",
+                    node,
+                    "ledger.read",
+                    {
+                        "service": service,
+                        "sent_ns": context.clock.now_ns(),
+                        "from": node,
+                        "to": node,
+                        "records": records,
+                    },
+                )
 
     with make_cluster(logs.farm(), tmp_path) as cluster:
         context = make_context(cluster, tmp_path, "web")
@@ -32,7 +43,9 @@ def farm(tmp_path):
         cluster.append_client = Client()
         for node in (A, B):
             record_event(context, node, "quorum", 9, quorate=True, members=[A, B])
-            record_event(context, node, "mount", 9, source="/dev/sda", mountpoint=logs.MOUNT, fstype="gfs2", mounted=True)
+            record_event(
+                context, node, "mount", 9, source="/dev/sda", mountpoint=logs.MOUNT, fstype="gfs2", mounted=True
+            )
         yield context
 
 
@@ -42,15 +55,38 @@ def record_event(context, node, kind, seconds_ago=0.0, **data):
 
 def write(context, node, ok=True, seconds_ago=0.0):
     now = context.clock.ago(seconds_ago)
-    context.run.log.record("client", node if ok else None, "append", {
-        "service": "web", "id": now, "ok": ok, "sent_ns": now, "from": node if ok else None, "to": node,
-        "error": None if ok else "no answer within 2 s"}, t_ns=now)
+    context.run.log.record(
+        "client",
+        node if ok else None,
+        "append",
+        {
+            "service": "web",
+            "id": now,
+            "ok": ok,
+            "sent_ns": now,
+            "from": node if ok else None,
+            "to": node,
+            "error": None if ok else "no answer within 2 s",
+        },
+        t_ns=now,
+    )
 
 
 def answer(context, node):
-    context.run.log.record("client", node, "reply", {
-        "service": "web", "ok": True, "sent_ns": context.clock.now_ns(), "from": node, "to": node, "status": 200,
-        "error": None})
+    context.run.log.record(
+        "client",
+        node,
+        "reply",
+        {
+            "service": "web",
+            "ok": True,
+            "sent_ns": context.clock.now_ns(),
+            "from": node,
+            "to": node,
+            "status": 200,
+            "error": None,
+        },
+    )
 
 
 def lose(context, seconds_ago=0.0):
@@ -101,8 +137,9 @@ def test_written_again_after_a_fault_was_healed(farm):
 def test_written_again_after_manual_fencing(farm):
     lose(farm, 2)
     farm.moments.mark_fault()
-    farm.run.log.record("fault", None, "fault.begin", {"id": 2, "fault": "manual-fencing", "targets": [B],
-                                                       "params": {}})
+    farm.run.log.record(
+        "fault", None, "fault.begin", {"id": 2, "fault": "manual-fencing", "targets": [B], "params": {}}
+    )
     red(cluster_fs.written_again, farm, "web", FIRST, "0.2", match="web written through rs-01: not within")
     write(farm, A)
     green(cluster_fs.written_again, farm, "web", FIRST, "5")

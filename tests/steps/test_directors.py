@@ -16,7 +16,9 @@ def test_all_answered(stage, reply):
     with keep(stage, reply, "rs-02"):
         green(directors.all_answered, stage, "web", SOON)
         fault_was(stage, 0)
-        with keep(stage, reply, None, ok=False, kind="reply.routed"):  # must not pass merely because those clients were ignored
+        with keep(
+            stage, reply, None, ok=False, kind="reply.routed"
+        ):  # must not pass merely because those clients were ignored
             red(directors.all_answered, stage, "web", SOON, match="web to answer every client: not within 0.2 s")
 
 
@@ -46,8 +48,19 @@ def test_director_answers_if_it_has_the_vip(tmp_path):
         context = make_context(cluster, tmp_path, "web")
         red(directors.machine_answers, context, B, "web", SOON, match="web answered by way of lb2: not within")
         cluster.log.record("guest", "lb2", "address", {"ip": "192.168.70.200", "device": "eth1", "present": True})
-        cluster.log.record("client", "www1", "reply", {"service": "web", "ok": True, "from": "www1", "status": 200,
-                                                       "sent_ns": context.clock.now_ns(), "error": None})
+        cluster.log.record(
+            "client",
+            "www1",
+            "reply",
+            {
+                "service": "web",
+                "ok": True,
+                "from": "www1",
+                "status": 200,
+                "sent_ns": context.clock.now_ns(),
+                "error": None,
+            },
+        )
         green(directors.machine_answers, context, B, "web", "5")
         red(directors.only_answers, context, B, "web", "0.05", match="lb2 does not have 192.168.70.200")
 
@@ -62,8 +75,17 @@ def test_resumed_director_still_has_the_vip(tmp_path):
 
         def has(node, present):
             happens("address", node, ip="192.168.70.200", device="eth1", present=present)
-            happens("reply", "www1", service="web", ok=True, status=200, sent_ns=context.clock.now_ns(), error=None,
-                    **{"from": "www1"})
+            happens(
+                "reply",
+                "www1",
+                service="web",
+                ok=True,
+                status=200,
+                sent_ns=context.clock.now_ns(),
+                error=None,
+                **{"from": "www1"},
+            )
+
         happens("address", "lb1", ip="192.168.70.200", device="eth1", present=True)
         happens("power.paused", "lb1")
         red(assertions.relocates, context, "web", A, SOON, match="web answered by way of lb1: not within")

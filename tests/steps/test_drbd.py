@@ -23,27 +23,48 @@ def replicas(tmp_path):
 def says(replicas):
     def go(kind, node, **data):
         replicas.run.log.record("guest", node, kind, {"resource": "r0", **data})
+
     return go
 
 
 @pytest.fixture
 def ledger(replicas):
     """Append records. ``there`` lists those that are read back."""
+
     class Client:
         services = ("ledger",)
         names_in: tuple = ()
         is_read = True
 
         def read_back(self, service):
-            replicas.run.log.record("client", None, "ledger.read", {
-                "service": service, "sent_ns": replicas.clock.now_ns(), "from": "node2",
-                "records": [[number, "node1", number] for number in self.there]})
+            replicas.run.log.record(
+                "client",
+                None,
+                "ledger.read",
+                {
+                    "service": service,
+                    "sent_ns": replicas.clock.now_ns(),
+                    "from": "node2",
+                    "records": [[number, "node1", number] for number in self.there],
+                },
+            )
             return self.is_read
 
         def append(self, number, node):
-            replicas.run.log.record("client", node, "append", {
-                "service": "ledger", "id": number, "ok": True, "sent_ns": replicas.clock.now_ns() - 1, "from": node,
-                "error": None})
+            replicas.run.log.record(
+                "client",
+                node,
+                "append",
+                {
+                    "service": "ledger",
+                    "id": number,
+                    "ok": True,
+                    "sent_ns": replicas.clock.now_ns() - 1,
+                    "from": node,
+                    "error": None,
+                },
+            )
+
     replicas.cluster.append_client = Client()
     return replicas.cluster.append_client
 

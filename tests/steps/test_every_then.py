@@ -15,16 +15,22 @@ DEMANDS_NOTHING = {"time_passes"}
 
 
 def then_steps() -> set[str]:
-    return {context.step_func.__name__ for context in step_function_context_registry.values()
-            if context.type == "then" and context.step_func.__module__.startswith("fenceline.steps.")} - DEMANDS_NOTHING
+    return {
+        context.step_func.__name__
+        for context in step_function_context_registry.values()
+        if context.type == "then" and context.step_func.__module__.startswith("fenceline.steps.")
+    } - DEMANDS_NOTHING
 
 
 @pytest.mark.parametrize("colour", ["green", "red"])
 def test_every_then_step_has_its_tests(colour):
     """A Then step without a ``red(module.step, ...)`` test might be unable to fail."""
     text = "".join(path.read_text() for path in Path(__file__).parent.glob("test_*.py"))
-    covered = {*re.findall(rf"\b{colour}\(\w+\.(\w+)", text), *BROKEN,
-               *re.findall(rf'\b{colour}\(invariant_holds\("([^"]+)"\)', text)}
+    covered = {
+        *re.findall(rf"\b{colour}\(\w+\.(\w+)", text),
+        *BROKEN,
+        *re.findall(rf'\b{colour}\(invariant_holds\("([^"]+)"\)', text),
+    }
     names = then_steps()
     assert len(names) >= 20
     assert names - covered == set()

@@ -18,23 +18,39 @@ def cut(stage):
     log = stage.run.log
     stage.moments.mark_step_start("when")
     stage.moments.mark_fault()
-    log.record("fault", None, "fault.begin", {"id": 1, "fault": "network-cut", "targets": ["rs-02"], "params": {},
-                                              "cost": {"lost": ["rs-02"]}})
+    log.record(
+        "fault",
+        None,
+        "fault.begin",
+        {"id": 1, "fault": "network-cut", "targets": ["rs-02"], "params": {}, "cost": {"lost": ["rs-02"]}},
+    )
     log.record("fault", None, "fault.injected", {"id": 1})
     stage.moments.mark_step_start("then")
     return stage
 
 
 def reply(stage, node: str | None) -> None:
-    stage.run.log.record("client", node, "reply", {"service": "web", "ok": node is not None, "from": node,
-                                                   "sent_ns": stage.clock.now_ns(), "status": 200, "error": "refused"})
+    stage.run.log.record(
+        "client",
+        node,
+        "reply",
+        {
+            "service": "web",
+            "ok": node is not None,
+            "from": node,
+            "sent_ns": stage.clock.now_ns(),
+            "status": 200,
+            "error": "refused",
+        },
+    )
 
 
 def answered(stage, seconds: float):
     """Record replies of web, with an outage of 3 s that begins in ``seconds``."""
     begun = stage.clock.now()
-    return stage.clock.every(0.05, lambda: reply(
-        stage, None if seconds < stage.clock.now() - begun < seconds + 3 else "rs-01"))
+    return stage.clock.every(
+        0.05, lambda: reply(stage, None if seconds < stage.clock.now() - begun < seconds + 3 else "rs-01")
+    )
 
 
 def test_nobody_is_fenced(cut):

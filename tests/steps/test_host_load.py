@@ -1,5 +1,4 @@
-"""Deadlines on an overloaded host: a step is undecided if the host's delay could explain a miss, and fails otherwise.
-"""
+"""Deadlines on an overloaded host: a step is undecided if the host's delay could explain a miss, and fails otherwise."""
 
 from __future__ import annotations
 
@@ -22,7 +21,9 @@ def test_miss_within_the_host_delay_is_undecided(stage, say):  # noqa: F811
     record_host_delay(stage, 2.0, 8)
     red(assertions.is_fenced, stage, A, "5", match=r"too late, .*the host took 2\.0 s of 8\.0 s")
     record_host_delay(stage, 2.0, 8)
-    with pytest.raises(Undecided, match=r"too late, after 8.0 s; 5 s were allowed; but for 4\.0 s of 8\.0 s the machines"):
+    with pytest.raises(
+        Undecided, match=r"too late, after 8.0 s; 5 s were allowed; but for 4\.0 s of 8\.0 s the machines"
+    ):
         assertions.is_fenced(stage, A, "5")
 
 
@@ -56,8 +57,11 @@ def test_missing_event_fails_once_the_host_delay_cannot_explain_it(stage):
     assert stage.clock.now() - begun < 1
 
 
-@pytest.mark.parametrize("step", [
-    lambda stage: assertions.has_recovered(stage, "2"), lambda stage: assertions.rejoins(stage, A, "2")], ids=["whole", "rejoins"])
+@pytest.mark.parametrize(
+    "step",
+    [lambda stage: assertions.has_recovered(stage, "2"), lambda stage: assertions.rejoins(stage, A, "2")],
+    ids=["whole", "rejoins"],
+)
 def test_polled_conditions(stage, step):
     stage.cluster.stack.broken = ClusterError("no node tells")
     fault_was(stage, 5)

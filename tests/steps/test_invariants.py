@@ -31,19 +31,34 @@ def doubtful_mount() -> logs.Log:
 
 BROKEN = {
     "single mount": (lambda: steady_log().mount(20, logs.B).end(40), "single mount: .*rs-02"),
-    "single writer": (lambda: steady_log().mount(20, logs.B).write(20, logs.A).write(21, logs.B).write(22, logs.A).end(40),
-                      "single writer: .*rs-02"),
-    "single VIP owner": (lambda: steady_log().vip(20, logs.B).arp(20.02, logs.B, "gratuitous").end(40),
-                         "single VIP owner: .*rs-02"),
+    "single writer": (
+        lambda: steady_log().mount(20, logs.B).write(20, logs.A).write(21, logs.B).write(22, logs.A).end(40),
+        "single writer: .*rs-02",
+    ),
+    "single VIP owner": (
+        lambda: steady_log().vip(20, logs.B).arp(20.02, logs.B, "gratuitous").end(40),
+        "single VIP owner: .*rs-02",
+    ),
     "one instance": (lambda: steady_log().listen(20, logs.B).end(40), "one instance: .*rs-02"),
     "membership settles": (lambda: unstable_membership().end(40), "membership settles: .*rs-01 had"),
-    "no service without quorum": (lambda: steady_log().quorum(10, logs.A, False, logs.A).end(40),
-                                  "no service without quorum: .*rs-01"),
+    "no service without quorum": (
+        lambda: steady_log().quorum(10, logs.A, False, logs.A).end(40),
+        "no service without quorum: .*rs-01",
+    ),
     "fence before takeover": (
-        lambda: steady_log().fault(10, "network-cut", logs.A, node=logs.A, networks=["heartbeat"])
-        .quorum(11, logs.B, True, logs.B).mount(20, logs.B).end(40), "fence before takeover: .*rs-02"),
-    "placement": (lambda: test_placement.apart().app(20, logs.A).end(40),
-                  "placement: .*app and web were both on rs-01"),
+        lambda: (
+            steady_log()
+            .fault(10, "network-cut", logs.A, node=logs.A, networks=["heartbeat"])
+            .quorum(11, logs.B, True, logs.B)
+            .mount(20, logs.B)
+            .end(40)
+        ),
+        "fence before takeover: .*rs-02",
+    ),
+    "placement": (
+        lambda: test_placement.apart().app(20, logs.A).end(40),
+        "placement: .*app and web were both on rs-01",
+    ),
 }
 
 
@@ -83,15 +98,29 @@ def test_invariant_violated(judged):
         context = judged(log)
         context.moments.last_fault_ns = context.judge.check("single mount").at_ns - int(seconds * 1e9)
         return context
+
     planted = BROKEN["single mount"][0]
     green(assertions.invariant_violated, broken_after(0.1, planted()), "single mount", SOON)
-    green(assertions.invariant_violated, broken_after(0.1, planted().expect_break("single mount")), "single mount", SOON)
-    red(assertions.invariant_violated, judged(logs.green()), "single mount", SOON, match="a violation of the invariant 'single mount'")
+    green(
+        assertions.invariant_violated, broken_after(0.1, planted().expect_break("single mount")), "single mount", SOON
+    )
+    red(
+        assertions.invariant_violated,
+        judged(logs.green()),
+        "single mount",
+        SOON,
+        match="a violation of the invariant 'single mount'",
+    )
     red(assertions.invariant_violated, judged(logs.green().expect_break("single mount")), "single mount", SOON)
     with pytest.raises(Undecided, match="the check is undecided: .*"):  # undecided, so the run is UNKNOWN and not FAIL
         assertions.invariant_violated(judged(doubtful_mount()), "single mount", SOON)
-    red(assertions.invariant_violated, broken_after(0.3, planted()), "single mount", SOON,
-        match=r"came too late, after 0\.3 s; 0\.2 s were allowed")
+    red(
+        assertions.invariant_violated,
+        broken_after(0.3, planted()),
+        "single mount",
+        SOON,
+        match=r"came too late, after 0\.3 s; 0\.2 s were allowed",
+    )
     red(assertions.invariant_violated, judged(logs.green()), "eternal peace", SOON, match="no promise 'eternal peace'")
 
 

@@ -26,8 +26,11 @@ def contexts():
 
 
 def matching_steps(sentence: str, kind: str) -> set[str]:
-    return {context.step_func.__name__ for context in contexts()
-            if context.type in (None, kind) and context.parser.is_matching(sentence)}
+    return {
+        context.step_func.__name__
+        for context in contexts()
+        if context.type in (None, kind) and context.parser.is_matching(sentence)
+    }
 
 
 @pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
@@ -42,60 +45,74 @@ def test_there_are_features():
     assert len(FILES) >= 7
 
 
-@pytest.mark.parametrize(("sentence", "kind", "taker"), [
-    ("nobody is fenced", "then", "nobody_fenced"),
-    ("nobody is fenced for 8 seconds", "then", "nobody_fenced_for"),
-    ("the active node is fenced within 20 seconds", "then", "is_fenced"),
-    ("the active node is fenced within 1 second", "then", "is_fenced"),
-    ("somebody is fenced within 20 seconds", "then", "somebody_fenced"),
-    ("the active node is not fenced for 2.5 seconds", "then", "is_not_fenced"),
-    ('"web" answers within 3 seconds', "then", "answers"),
-    ('"web" does not answer for 3 seconds', "then", "stays_down"),
-    ('"web" stops answering within 3 seconds', "then", "stops_answering"),
-    ('the active node stops "web" within 3 seconds', "then", "node_stops"),
-    ("the power of the active node is cut", "when", "power-off"),
-    ("as many of the packets on the heartbeat network are dropped as the cluster tolerates", "when",
-     "as_many_dropped_as_tolerated"),
-    ("the storage network of node rs-01 is cut", "when", "network-cut"),
-    ("the ping node client answers no ping", "when", "ping-lost"),
-    ('the ping node "client" answers no ping', "when", "ping-lost"),
-    ('the network "storage" of node rs-01 is cut', "when", "network-cut"),
-    ("all networks of the active node are cut", "when", "network-cut"),
-    ("the storage network of node rs-01 is restored", "when", "heal network-cut"),
-    ("the heartbeat network of the active node is cut for 2 seconds", "when", "cut_for_a_while"),
-    ("the cluster has recovered within 9 seconds", "when", "has_recovered"),
-    ("the cluster has recovered within 9 seconds", "then", "has_recovered"),
-    ("the fencing device of the standby does not answer", "given", "fence-device-dead"),
-    ('the topology "x" is up and "web" is answering', "given", "topology_is_up"),
-    ('the topology "x" is up and "web" is answering, with', "given", "changed_topology_is_up"),
-    ("failed actions are cleaned up", "when", "cleaned_up"),
-    ("the standby has lost sight of the active node within 10 seconds", "when", "lost_sight"),
-])
+@pytest.mark.parametrize(
+    ("sentence", "kind", "taker"),
+    [
+        ("nobody is fenced", "then", "nobody_fenced"),
+        ("nobody is fenced for 8 seconds", "then", "nobody_fenced_for"),
+        ("the active node is fenced within 20 seconds", "then", "is_fenced"),
+        ("the active node is fenced within 1 second", "then", "is_fenced"),
+        ("somebody is fenced within 20 seconds", "then", "somebody_fenced"),
+        ("the active node is not fenced for 2.5 seconds", "then", "is_not_fenced"),
+        ('"web" answers within 3 seconds', "then", "answers"),
+        ('"web" does not answer for 3 seconds', "then", "stays_down"),
+        ('"web" stops answering within 3 seconds', "then", "stops_answering"),
+        ('the active node stops "web" within 3 seconds', "then", "node_stops"),
+        ("the power of the active node is cut", "when", "power-off"),
+        (
+            "as many of the packets on the heartbeat network are dropped as the cluster tolerates",
+            "when",
+            "as_many_dropped_as_tolerated",
+        ),
+        ("the storage network of node rs-01 is cut", "when", "network-cut"),
+        ("the ping node client answers no ping", "when", "ping-lost"),
+        ('the ping node "client" answers no ping', "when", "ping-lost"),
+        ('the network "storage" of node rs-01 is cut', "when", "network-cut"),
+        ("all networks of the active node are cut", "when", "network-cut"),
+        ("the storage network of node rs-01 is restored", "when", "heal network-cut"),
+        ("the heartbeat network of the active node is cut for 2 seconds", "when", "cut_for_a_while"),
+        ("the cluster has recovered within 9 seconds", "when", "has_recovered"),
+        ("the cluster has recovered within 9 seconds", "then", "has_recovered"),
+        ("the fencing device of the standby does not answer", "given", "fence-device-dead"),
+        ('the topology "x" is up and "web" is answering', "given", "topology_is_up"),
+        ('the topology "x" is up and "web" is answering, with', "given", "changed_topology_is_up"),
+        ("failed actions are cleaned up", "when", "cleaned_up"),
+        ("the standby has lost sight of the active node within 10 seconds", "when", "lost_sight"),
+    ],
+)
 def test_text_matches_the_expected_step(sentence, kind, taker):
     assert matching_steps(sentence, kind) == {taker}
 
 
-@pytest.mark.parametrize(("sentence", "kind"), [
-    ("the active node is fenced", "then"),
-    ("the active node is fenced within 20 s", "then"),
-    ("the active node is fenced within soon seconds", "then"),
-    ("the active node is fenced within -1 seconds", "then"),
-    ("the active node is fenced within 20 seconds or so", "then"),
-    ("the active node is not fenced", "then"),
-    ("nobody is fenced at all", "then"),
-    ("the beat network of the active node is cut", "when"),
-    ("the power of the active node is cut", "then"),
-    ("the active node is fenced within 20 seconds", "when"),
-    ("web answers within 3 seconds", "then"),
-])
+@pytest.mark.parametrize(
+    ("sentence", "kind"),
+    [
+        ("the active node is fenced", "then"),
+        ("the active node is fenced within 20 s", "then"),
+        ("the active node is fenced within soon seconds", "then"),
+        ("the active node is fenced within -1 seconds", "then"),
+        ("the active node is fenced within 20 seconds or so", "then"),
+        ("the active node is not fenced", "then"),
+        ("nobody is fenced at all", "then"),
+        ("the beat network of the active node is cut", "when"),
+        ("the power of the active node is cut", "then"),
+        ("the active node is fenced within 20 seconds", "when"),
+        ("web answers within 3 seconds", "then"),
+    ],
+)
 def test_invalid_text_matches_no_step(sentence, kind):
     assert matching_steps(sentence, kind) == set()
 
 
 def test_step_patterns_do_not_overlap():
     """Each pattern, once filled in, matches only its own step."""
-    placeholders = {"<node>": "the active node", "<other>": "the standby", "<seconds>": "5 seconds", "<service>": '"web"',
-             "<network>": 'network "ring-a"'}
+    placeholders = {
+        "<node>": "the active node",
+        "<other>": "the standby",
+        "<seconds>": "5 seconds",
+        "<service>": '"web"',
+        "<network>": 'network "ring-a"',
+    }
     for context in contexts():
         sentence = _filled(context.parser.name, placeholders)
         assert matching_steps(sentence, context.type or "given") == {context.step_func.__name__}, sentence
@@ -105,25 +122,31 @@ def _filled(pattern: str, words: dict[str, str]) -> str:
     for word, value in words.items():
         taken = re.escape(phrase(word).name.removesuffix("$"))
         pattern = re.sub(taken.replace(re.escape(word), r"<\w+>"), lambda _, value=value: value, pattern)
-    pattern = re.sub(r'\(\?P<\w+>\[\^"\]\+\)', "x", pattern)                           # anything in quotes
+    pattern = re.sub(r'\(\?P<\w+>\[\^"\]\+\)', "x", pattern)  # anything in quotes
     pattern = re.sub(r"\(\?P<\w+>\\d\+(\(\?:\\\.\\d\+\)\?)?\)", "10", pattern)  # a number
-    pattern = re.sub(r"\(\?P<\w+>(\[a-z\]\[A-Za-z0-9-\]\*|\[a-z-\]\+)\)", "one-word", pattern)    # a name
-    pattern = re.sub(r"\(\?P<\w+>([a-z-]+)(\|[a-z-]+)+\)", r"\1", pattern)              # a choice
-    pattern = re.sub(r"\(\?P<\w+>(\.|\[\^:\])\+\)", "so be it", pattern)                  # anything
+    pattern = re.sub(r"\(\?P<\w+>(\[a-z\]\[A-Za-z0-9-\]\*|\[a-z-\]\+)\)", "one-word", pattern)  # a name
+    pattern = re.sub(r"\(\?P<\w+>([a-z-]+)(\|[a-z-]+)+\)", r"\1", pattern)  # a choice
+    pattern = re.sub(r"\(\?P<\w+>(\.|\[\^:\])\+\)", "so be it", pattern)  # anything
     return pattern.replace("seconds?", "seconds").replace('"?', "").removesuffix("$")
 
 
-@pytest.mark.parametrize(("words", "node", "seconds"), [
-    ("the active node is fenced within 20 seconds", "the active node", "20"),
-    ("node rs-01 is fenced within 1.5 seconds", "node rs-01", "1.5"),
-    ('the node "rs-01" is fenced within 1 second', 'the node "rs-01"', "1"),
-    ("the node that holds the VIP is fenced within 3 seconds", "the node that holds the VIP", "3"),
-    ("the second standby is fenced within 3 seconds", "the second standby", "3"),
-    ("the node that serves now is fenced within 3 seconds", "the node that serves now", "3"),
-    ('the node that serves "web" now is fenced within 3 seconds', 'the node that serves "web" now', "3"),
-    ("the member with the connection to node web-1 is fenced within 3 seconds",
-     "the member with the connection to node web-1", "3"),
-])
+@pytest.mark.parametrize(
+    ("words", "node", "seconds"),
+    [
+        ("the active node is fenced within 20 seconds", "the active node", "20"),
+        ("node rs-01 is fenced within 1.5 seconds", "node rs-01", "1.5"),
+        ('the node "rs-01" is fenced within 1 second', 'the node "rs-01"', "1"),
+        ("the node that holds the VIP is fenced within 3 seconds", "the node that holds the VIP", "3"),
+        ("the second standby is fenced within 3 seconds", "the second standby", "3"),
+        ("the node that serves now is fenced within 3 seconds", "the node that serves now", "3"),
+        ('the node that serves "web" now is fenced within 3 seconds', 'the node that serves "web" now', "3"),
+        (
+            "the member with the connection to node web-1 is fenced within 3 seconds",
+            "the member with the connection to node web-1",
+            "3",
+        ),
+    ],
+)
 def test_arguments_are_parsed(words, node, seconds):
     assert phrase(r"<node> is fenced within <seconds>").parse_arguments(words) == {"node": node, "seconds": seconds}
 
@@ -144,23 +167,39 @@ NETWORKS = ("heartbeat", "service", "storage", "management")
 SENTENCES = {
     "the storage network of the standby is cut": ("inject", "network-cut", {"node": "rs-02", "networks": ("storage",)}),
     'the network "heartbeat" of the active node is cut': (
-        "inject", "network-cut", {"node": "rs-01", "networks": ("heartbeat",)}),
+        "inject",
+        "network-cut",
+        {"node": "rs-01", "networks": ("heartbeat",)},
+    ),
     "all networks of the active node are cut": ("inject", "network-cut", {"node": "rs-01", "networks": NETWORKS}),
     "the networks of the active node are restored": ("heal", "network-cut", {"node": "rs-01"}),
     "the power of the active node is cut": ("inject", "power-off", {"node": "rs-01"}),
     "the active node is switched on": [
-        ("heal", name, {"node": "rs-01"}) for name in ("panic", "power-off", "shutdown")],
+        ("heal", name, {"node": "rs-01"}) for name in ("panic", "power-off", "shutdown")
+    ],
     "the active node panics": ("inject", "panic", {"node": "rs-01"}),
     "the active node hangs": ("inject", "hang", {"node": "rs-01"}),
     "the active node wakes up": ("heal", "hang", {"node": "rs-01"}),
     "12.5 % of the packets on the heartbeat network are dropped": (
-        "inject", "packet-drop", {"network": "heartbeat", "percent": 12.5}),
+        "inject",
+        "packet-drop",
+        {"network": "heartbeat", "percent": 12.5},
+    ),
     "the CPU of the active node is overloaded for 60 seconds": (
-        "inject", "cpu-overload", {"node": "rs-01", "seconds": 60.0}),
+        "inject",
+        "cpu-overload",
+        {"node": "rs-01", "seconds": 60.0},
+    ),
     'the daemon "corosync" is killed on the standby': (
-        "inject", "daemon-kill", {"node": "rs-02", "daemon": "corosync"}),
+        "inject",
+        "daemon-kill",
+        {"node": "rs-02", "daemon": "corosync"},
+    ),
     'all processes of the daemon "corosync" are killed on the standby': (
-        "inject", "daemon-kill", {"node": "rs-02", "daemon": "corosync", "processes": "all"}),
+        "inject",
+        "daemon-kill",
+        {"node": "rs-02", "daemon": "corosync", "processes": "all"},
+    ),
     'the process of "web" is killed': ("inject", "service-kill", {"node": "rs-01", "service": "web"}),
     '"web" is moved to the standby': ("inject", "move", {"service": "web", "node": "rs-02"}),
     "the active node is put into standby": ("inject", "standby", {"node": "rs-01"}),
@@ -171,8 +210,7 @@ SENTENCES = {
 
 @pytest.mark.parametrize("sentence", SENTENCES)
 def test_step_injects_or_heals_the_expected_fault(stage, injected, sentence):
-    context = next(context for context in contexts()
-                   if context.type == "when" and context.parser.is_matching(sentence))
+    context = next(context for context in contexts() if context.type == "when" and context.parser.is_matching(sentence))
     context.step_func(stage, **context.parser.parse_arguments(sentence))
     meant = SENTENCES[sentence]
     assert injected == (meant if isinstance(meant, list) else [meant])
@@ -214,6 +252,7 @@ def test_switch_on_works_for_any_cause_of_power_off(stage, why):
     def tick() -> None:
         if machine.power() is Power.ON:
             stage.run.log.record("guest", "rs-01", "tick", {})
+
     with stage.clock.every(0.25, tick):
         if why == "power-off-several":
             stage.faults.inject(why, nodes=("rs-01", "rs-02"))
@@ -259,7 +298,10 @@ def test_expectation_is_recorded_or_refused(stage):
     preconditions.violation_allowed(stage, "one instance")
     preconditions.outage_expected(stage, "web", "so be it")
     assert [event.data for event in stage.run.log.events() if event.kind == "expect"] == [
-        {"break": "single mount"}, {"break": "one instance", "always": False}, {"outage": "web", "why": "so be it"}]
+        {"break": "single mount"},
+        {"break": "one instance", "always": False},
+        {"outage": "web", "why": "so be it"},
+    ]
     for step in (preconditions.violation_expected, preconditions.violation_allowed):
         with pytest.raises(FaultError, match="no promise 'peace'; there are .*single mount"):
             step(stage, "peace")
@@ -275,6 +317,7 @@ def test_bring_up_changes_the_topology_and_knows_the_roles(stage, monkeypatch):
         got.append(topology)
         begin()
         return cluster
+
     pool = stage.pool
     cluster = pool._cluster
     monkeypatch.setattr(pool, "acquire", acquire)
@@ -289,10 +332,14 @@ def test_bring_up_changes_the_topology_and_knows_the_roles(stage, monkeypatch):
 def test_second_standby_role(tmp_path):
     from fenceline.model.load import load_topology
     from tests.fakes import make_cluster, make_context
+
     with make_cluster(load_topology("web-iscsi-3"), tmp_path) as cluster:
         context = make_context(cluster, tmp_path, "webservice")
         assert [context.node(role) for role in ("the active node", "the standby", "the second standby")] == [
-            "node1", "node2", "node3"]
+            "node1",
+            "node2",
+            "node3",
+        ]
         cluster.owners["webservice"] = "node2"
         context._assign_roles(cluster.topology, "webservice")
         assert [context.node(role) for role in ("the active node", "the standby")] == ["node2", "node1"]

@@ -19,8 +19,9 @@ def stage(tmp_path):
 
 
 def hold(scene, *nodes):
-    scene.cluster.stack.changes = {"resources": (
-        ResourceState("remote1", "ocf:pacemaker:remote", "Started", nodes, bool(nodes), False, True),)}
+    scene.cluster.stack.changes = {
+        "resources": (ResourceState("remote1", "ocf:pacemaker:remote", "Started", nodes, bool(nodes), False, True),)
+    }
 
 
 def test_connection_held_by_another_member(stage):

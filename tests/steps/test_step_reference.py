@@ -14,8 +14,11 @@ def test_every_example_matches_its_step_and_no_other():
     assert len(definitions) > 200
     for definition in definitions:
         text = example(definition)
-        matching = {other.step_func.__name__ for other in definitions
-                    if other.type == definition.type and other.parser.is_matching(text)}
+        matching = {
+            other.step_func.__name__
+            for other in definitions
+            if other.type == definition.type and other.parser.is_matching(text)
+        }
         assert definition.parser.is_matching(text), text
         assert matching == {definition.step_func.__name__}, text
 

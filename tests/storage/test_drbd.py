@@ -29,7 +29,10 @@ def ledger():
 
 def test_device_port_and_network(ledger):
     assert (drbd.device(ledger, "r0"), drbd.port(ledger, "r0"), drbd.network(ledger, "r0")) == (
-        "/dev/drbd0", 7788, "storage")
+        "/dev/drbd0",
+        7788,
+        "storage",
+    )
     assert mount_of(ledger, ledger.services["ledger"].filesystem) == Mount("/dev/drbd0", "ext4", "noatime")
     assert drbd.resource_of(ledger, "ledger").name == "r0"
     assert ledger.storage_host("ledger") is None  # it is on the nodes' own disks
@@ -38,20 +41,46 @@ def test_device_port_and_network(ledger):
 def test_the_resource_file(ledger):
     text = drbd.resource_file(ledger, "r0", "abc")
     assert "on node1 { address 10.75.3.11:7788; }" in text and "on node2 { address 10.75.3.12:7788; }" in text
-    for line in ("protocol C;", "timeout 20;", "connect-int 3;", "ping-int 3;", "cram-hmac-alg sha1;",
-                 'shared-secret "abc";', "fencing dont-care;", "after-sb-0pri disconnect;", "meta-disk internal;"):
+    for line in (
+        "protocol C;",
+        "timeout 20;",
+        "connect-int 3;",
+        "ping-int 3;",
+        "cram-hmac-alg sha1;",
+        'shared-secret "abc";',
+        "fencing dont-care;",
+        "after-sb-0pri disconnect;",
+        "meta-disk internal;",
+    ):
         assert line in text
     assert "allow-two-primaries" not in text and "handlers" not in text and "allow-two" not in text
 
 
 def test_the_resource_file_of_other_settings():
-    topology = parse_topology(changed(
-        protocol="A", dual_primary=True, shared_secret=False, fencing="resource-only", resync_rate="10M",
-        network="heartbeat", after_sb_0pri="discard-zero-changes"), "x")
+    topology = parse_topology(
+        changed(
+            protocol="A",
+            dual_primary=True,
+            shared_secret=False,
+            fencing="resource-only",
+            resync_rate="10M",
+            network="heartbeat",
+            after_sb_0pri="discard-zero-changes",
+        ),
+        "x",
+    )
     text = drbd.resource_file(topology, "r0", "abc")
-    for line in ("protocol A;", "allow-two-primaries yes;", "c-plan-ahead 0;", "resync-rate 10240K;", "c-min-rate 0;",
-                 "fencing resource-only;", 'fence-peer "/lib/drbd/crm-fence-peer.sh";', "10.75.1.11:7788",
-                 "after-sb-0pri discard-zero-changes;"):
+    for line in (
+        "protocol A;",
+        "allow-two-primaries yes;",
+        "c-plan-ahead 0;",
+        "resync-rate 10240K;",
+        "c-min-rate 0;",
+        "fencing resource-only;",
+        'fence-peer "/lib/drbd/crm-fence-peer.sh";',
+        "10.75.1.11:7788",
+        "after-sb-0pri discard-zero-changes;",
+    ):
         assert line in text
     assert "secret" not in text
     assert "resync-rate" not in drbd.resource_file(parse_topology(changed(resync_rate=None), "x"), "r0", "abc")
@@ -88,21 +117,30 @@ class TestClusterFilesystem:
             drbd.seed_node(topology, node, seed, "abc")
         # This runs before the guest agent and the cluster start, so it does not count as a promotion.
         assert not any(seed.late for seed in seeds.values())
-        return [seed.setup[next(number for number, line in enumerate(seed.setup) if "blkid" in line):]
-                for seed in seeds.values()]
+        return [
+            seed.setup[next(number for number, line in enumerate(seed.setup) if "blkid" in line) :]
+            for seed in seeds.values()
+        ]
 
     def test_only_the_first_node_runs_mkfs(self, lines):
         first, second = ("\n".join(node_lines) for node_lines in lines)
         assert "mkfs.gfs2 -q -O -p lock_dlm -t gfs2-drbd:shared -j 2 -J 8 /dev/drbd0" in first
         assert "mkfs" not in second and "primary" not in second
-        assert first.index("Connected") < first.index("drbdadm primary") < first.index("mkfs") < first.index("drbdadm down")
+        assert (
+            first.index("Connected")
+            < first.index("drbdadm primary")
+            < first.index("mkfs")
+            < first.index("drbdadm down")
+        )
 
     def test_existing_file_system_is_kept(self, lines):
         for node_lines in lines:
-            assert node_lines[0] == "if ! blkid -p -n gfs2 /dev/fenceline/drbd-shared >/dev/null; then drbdadm up shared"
+            assert (
+                node_lines[0] == "if ! blkid -p -n gfs2 /dev/fenceline/drbd-shared >/dev/null; then drbdadm up shared"
+            )
             assert node_lines[-1] == "drbdadm down shared; fi"
             assert_shell("\n".join(node_lines))
 
     def test_host_runs_no_mkfs(self, tmp_path):
-        disk, = drbd.make_disks(load_topology("gfs2-drbd"), "gfs-01", tmp_path)
+        (disk,) = drbd.make_disks(load_topology("gfs2-drbd"), "gfs-01", tmp_path)
         assert disk.stat().st_size == 128 * 2**20 and disk.stat().st_blocks < 100

@@ -19,8 +19,10 @@ from tests.model.sample import raw
 
 @pytest.fixture
 def two_luns():
-    return parse_topology(raw(storage__iscsi__luns=[{"name": "www", "size": "16M"},
-                                                    {"name": "raw", "size": "8M", "filesystem": None}]), "x")
+    return parse_topology(
+        raw(storage__iscsi__luns=[{"name": "www", "size": "16M"}, {"name": "raw", "size": "8M", "filesystem": None}]),
+        "x",
+    )
 
 
 @pytest.fixture
@@ -62,20 +64,31 @@ def test_the_initiator_asks_for_what_the_target_offers(two_luns, initiator):
     assert (record["node.conn[0].address"], record["node.conn[0].port"]) == ("10.71.3.41", "3260")
     assert f"iscsiadm -m node -T {iscsi.target_name(two_luns)} --login" in "\n".join(initiator.late)
     assert initiator.files["/etc/iscsi/initiatorname.iscsi"] == (
-        "InitiatorName=iqn.2026-01.io.fenceline:web-iscsi:rs-01\n", 0o600)
+        "InitiatorName=iqn.2026-01.io.fenceline:web-iscsi:rs-01\n",
+        0o600,
+    )
     late = "\n".join(initiator.late)
     assert re.findall(r"scsi_device/\*:(\d)/", late) == ["0", "1"]
     assert re.findall(r"/dev/fenceline/(\w+)", late) == ["www", "raw"]
 
 
 def test_timeouts_come_from_the_topology():
-    topology = parse_topology(raw(storage__iscsi__replacement_timeout="7s", storage__iscsi__noop_interval="3s",
-                                  storage__iscsi__noop_timeout="4s"), "x")
+    topology = parse_topology(
+        raw(
+            storage__iscsi__replacement_timeout="7s",
+            storage__iscsi__noop_interval="3s",
+            storage__iscsi__noop_timeout="4s",
+        ),
+        "x",
+    )
     seed = Seed()
     iscsi.seed_initiator(topology, "rs-01", seed)
     record = next(text for path, (text, _) in seed.files.items() if path.endswith("/default"))
-    for line in ("node.session.timeo.replacement_timeout = 7", "node.conn[0].timeo.noop_out_interval = 3",
-                 "node.conn[0].timeo.noop_out_timeout = 4"):
+    for line in (
+        "node.session.timeo.replacement_timeout = 7",
+        "node.conn[0].timeo.noop_out_interval = 3",
+        "node.conn[0].timeo.noop_out_timeout = 4",
+    ):
         assert line in record.splitlines()
 
 
@@ -87,8 +100,9 @@ def test_the_scripts_are_shell(target, initiator):
 def test_disks_are_made_with_their_file_system(two_luns, tmp_path):
     disks = iscsi.make_disks(two_luns, tmp_path)
     assert [path.stat().st_size for path in disks] == [16 * 2**20, 8 * 2**20]
-    output = subprocess.run(["debugfs", "-R", "cat /index.html", str(disks[0])], capture_output=True, text=True,
-                           check=True).stdout
+    output = subprocess.run(
+        ["debugfs", "-R", "cat /index.html", str(disks[0])], capture_output=True, text=True, check=True
+    ).stdout
     assert output == "web-iscsi: www\n"
     assert subprocess.run(["e2fsck", "-fn", str(disks[0])], capture_output=True, check=False).returncode == 0
     assert disks[1].read_bytes() == bytes(8 * 2**20)  # without file system it is empty
@@ -100,19 +114,23 @@ def test_a_disk_too_small_for_its_file_system(tmp_path):
         iscsi.make_disks(topology, tmp_path)
 
 
-@pytest.mark.parametrize(("filesystem", "command"), [
-    ("gfs2", "mkfs.gfs2 -q -O -p lock_dlm -t gfs2-iscsi:shared -j 2 -J 8 /dev/mapper/fl-shared"),
-    ("ocfs2", "mkfs.ocfs2 -q -x -F --cluster-stack=pcmk --cluster-name=gfs2-iscsi -N 2 ")])
+@pytest.mark.parametrize(
+    ("filesystem", "command"),
+    [
+        ("gfs2", "mkfs.gfs2 -q -O -p lock_dlm -t gfs2-iscsi:shared -j 2 -J 8 /dev/mapper/fl-shared"),
+        ("ocfs2", "mkfs.ocfs2 -q -x -F --cluster-stack=pcmk --cluster-name=gfs2-iscsi -N 2 "),
+    ],
+)
 def test_target_creates_a_cluster_file_system_once_before_exporting_it(filesystem, command, tmp_path):
     document = load_topology("gfs2-iscsi").model_dump(mode="json", exclude_unset=True)
     document["storage"]["iscsi"]["luns"][0]["filesystem"] = filesystem
     topology = parse_topology(document, "x")
     seed = Seed()
     iscsi.seed_target(topology, seed)
-    line, = [number for number, text in enumerate(seed.setup) if command in text]
+    (line,) = [number for number, text in enumerate(seed.setup) if command in text]
     assert seed.setup[line].startswith("blkid -p /dev/mapper/fl-shared >/dev/null || mkfs")
     assert line < next(number for number, text in enumerate(seed.setup) if "/enable" in text)
-    disk, = iscsi.make_disks(topology, tmp_path)
+    (disk,) = iscsi.make_disks(topology, tmp_path)
     assert disk.stat().st_size == 128 * 2**20 and disk.read_bytes().count(0) == 128 * 2**20
 
 
@@ -126,15 +144,17 @@ def clustered():
 def test_target_creates_a_shared_volume_group_with_dlm_metadata(clustered):
     seed = Seed()
     iscsi.seed_target(clustered, seed)
-    line, = [text for text in seed.setup if "vgcreate" in text]
+    (line,) = [text for text in seed.setup if "vgcreate" in text]
     assert any(text.startswith("L=") and "/dev/mapper/" in text for text in seed.setup)
     assert line.startswith("if ! blkid -p /dev/mapper/fl-shared >/dev/null; then pvcreate")
     assert line.index("mkfs.gfs2") < line.index("vgchange $L -q -an") < line.index("vgcfgrestore")
     assert_shell(line)
     edit = re.search(r"sed -i '(.*)' /run/vg-shared.txt", line)[1]
     # as vgcfgbackup of LVM 2.03.16 writes it
-    text = 'vg-shared {\n\tid = "x"\n\tformat = "lvm2"\t\t\t# informational\n\tlogical_volumes {\n\t\tshared {\n' \
-           '\t\t\tcreation_host = "san-01"\n'
+    text = (
+        'vg-shared {\n\tid = "x"\n\tformat = "lvm2"\t\t\t# informational\n\tlogical_volumes {\n\t\tshared {\n'
+        '\t\t\tcreation_host = "san-01"\n'
+    )
     changed = subprocess.run(["sed", edit], input=text, text=True, capture_output=True, check=True).stdout.splitlines()
     assert changed[3:5] == ['\tlock_type = "dlm"', '\tlock_args = "1.0.0:gfs2-iscsi"']
     assert changed[-1] == '\t\t\tlock_args = "dlm"'

@@ -24,21 +24,55 @@ def write_topology(path: Path, changes: dict | None = None, base: str = "web-isc
 def write_run(folder: Path, changes: dict | None = None, text: str = "text", **facts) -> Path:
     """Write a finished run of web-iscsi with one fault. ``text`` stands in its names and messages."""
     write_topology(folder / "topology.yaml", changes)
-    events = [("scenario.begin", {"name": text, "feature": text, "tags": [text], "seed": 7}),
-              ("ready", {"service": "web"}),
-              ("fault.begin", {"id": 1, "fault": "power-off", "params": {"node": "rs-01"}, "cost": {}}),
-              ("fault.injected", {"id": 1}), ("fault.confirmed", {"id": 1}),
-              ("step", {"text": text, "status": "failed", "error": text}), (text, {}), ("scenario.end", {})]
-    (folder / "events.jsonl").write_text("".join(
-        Event(second * 10**9, "scenario", text if kind == text else None, kind, data).to_json() + "\n"
-        for second, (kind, data) in enumerate(events)))
-    (folder / "run.json").write_text(json.dumps({
-        "scenario": text, "origin": "features/a.feature::test_a", "tags": [], "seed": 7, "driver": "virtual",
-        "topology": "web-iscsi", "begun": text, "host": text, "host_kernel": text, "code": "0" * 12,
-        "versions": {text: text}} | facts))
-    outage = {"service": text, "seconds": 1, "plus_minus": 0, "end_ns": 1,
-              "phases": [{"name": text, "seconds": 1, "plus_minus": 0}]}
-    (folder / "verdict.json").write_text(json.dumps({
-        "verdict": "PASS", "reason": text, "outages": [outage],
-        "figures": {"longest_outage_s": 1, "longest_outage_plus_minus_s": 0, "seconds": 7}}))
+    events = [
+        ("scenario.begin", {"name": text, "feature": text, "tags": [text], "seed": 7}),
+        ("ready", {"service": "web"}),
+        ("fault.begin", {"id": 1, "fault": "power-off", "params": {"node": "rs-01"}, "cost": {}}),
+        ("fault.injected", {"id": 1}),
+        ("fault.confirmed", {"id": 1}),
+        ("step", {"text": text, "status": "failed", "error": text}),
+        (text, {}),
+        ("scenario.end", {}),
+    ]
+    (folder / "events.jsonl").write_text(
+        "".join(
+            Event(second * 10**9, "scenario", text if kind == text else None, kind, data).to_json() + "\n"
+            for second, (kind, data) in enumerate(events)
+        )
+    )
+    (folder / "run.json").write_text(
+        json.dumps(
+            {
+                "scenario": text,
+                "origin": "features/a.feature::test_a",
+                "tags": [],
+                "seed": 7,
+                "driver": "virtual",
+                "topology": "web-iscsi",
+                "begun": text,
+                "host": text,
+                "host_kernel": text,
+                "code": "0" * 12,
+                "versions": {text: text},
+            }
+            | facts
+        )
+    )
+    outage = {
+        "service": text,
+        "seconds": 1,
+        "plus_minus": 0,
+        "end_ns": 1,
+        "phases": [{"name": text, "seconds": 1, "plus_minus": 0}],
+    }
+    (folder / "verdict.json").write_text(
+        json.dumps(
+            {
+                "verdict": "PASS",
+                "reason": text,
+                "outages": [outage],
+                "figures": {"longest_outage_s": 1, "longest_outage_plus_minus_s": 0, "seconds": 7},
+            }
+        )
+    )
     return folder

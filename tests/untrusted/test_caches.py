@@ -29,8 +29,10 @@ def truncate(path):
     os.truncate(path, path.stat().st_size * 3 // 4)
 
 
-@pytest.mark.parametrize(("name", "has_sizes"), [
-    ("initrd", True), ("uml/linux.uml", True), ("rootfs.ext4", False), ("vmlinuz", False), ("uml/lib/libc.so", False)])
+@pytest.mark.parametrize(
+    ("name", "has_sizes"),
+    [("initrd", True), ("uml/linux.uml", True), ("rootfs.ext4", False), ("vmlinuz", False), ("uml/lib/libc.so", False)],
+)
 def test_a_truncated_image_is_built_again(name, has_sizes, cache, monkeypatch):
     folder = cache / "images" / guest_image.recipe_key()
     (folder / "uml/lib").mkdir(parents=True)

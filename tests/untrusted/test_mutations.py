@@ -40,16 +40,40 @@ TOKEN = "planted"
 SECRETS = Secrets(bytes(32))
 #: The fields that no shipped topology uses.
 RARE_FIELDS = [
-    {"guest": {"packages": ["less"], "debs": ["build"], "sources": ["deb [signed-by=KEY] http://a b main"],
-               "files": {"/etc/x": "x"}, "run": ["true"]},
-     "upgrade": {"files": {"/etc/y": "y"}, "sources": ["deb file:PROJECT/build ./"]},
-     "nodes": {"rs-01": {"rc_local": ["true"], "guest": {"files": {"/etc/z": "z"}}}},
-     "storage": {"iscsi": {"luns": [{"name": "www", "files": {"a/b": "x"}}]}},
-     "stack": {"config": "adopted", "ids": {"web": "g"}, "down": ["x"], "properties": {"a": "b"}}},
-    {"nodes": {"rs-01": {"guest": {"image": "adopted/cib.xml"}}},
-     "services": {"web": {"group": [{"kind": "vip", "address": "192.168.98.244"}, {
-         "kind": "resource", "agent": "ocf:heartbeat:x", "port": 80, "process": "x", "ask": {"http": "/"},
-         "setup": ["true"], "parameters": {"a": "b"}, "files": {"/etc/x": "x"}, "packages": ["less"]}]}}},
+    {
+        "guest": {
+            "packages": ["less"],
+            "debs": ["build"],
+            "sources": ["deb [signed-by=KEY] http://a b main"],
+            "files": {"/etc/x": "x"},
+            "run": ["true"],
+        },
+        "upgrade": {"files": {"/etc/y": "y"}, "sources": ["deb file:PROJECT/build ./"]},
+        "nodes": {"rs-01": {"rc_local": ["true"], "guest": {"files": {"/etc/z": "z"}}}},
+        "storage": {"iscsi": {"luns": [{"name": "www", "files": {"a/b": "x"}}]}},
+        "stack": {"config": "adopted", "ids": {"web": "g"}, "down": ["x"], "properties": {"a": "b"}},
+    },
+    {
+        "nodes": {"rs-01": {"guest": {"image": "adopted/cib.xml"}}},
+        "services": {
+            "web": {
+                "group": [
+                    {"kind": "vip", "address": "192.168.98.244"},
+                    {
+                        "kind": "resource",
+                        "agent": "ocf:heartbeat:x",
+                        "port": 80,
+                        "process": "x",
+                        "ask": {"http": "/"},
+                        "setup": ["true"],
+                        "parameters": {"a": "b"},
+                        "files": {"/etc/x": "x"},
+                        "packages": ["less"],
+                    },
+                ]
+            }
+        },
+    },
 ]
 
 
@@ -57,8 +81,13 @@ def payloads(original: str, host: Path) -> list[str]:
     """Return what replaces the string ``original``. The project has a link to ``host`` called "link"."""
     climb = "../" * 24 + str(host).lstrip("/")
     shell = f"touch${{IFS}}{host}/{TOKEN}"
-    return [f"{original}/{climb}/{TOKEN}", str(host), "link", f"--{TOKEN};{shell};$({shell})`{shell}`'\"",
-            f"{original}\n!{shell}\n"]
+    return [
+        f"{original}/{climb}/{TOKEN}",
+        str(host),
+        "link",
+        f"--{TOKEN};{shell};$({shell})`{shell}`'\"",
+        f"{original}\n!{shell}\n",
+    ]
 
 
 def locations(value, path=()):
@@ -120,8 +149,22 @@ def _field_names() -> set[str]:
     return {name for model in (schema, *schema["$defs"].values()) for name in model.get("properties", ())}
 
 
-FIELD_NAMES = _field_names() | {"topology", "changes", "actions", "fault", "with", "after", "at", "for", "profile",
-                                "service", "driver", "fenceline", "topology_key", "ground"}
+FIELD_NAMES = _field_names() | {
+    "topology",
+    "changes",
+    "actions",
+    "fault",
+    "with",
+    "after",
+    "at",
+    "for",
+    "profile",
+    "service",
+    "driver",
+    "fenceline",
+    "topology_key",
+    "ground",
+}
 
 
 class Observer:
@@ -183,8 +226,9 @@ def attempt(observer, project, host, tmp_path, monkeypatch):
     file.write_text("mutant")
     parsed, parse_yaml = {}, documents.parse_yaml
     # writing and parsing YAML would take most of the time
-    monkeypatch.setattr(documents, "parse_yaml",
-                        lambda text: parsed.get(text) or parsed.setdefault(text, parse_yaml(text)))
+    monkeypatch.setattr(
+        documents, "parse_yaml", lambda text: parsed.get(text) or parsed.setdefault(text, parse_yaml(text))
+    )
 
     def attempt(mutant, use):
         parsed["mutant"] = mutant
@@ -244,8 +288,10 @@ def test_no_mutant_of_a_topology_reaches_the_host(attempt, project, host):
     shipped = [yaml.safe_load(path.read_text()) for path in TOPOLOGY_DIR.glob("*.yaml")]
     web = next(document for document in shipped if document["name"] == "web-iscsi")
     rare = json.loads(json.dumps(RARE_FIELDS).replace("KEY", "PROJECT/key").replace("PROJECT", str(project)))
-    originals = [*(merged(web, changes) for changes in rare),
-                 *sorted(shipped, key=lambda document: (len(document["nodes"]), document["name"]))]
+    originals = [
+        *(merged(web, changes) for changes in rare),
+        *sorted(shipped, key=lambda document: (len(document["nodes"]), document["name"])),
+    ]
     covered, accepted = set(), []
     for document in originals:
         assert attempt(document, use_topology), document["name"]
@@ -257,14 +303,25 @@ def test_no_mutant_of_a_schedule_reaches_the_host(attempt, host):
     repertoire = ScheduleGenerator(load_topology("web-iscsi"), load_profile("everything"), None, "everything")
     generated = [yaml.safe_load(dump_schedule(repertoire.generate(seed, 120))) for seed in range(4)]
     originals = [schedule | {"actions": [action]} for schedule in generated for action in schedule["actions"]]
-    originals += [{"topology": "web-iscsi", "actions": [{"fault": fault, "with": values, "after": "fencing starts"}]}
-                  for fault, values in {"config-change": {"key": "cluster-delay", "value": "61s"},
-                                        "package-upgrade": {"node": "rs-01", "package": "corosync"},
-                                        "partition": {"groups": [["rs-01"], ["rs-02"]],
-                                                      "networks": ["heartbeat"]}}.items()]
-    originals.append({"topology": "web-iscsi", "actions": [{"fault": "hang", "with": {"node": "rs-01"}, "at": 1}],
-                      "changes": {"guest": {"files": {"/etc/x": "x"}}, "stack": {"config": "adopted"},
-                                  "storage": RARE_FIELDS[0]["storage"]}})
+    originals += [
+        {"topology": "web-iscsi", "actions": [{"fault": fault, "with": values, "after": "fencing starts"}]}
+        for fault, values in {
+            "config-change": {"key": "cluster-delay", "value": "61s"},
+            "package-upgrade": {"node": "rs-01", "package": "corosync"},
+            "partition": {"groups": [["rs-01"], ["rs-02"]], "networks": ["heartbeat"]},
+        }.items()
+    ]
+    originals.append(
+        {
+            "topology": "web-iscsi",
+            "actions": [{"fault": "hang", "with": {"node": "rs-01"}, "at": 1}],
+            "changes": {
+                "guest": {"files": {"/etc/x": "x"}},
+                "stack": {"config": "adopted"},
+                "storage": RARE_FIELDS[0]["storage"],
+            },
+        }
+    )
     covered, accepted = set(), []
     for document in originals:
         assert attempt(document, use_schedule), document

@@ -30,8 +30,9 @@ EXECUTABLE = {
     "guest.debs": {"guest": {"debs": "build"}},
     "upgrade.sources": {"upgrade": {"sources": ["deb http://example.invalid a main"]}},
     "nodes.rs-02.guest.run": {"nodes": {"rs-02": {"guest": {"run": ["true"]}}}},
-    "services.web.group.1.ask.command": {"services": {"web": {"group": [{"kind": "vip", "address": "192.168.98.244"},
-                                                                        PROBE]}}},
+    "services.web.group.1.ask.command": {
+        "services": {"web": {"group": [{"kind": "vip", "address": "192.168.98.244"}, PROBE]}}
+    },
 }
 RUN = EXECUTABLE["guest.run"]
 ACTION = {"fault": "power-off", "with": {"node": "rs-01"}, "at": 1}
@@ -44,7 +45,9 @@ def pytest_calls(monkeypatch):
     calls = []
     monkeypatch.setattr(pytest, "main", lambda arguments, plugins: calls.append(arguments))
     monkeypatch.setattr(local_runner, "ClusterPool", lambda *_, **__: pytest.fail("machines would be built"))
-    monkeypatch.setattr("fenceline.chaos.workers.pool.WorkerPool", lambda *_, **__: pytest.fail("workers would be started"))
+    monkeypatch.setattr(
+        "fenceline.chaos.workers.pool.WorkerPool", lambda *_, **__: pytest.fail("workers would be started")
+    )
     return calls
 
 
@@ -125,8 +128,18 @@ def test_a_schedule_reads_no_topology_outside_the_named_folders(tmp_path, host, 
         assert "--allow-path" in refusal(capsys, "chaos", "replay", schedule)
 
 
-@pytest.mark.parametrize("file", ["x.feature", "test_x.py", "mail/x.feature", "features/../mail/x.feature",
-                                  "{mail}/x.feature", "-pplanted", "@x.feature"])
+@pytest.mark.parametrize(
+    "file",
+    [
+        "x.feature",
+        "test_x.py",
+        "mail/x.feature",
+        "features/../mail/x.feature",
+        "{mail}/x.feature",
+        "-pplanted",
+        "@x.feature",
+    ],
+)
 def test_replay_starts_pytest_only_on_the_projects_features(file, project, pytest_calls, capsys):
     mail = project / "mail"
     run = write_run(mail / "run", origin=f"{file.format(mail=mail)}::test_x")
@@ -153,8 +166,9 @@ def test_a_link_in_a_run_folder_is_not_read(name, tmp_path, host, capsys):
         assert "symbolic link" in refusal(capsys, *command)
 
 
-@pytest.mark.parametrize("name", ["run/report.html", "run/timeline.svg", "run/timeline.png", "../history.html",
-                                  "../history.sqlite"])
+@pytest.mark.parametrize(
+    "name", ["run/report.html", "run/timeline.svg", "run/timeline.png", "../history.html", "../history.sqlite"]
+)
 def test_a_report_is_not_written_through_a_link(name, tmp_path, host):
     runs = tmp_path / "mail/runs"
     write_run(runs / "run")
@@ -165,17 +179,25 @@ def test_a_report_is_not_written_through_a_link(name, tmp_path, host):
 
 
 def test_text_from_a_run_is_escaped_in_reports(tmp_path):
-    run = write_run(tmp_path / "mail/runs/run", text="\"><script>alert(1)</script>")
+    run = write_run(tmp_path / "mail/runs/run", text='"><script>alert(1)</script>')
     assert main(["report", "--runs-dir", str(run.parent)]) == 0
     pages = [write_run_page(run), run / "timeline.svg", tmp_path / "mail/history.html"]
     for text in (*(page.read_text() for page in pages), read_row(run, {}).picture):
         assert "alert(1)" in text and "<script>alert" not in text
 
 
-@pytest.mark.parametrize(("name", "text"), [
-    ("run.json", DEEP), ("run.json", "[]"), ("run.json", json.dumps({"driver": {}, "tags": 1})),
-    ("events.jsonl", f"{DEEP}\n\n"), ("events.jsonl", '{"t_ns":1,"source":"","node":[],"kind":{},"data":1}\n\n'),
-    ("verdict.json", DEEP)], ids=["deep facts", "list", "types", "deep event", "event types", "deep verdict"])
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("run.json", DEEP),
+        ("run.json", "[]"),
+        ("run.json", json.dumps({"driver": {}, "tags": 1})),
+        ("events.jsonl", f"{DEEP}\n\n"),
+        ("events.jsonl", '{"t_ns":1,"source":"","node":[],"kind":{},"data":1}\n\n'),
+        ("verdict.json", DEEP),
+    ],
+    ids=["deep facts", "list", "types", "deep event", "event types", "deep verdict"],
+)
 def test_a_malformed_run_gets_a_message(name, text, tmp_path, capsys):
     run = write_run(tmp_path / "runs/run")
     (run / name).write_text(text)
@@ -185,9 +207,14 @@ def test_a_malformed_run_gets_a_message(name, text, tmp_path, capsys):
         assert "internal error" not in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("kind", "data"), [
-    ("fault.begin", {"id": [], "params": 1}), ("fault.begin", {"id": 2, "fault": "stun", "targets": 1}),
-    ("reply", {"service": "web", "ok": True, "sent_ns": "x"})])
+@pytest.mark.parametrize(
+    ("kind", "data"),
+    [
+        ("fault.begin", {"id": [], "params": 1}),
+        ("fault.begin", {"id": 2, "fault": "stun", "targets": 1}),
+        ("reply", {"service": "web", "ok": True, "sent_ns": "x"}),
+    ],
+)
 def test_an_event_with_nonsense_data_gets_a_message(kind, data, tmp_path, capsys):
     run = write_run(tmp_path / "runs/run")
     with (run / "events.jsonl").open("a") as log:
@@ -198,9 +225,17 @@ def test_an_event_with_nonsense_data_gets_a_message(kind, data, tmp_path, capsys
     assert read_row(run, {}) is None
 
 
-@pytest.mark.parametrize(("old", "new"), [
-    ('"PASS"', '"GOOD"'), ('"service": "text"', '"service": []'), ('"name": "text"', '"name": null'),
-    ('"seconds": 1', '"seconds": "x"'), ('"seconds": 1', '"seconds": NaN'), ('"text"', '"\\ud800"')])
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ('"PASS"', '"GOOD"'),
+        ('"service": "text"', '"service": []'),
+        ('"name": "text"', '"name": null'),
+        ('"seconds": 1', '"seconds": "x"'),
+        ('"seconds": 1', '"seconds": NaN'),
+        ('"text"', '"\\ud800"'),
+    ],
+)
 def test_a_verdict_with_nonsense_data_does_not_spoil_the_history(old, new, tmp_path):
     runs = tmp_path / "mail/runs"
     write_run(runs / "good")
@@ -235,8 +270,9 @@ def test_a_malformed_campaign_gets_a_message(schedule, tmp_path, capsys):
     assert "campaign.sqlite" in refusal(capsys, *write_campaign(tmp_path / "mail", schedule)[1])
 
 
-@pytest.mark.parametrize("name", ["campaign.sqlite", "allure-results", "episodes", "episodes/00000",
-                                  "episodes/00000/run"])
+@pytest.mark.parametrize(
+    "name", ["campaign.sqlite", "allure-results", "episodes", "episodes/00000", "episodes/00000/run"]
+)
 def test_a_resumed_campaign_follows_no_link_out_of_its_folder(name, tmp_path, host, capsys):
     ledger, resume = write_campaign(tmp_path / "mail")
     ledger.close()

@@ -152,10 +152,22 @@ def test_daemons_are_read_only_from_the_topologys_project(tmp_path, project):
         load_topology(str(write_topology(project / "topologies/x.yaml")))
 
 
-@pytest.mark.parametrize("line", [
-    "deb ssh://-oProxyCommand=x/ ./", "deb mirror+file:/etc/passwd a main", 'deb "file:/etc" ./', "deb %66ile:/etc ./",
-    "deb file:/srv/%2e%2e/etc ./", "deb file:/srv ../../etc/", "deb file://host/etc ./", "deb file:etc ./",
-    "deb [inrelease-path=/etc/x] http://a b", "deb [signed-by=etc/x] http://a b", "deb [a] file:/etc ./ #] http://a b"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "deb ssh://-oProxyCommand=x/ ./",
+        "deb mirror+file:/etc/passwd a main",
+        'deb "file:/etc" ./',
+        "deb %66ile:/etc ./",
+        "deb file:/srv/%2e%2e/etc ./",
+        "deb file:/srv ../../etc/",
+        "deb file://host/etc ./",
+        "deb file:etc ./",
+        "deb [inrelease-path=/etc/x] http://a b",
+        "deb [signed-by=etc/x] http://a b",
+        "deb [a] file:/etc ./ #] http://a b",
+    ],
+)
 def test_an_apt_source_has_a_plain_form(line):
     with pytest.raises(ValueError, match="sources"):
         Guest(sources=(line,))
@@ -174,10 +186,19 @@ ALIAS_BOMB = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [{f'*a{n}, ' * 9}]\
 ALIAS_CHAIN = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}]\n" for n in range(100))
 
 
-@pytest.mark.parametrize(("text", "message"), [
-    ("a: " + "[" * 5000 + "]" * 5000, r"x.yaml:1:\d+: .*nested"), (ALIAS_BOMB, "aliases"), (ALIAS_CHAIN, "nested"),
-    ("a: &a [*a]", "nested"), ("a: 2026-13-01", "quotes"), ("a: !!bool x", "quotes"), (None, "larger than")],
-    ids=["deep", "bomb", "chain", "cycle", "date", "tag", "huge"])
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("a: " + "[" * 5000 + "]" * 5000, r"x.yaml:1:\d+: .*nested"),
+        (ALIAS_BOMB, "aliases"),
+        (ALIAS_CHAIN, "nested"),
+        ("a: &a [*a]", "nested"),
+        ("a: 2026-13-01", "quotes"),
+        ("a: !!bool x", "quotes"),
+        (None, "larger than"),
+    ],
+    ids=["deep", "bomb", "chain", "cycle", "date", "tag", "huge"],
+)
 def test_a_malformed_document_gets_a_message(text, message, project):
     path = project / "x.yaml"
     path.write_text(text or "")

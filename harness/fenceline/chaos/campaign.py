@@ -94,7 +94,9 @@ class Campaign:
         return [episode.outcome for episode in self.store.episodes() if episode.outcome is not None]
 
     def _run_episodes(self) -> None:
-        unfinished = [episode.number for episode in self.store.unfinished() if not self._recover_outcome(episode.number)]
+        unfinished = [
+            episode.number for episode in self.store.unfinished() if not self._recover_outcome(episode.number)
+        ]
         if unfinished:
             self.log_progress(f"resuming: {len(unfinished)} unfinished episodes are run again")
             self.reap()
@@ -139,7 +141,9 @@ class Campaign:
         if was_busy:
             self.reap()  # a worker may have been killed, or interrupted between two steps
         for number, outcome in finished.items():
-            save_outcome(self._episode_folder(number), outcome)  # The next session finds it there if the store has no space.
+            save_outcome(
+                self._episode_folder(number), outcome
+            )  # The next session finds it there if the store has no space.
         for number, outcome in finished.items():
             self.store.end(number, outcome, outcome.seconds)
         self._save_elapsed_time()
@@ -165,9 +169,17 @@ class Campaign:
             text = episode.schedule
         shutil.rmtree(self._episode_folder(number), ignore_errors=True)  # Left by an interrupted attempt.
         topology = parse_schedule(parse_yaml(text), "campaign").topology
-        self.workers.submit(self.workers.best_for(topology), Job(
-            number, topology, text, self._episode_folder(number), f"{self.origin}, episode {number}",
-            self.plan.length + self.plan.hang))
+        self.workers.submit(
+            self.workers.best_for(topology),
+            Job(
+                number,
+                topology,
+                text,
+                self._episode_folder(number),
+                f"{self.origin}, episode {number}",
+                self.plan.length + self.plan.hang,
+            ),
+        )
 
     def _schedule(self, number: int) -> Schedule:
         """Return the schedule of the episode ``number``."""
@@ -175,16 +187,18 @@ class Campaign:
         plan = cast(Plan, self.plan)  # subclasses with another kind of plan override this method
         topology, profile, seed = plan.episode_settings(number)
         generator = self.generator_for(topology, profile)
-        return (self.guide.schedule(generator, seed, plan.length, plan.driver) if self.guide else
-                generator.generate(seed, plan.length, plan.driver))
+        return (
+            self.guide.schedule(generator, seed, plan.length, plan.driver)
+            if self.guide
+            else generator.generate(seed, plan.length, plan.driver)
+        )
 
     def _needs_full_folder(self, number: int) -> bool:
         """Return whether the episode's run folder must stay complete even if it passed."""
         return False
 
     def _recover_outcome(self, number: int) -> bool:
-        """Record an outcome that an earlier session saved only in the episode's folder. Return whether there was one.
-        """
+        """Record an outcome that an earlier session saved only in the episode's folder. Return whether there was one."""
         outcome = self._saved_outcome(number)
         if outcome is None or self._is_broken_by_full_disk(number, outcome):
             return False
@@ -199,7 +213,8 @@ class Campaign:
 
     def _is_broken_by_full_disk(self, number: int, outcome: Outcome) -> bool:
         return outcome.verdict is Verdict.BROKEN and (
-            reports_full_disk(outcome.reason, self._episode_folder(number)) or is_full(self.folder))
+            reports_full_disk(outcome.reason, self._episode_folder(number)) or is_full(self.folder)
+        )
 
     def _handle(self, message: WorkerMessage) -> None:
         """Handle one message from a worker.
@@ -212,9 +227,14 @@ class Campaign:
             if message.number is not None:
                 self.log_progress(f"episode {message.number}: {message.text}")
                 self.reap()
-                self._record(message.number, Outcome(Verdict.BROKEN, message.text, folder=str(self._episode_folder(message.number))))
+                self._record(
+                    message.number,
+                    Outcome(Verdict.BROKEN, message.text, folder=str(self._episode_folder(message.number))),
+                )
             if self._crashes >= _MAX_CRASHES:
-                raise HostError(f"{self._crashes} workers in a row ended without a result. The last one: {message.text}; finished episodes are kept in {self.folder}")
+                raise HostError(
+                    f"{self._crashes} workers in a row ended without a result. The last one: {message.text}; finished episodes are kept in {self.folder}"
+                )
         elif message.outcome and message.number is not None:
             self._crashes = 0
             self._record(message.number, checked_outcome(message.outcome, self._episode_folder(message.number)))
@@ -232,7 +252,10 @@ class Campaign:
             return
         episode = next(episode for episode in self.store.episodes() if episode.number == number)
         is_new = self._learn(episode.schedule, outcome)
-        self.log_progress(f"episode {number}: {outcome.verdict}: {outcome.reason}" + (" (a new course)" if is_new else " (new state sequence)"))
+        self.log_progress(
+            f"episode {number}: {outcome.verdict}: {outcome.reason}"
+            + (" (a new course)" if is_new else " (new state sequence)")
+        )
         if outcome.verdict is Verdict.PASS and not self._needs_full_folder(number):
             trim(self._episode_folder(number))
         elif outcome.folder:
@@ -278,4 +301,7 @@ class Campaign:
         finding_count = len({outcome.broken for outcome in outcomes if outcome.failed})
         running = "; ".join(f"{order.number} on {order.topology}" for order in self.workers.busy.values()) or "nothing"
         remaining_minutes = max(0.0, self.plan.time - elapsed_s) / 60
-        self.log_progress(f"{len(outcomes)} episodes, {len(outcomes) * 3600 / max(elapsed_s, 1.0):.0f} an hour; {finding_count} findings; running: {running}" + (f"; {remaining_minutes:.0f} min left" if math.isfinite(remaining_minutes) else ""))
+        self.log_progress(
+            f"{len(outcomes)} episodes, {len(outcomes) * 3600 / max(elapsed_s, 1.0):.0f} an hour; {finding_count} findings; running: {running}"
+            + (f"; {remaining_minutes:.0f} min left" if math.isfinite(remaining_minutes) else "")
+        )

@@ -75,7 +75,9 @@ class CampaignStore:
         except (sqlite3.Error, OSError) as error:
             raise CampaignFileError(f"{self.path}: not a usable campaign: {error}") from error
         if self._fact("plan") != plan.key:
-            raise CampaignFileError(f"{self.path}: this campaign was started with another plan: use that plan, or name another folder with --output")
+            raise CampaignFileError(
+                f"{self.path}: this campaign was started with another plan: use that plan, or name another folder with --output"
+            )
 
     def _fact(self, name: str) -> str:
         return self._db.execute("SELECT value FROM fact WHERE name = ?", (name,)).fetchone()[0]
@@ -95,14 +97,18 @@ class CampaignStore:
 
     def end(self, number: int, outcome: Outcome, seconds: float) -> bool:
         """Record an episode's outcome. Return False, and change nothing, if it already has one."""
-        return bool(self._db.execute(
-            "UPDATE episode SET outcome = ?, seconds = ? WHERE number = ? AND outcome IS NULL",
-            (outcome_to_json(outcome), seconds, number)).rowcount)
+        return bool(
+            self._db.execute(
+                "UPDATE episode SET outcome = ?, seconds = ? WHERE number = ? AND outcome IS NULL",
+                (outcome_to_json(outcome), seconds, number),
+            ).rowcount
+        )
 
     def episodes(self) -> Iterator[Episode]:
         """Yield all episodes, ordered by number."""
         for number, schedule, begun, outcome, seconds in self._db.execute(
-                "SELECT number, schedule, begun, outcome, seconds FROM episode ORDER BY number"):
+            "SELECT number, schedule, begun, outcome, seconds FROM episode ORDER BY number"
+        ):
             yield Episode(number, schedule, begun, self._outcome(number, outcome) if outcome else None, seconds or 0.0)
 
     def _outcome(self, number: int, text: str) -> Outcome:
@@ -111,7 +117,10 @@ class CampaignStore:
         episode_folder, run = self.path.parent / EPISODES / f"{number:05d}", Path(os.path.normpath(outcome.folder))
         if not outcome.folder or episode_folder in (run, run.parent):
             return outcome
-        return replace(outcome, folder=str(episode_folder if run.name in (episode_folder.name, "..") else episode_folder / run.name))
+        return replace(
+            outcome,
+            folder=str(episode_folder if run.name in (episode_folder.name, "..") else episode_folder / run.name),
+        )
 
     def check(self, own: Sequence[Path], planned: Sequence[str] = ()) -> None:
         """Validate the episodes of earlier sessions. They are untrusted, because the file may come from another user.

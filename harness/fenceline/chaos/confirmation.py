@@ -54,7 +54,9 @@ def first_episode_per_finding(episodes: Iterable[Episode]) -> dict[FindingKey, t
     return first_episodes
 
 
-def confirmation_schedules(schedules: Iterable[Schedule], driver: str, times: int, started: Iterable[str]) -> list[Schedule]:
+def confirmation_schedules(
+    schedules: Iterable[Schedule], driver: str, times: int, started: Iterable[str]
+) -> list[Schedule]:
     """Return the schedules that run each of ``schedules`` on ``driver`` the given number of ``times``.
 
     Args:
@@ -69,7 +71,9 @@ def confirmation_schedules(schedules: Iterable[Schedule], driver: str, times: in
     return earlier + missing
 
 
-def confirmation_summaries(findings: Mapping[FindingKey, tuple[Schedule, Outcome]], driver: str, episodes: Iterable[Episode]) -> dict[FindingKey, str]:
+def confirmation_summaries(
+    findings: Mapping[FindingKey, tuple[Schedule, Outcome]], driver: str, episodes: Iterable[Episode]
+) -> dict[FindingKey, str]:
     """Return how often each finding was reproduced on ``driver``, as text such as "DRIVER: 1 of 2"."""
     runs: dict[str, list[Outcome]] = defaultdict(list)
     for episode in episodes:

@@ -8,7 +8,9 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 #: The files that are kept of an episode that passed.
-SUMMARY_FILES = frozenset({"run.json", "verdict.json", "topology.yaml", "schedule.yaml", "timeline.svg", "outcome.json"})
+SUMMARY_FILES = frozenset(
+    {"run.json", "verdict.json", "topology.yaml", "schedule.yaml", "timeline.svg", "outcome.json"}
+)
 #: This folder is kept too, because a reused cluster goes on writing to it.
 CONSOLES = "consoles"
 

@@ -43,8 +43,14 @@ class EpisodeRunner:
         history: The SQLite file in which results are recorded, if any.
     """
 
-    def __init__(self, pool: ClusterPool, base: Path, topologies: Sequence[Path] = (),
-                 unsupported_reason: Callable[[str], str | None] = lambda fault: None, history: Path | None = None) -> None:
+    def __init__(
+        self,
+        pool: ClusterPool,
+        base: Path,
+        topologies: Sequence[Path] = (),
+        unsupported_reason: Callable[[str], str | None] = lambda fault: None,
+        history: Path | None = None,
+    ) -> None:
         self.pool, self.base, self.topologies, self.unsupported_reason = pool, base, topologies, unsupported_reason
         self.history = history
 
@@ -84,8 +90,11 @@ class EpisodeRunner:
         try:
             judgement = context.finish(error)
             # Read the log now, because releasing the cluster starts the next episode's log.
-            outcome = (Outcome(Verdict.BROKEN, str(error), folder=str(folder)) if judgement is None else
-                       outcome_of(judgement, context))
+            outcome = (
+                Outcome(Verdict.BROKEN, str(error), folder=str(folder))
+                if judgement is None
+                else outcome_of(judgement, context)
+            )
             if context.has_cluster:
                 self._release(context, judgement)
             if judgement is not None:
@@ -110,6 +119,7 @@ class EpisodeRunner:
         """Write the run's report and add it to the history. An error here must not lose the verdict."""
         from fenceline.report import history
         from fenceline.report.run_page import write_run_page
+
         context.progress(f"verdict {judgement.verdict}: {judgement.reason}")
         try:
             write_run_page(context.run.folder)
@@ -126,28 +136,47 @@ def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     """Return the outcome of an episode, from its judgement and its event log."""
     events = context.run.log.events()
     hits = [event.data for event in events if event.kind == "chaos.hit"]
-    state, faults = _situation_at_violation(judgement, events, context.cluster.topology) if context.has_cluster else ("", ())
+    state, faults = (
+        _situation_at_violation(judgement, events, context.cluster.topology) if context.has_cluster else ("", ())
+    )
     violated = tuple(result.check for result in judgement.results if result.verdict is Verdict.FAIL)
     return Outcome(
-        judgement.verdict, judgement.reason, violated if judgement.verdict is Verdict.FAIL else (),
+        judgement.verdict,
+        judgement.reason,
+        violated if judgement.verdict is Verdict.FAIL else (),
         str(context.run.folder),
         sum(event.kind == "fault.confirmed" for event in events),
-        tuple((hit["state"], hit["fault"], role, "+".join(sorted(set(hit["in_force"])))) for hit in hits
-              for role in sorted(set(hit["roles"].values()))),
+        tuple(
+            (hit["state"], hit["fault"], role, "+".join(sorted(set(hit["in_force"]))))
+            for hit in hits
+            for role in sorted(set(hit["roles"].values()))
+        ),
         tuple(next((event.data["course"] for event in reversed(events) if event.kind == "chaos.end"), ())),
         tuple(round(outage.seconds, 3) for outage in judgement.failovers if outage.end_ns is not None),
         (judgement.figures.get("redundancy") or {}).get("seconds"),
-        float(judgement.figures.get("seconds", 0.0)), state, faults)
+        float(judgement.figures.get("seconds", 0.0)),
+        state,
+        faults,
+    )
 
 
-def _situation_at_violation(judgement: Judgement, events: list[Event], topology: Topology) -> tuple[str, tuple[str, ...]]:
+def _situation_at_violation(
+    judgement: Judgement, events: list[Event], topology: Topology
+) -> tuple[str, tuple[str, ...]]:
     """Return the cluster's state and the names of the active faults at the time of the first violation."""
-    violation = next((result for result in judgement.results
-                  if result.verdict is Verdict.FAIL and result.at_ns is not None), None)
+    violation = next(
+        (result for result in judgement.results if result.verdict is Verdict.FAIL and result.at_ns is not None), None
+    )
     if violation is None or (at_ns := violation.at_ns) is None:
         return "", ()
     tracker = track_states((event for event in events if event.t_ns <= at_ns), topology)
     records = fault_records(build_history(events, topology))
-    return str(tracker.state), tuple(sorted({
-        record.name for record in records
-        if record.begin.t_ns <= at_ns and (record.healed_ns is None or record.healed_ns >= at_ns)}))
+    return str(tracker.state), tuple(
+        sorted(
+            {
+                record.name
+                for record in records
+                if record.begin.t_ns <= at_ns and (record.healed_ns is None or record.healed_ns >= at_ns)
+            }
+        )
+    )

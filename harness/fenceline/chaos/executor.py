@@ -76,9 +76,18 @@ class ScheduleExecutor:
             ClusterError: If an action did not end in time.
         """
         log, schedule = self.context.run.log, self.schedule
-        start_ns = log.record("scenario", None, "chaos", {
-            "schedule": schedule.key, "seed": schedule.seed, "profile": schedule.profile, "ground": schedule.ground,
-            "actions": len(schedule.actions)}).t_ns
+        start_ns = log.record(
+            "scenario",
+            None,
+            "chaos",
+            {
+                "schedule": schedule.key,
+                "seed": schedule.seed,
+                "profile": schedule.profile,
+                "ground": schedule.ground,
+                "actions": len(schedule.actions),
+            },
+        ).t_ns
         with self._lock:
             self.tracker = track_states(log.events(), self.context.cluster.topology)
             log.listeners.append(self._on_event)
@@ -114,17 +123,25 @@ class ScheduleExecutor:
             assert action.at is not None  # an action has either an event to wait for (``after``) or a time
             if not self._finished.wait(max(0.0, action.at - (self.context.clock.now_ns() - start_ns) / 1e9)):
                 self._execute_guarded(number, action)
+
         return Task(self.context.clock, run, str(action))
 
     def _arm(self, number: int, action: Action) -> AnchoredAction:
         assert action.after is not None
-        return AnchoredAction(self.context.run.log, anchor_predicate(action.after, self._resolve_node), action.delay,
-                        lambda: self._execute_guarded(number, action), str(action))
+        return AnchoredAction(
+            self.context.run.log,
+            anchor_predicate(action.after, self._resolve_node),
+            action.delay,
+            lambda: self._execute_guarded(number, action),
+            str(action),
+        )
 
     def _wait(self, threads: list[Task], armed: list[AnchoredAction], start_ns: int) -> None:
         """Wait until all actions are done, or the schedule's length is over."""
+
         def remaining_s() -> float:
             return max(0.0, self.schedule.length - (self.context.clock.now_ns() - start_ns) / 1e9)
+
         for thread in threads:
             thread.join(remaining_s())
         for anchored in armed:
@@ -135,12 +152,18 @@ class ScheduleExecutor:
 
     def _stop(self, threads: list[Task], armed: list[AnchoredAction]) -> None:
         cluster = self.context.cluster
-        extra_times_s = [active.fault.heal_timeout_s(cluster) for active in cluster.faults.active
-                if hasattr(active.fault, "heal_timeout_s")]
-        deadline_ns = self.context.clock.now_ns() + round((_STOP_TIMEOUT_S * cluster.driver.slowdown + sum(extra_times_s)) * 1e9)
+        extra_times_s = [
+            active.fault.heal_timeout_s(cluster)
+            for active in cluster.faults.active
+            if hasattr(active.fault, "heal_timeout_s")
+        ]
+        deadline_ns = self.context.clock.now_ns() + round(
+            (_STOP_TIMEOUT_S * cluster.driver.slowdown + sum(extra_times_s)) * 1e9
+        )
 
         def remaining_s() -> float:
             return max(0.0, (deadline_ns - self.context.clock.now_ns()) / 1e9)
+
         for anchored in armed:
             anchored.disarm(remaining_s())
         for thread in threads:
@@ -160,8 +183,9 @@ class ScheduleExecutor:
     def _execute(self, number: int, action: Action) -> None:
         fault, reason = self._prepare(action)
         if fault is None:
-            self.context.run.log.record("scenario", None, "chaos.skipped", {
-                "number": number, "fault": action.fault, "reason": reason})
+            self.context.run.log.record(
+                "scenario", None, "chaos.skipped", {"number": number, "fault": action.fault, "reason": reason}
+            )
             self.context.progress(f"  {action.fault}: skipped: {reason}")
             return
         active = self._inject(number, action, fault)
@@ -221,7 +245,9 @@ class ScheduleExecutor:
             active = faults.inject(fault, generated=True)
         except FaultError as error:
             self.context.progress(f"  {error.message}")
-            for leftover in [candidate for candidate in faults.active if candidate.id not in earlier_ids and candidate.fault is fault]:
+            for leftover in [
+                candidate for candidate in faults.active if candidate.id not in earlier_ids and candidate.fault is fault
+            ]:
                 with contextlib.suppress(FencelineError):  # It is logged, and healing is tried again at the end.
                     faults.heal(leftover)
             return None
@@ -233,10 +259,22 @@ class ScheduleExecutor:
         with self._lock:
             state, activity = str(self.tracker.state), self.tracker.activity
             roles = {str(node): self.tracker.role(node, action.fault) for node in fault.targets} or {
-                "": self.tracker.role(None, action.fault)}
-        self.context.run.log.record("scenario", None, "chaos.hit", {
-            "number": number, "fault": action.fault, "when": action.when, "state": state, "doing": activity,
-            "roles": roles, "in_force": sorted(active.fault.name for active in self.context.cluster.faults.active)})
+                "": self.tracker.role(None, action.fault)
+            }
+        self.context.run.log.record(
+            "scenario",
+            None,
+            "chaos.hit",
+            {
+                "number": number,
+                "fault": action.fault,
+                "when": action.when,
+                "state": state,
+                "doing": activity,
+                "roles": roles,
+                "in_force": sorted(active.fault.name for active in self.context.cluster.faults.active),
+            },
+        )
 
 
 def run_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int) -> None:
@@ -249,12 +287,15 @@ def run_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int)
     topology = context.cluster.topology
     project = current_project()
     topology_name, changes = context.given
-    generator = ScheduleGenerator(topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile,
-                            changes, topology_name)
+    generator = ScheduleGenerator(
+        topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile, changes, topology_name
+    )
     schedule = generator.generate(seed, seconds)
     (context.run.folder / SCHEDULE).write_text(dump_schedule(schedule))
     host = local_environment(context.cluster.driver.name)
-    executor = ScheduleExecutor(context, schedule, lambda fault: next(iter(unmet_requirements([fault], host)), None), heals_all=True)
+    executor = ScheduleExecutor(
+        context, schedule, lambda fault: next(iter(unmet_requirements([fault], host)), None), heals_all=True
+    )
     executor.run()
     if not executor.confirmed:
         raise FaultError(f"none of the {len(schedule.actions)} chaos actions took effect")

@@ -38,10 +38,16 @@ def feature_text(failure: FailingSchedule, topology: Topology, notes: Iterable[s
     schedule = failure.schedule
     service = service_of(topology, schedule.service)
     writer = StepWriter(topology, service)
-    lines = [f"# {line}" for note in (*notes, f"fails in {failure.rate} runs; schedule {schedule.key}")
-             for line in note.splitlines()]
-    lines += [f"Feature: Found by chaos on {topology.name}", "",
-              f"  Scenario: {_title(schedule, writer, failure.invariant)}"]
+    lines = [
+        f"# {line}"
+        for note in (*notes, f"fails in {failure.rate} runs; schedule {schedule.key}")
+        for line in note.splitlines()
+    ]
+    lines += [
+        f"Feature: Found by chaos on {topology.name}",
+        "",
+        f"  Scenario: {_title(schedule, writer, failure.invariant)}",
+    ]
     given = f'Given the topology "{schedule.topology}" is up and "{service}" is answering'
     lines.append(f"    {given}, with" if schedule.changes else f"    {given}")
     if schedule.changes:
@@ -63,7 +69,11 @@ def _title(schedule: Schedule, writer: StepWriter, invariant: str) -> str:
 def _then_step(invariant: str) -> str:
     """Return the ``Then`` step for ``invariant``. Any step would do, because every invariant is always checked."""
     definition = INVARIANTS.get(invariant)
-    return definition.step_text if definition is not None and definition.step_text else "the cluster has recovered within 300 seconds"
+    return (
+        definition.step_text
+        if definition is not None and definition.step_text
+        else "the cluster has recovered within 300 seconds"
+    )
 
 
 def injection_step(action: Action, writer: StepWriter) -> str:

@@ -49,29 +49,47 @@ class ChaosHistory:
         """
         inserted = self._db.execute(
             "INSERT OR IGNORE INTO chaos_episode VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?)",
-            (outcome.folder, begun, schedule.topology, schedule.profile or "", schedule.seed, schedule.key,
-             str(outcome.verdict), " > ".join(outcome.course)))
+            (
+                outcome.folder,
+                begun,
+                schedule.topology,
+                schedule.profile or "",
+                schedule.seed,
+                schedule.key,
+                str(outcome.verdict),
+                " > ".join(outcome.course),
+            ),
+        )
         if not inserted.rowcount:
             return False
-        self._db.executemany("INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)",
-                             [(inserted.lastrowid, *hit) for hit in outcome.hits])
+        self._db.executemany(
+            "INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)", [(inserted.lastrowid, *hit) for hit in outcome.hits]
+        )
         if not outcome.course:
             return False
         key = sequence_key(outcome.course)
-        was_known = self._db.execute("UPDATE chaos_course SET seen = seen + 1 WHERE topology = ? AND course = ?",
-                                 (schedule.topology, key)).rowcount
+        was_known = self._db.execute(
+            "UPDATE chaos_course SET seen = seen + 1 WHERE topology = ? AND course = ?", (schedule.topology, key)
+        ).rowcount
         if not was_known:
-            self._db.execute("INSERT INTO chaos_course VALUES (?, ?, ?, 1)",
-                             (schedule.topology, key, dump_schedule(schedule)))
+            self._db.execute(
+                "INSERT INTO chaos_course VALUES (?, ?, ?, 1)", (schedule.topology, key, dump_schedule(schedule))
+            )
         return not was_known
 
     def hits(self, topology: str | None = None) -> Counter[Hit]:
         """Return how often each situation was hit, on ``topology`` or on any."""
         rows = self._db.execute(
             "SELECT state, fault, role, beside, count(*) FROM chaos_injection JOIN chaos_episode ON episode = id "
-            "WHERE ? IS NULL OR topology = ? GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3, 4", (topology, topology))
-        return Counter({Hit(state, fault, role, tuple(filter(None, beside.split("+")))): count
-                        for state, fault, role, beside, count in rows})
+            "WHERE ? IS NULL OR topology = ? GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3, 4",
+            (topology, topology),
+        )
+        return Counter(
+            {
+                Hit(state, fault, role, tuple(filter(None, beside.split("+")))): count
+                for state, fault, role, beside, count in rows
+            }
+        )
 
     def hit_counts(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:
         """Return how often each (state, fault, role) was hit, whichever other faults were active."""
@@ -86,8 +104,9 @@ class ChaosHistory:
         Each comes with how often its sequence was seen. Schedules that this version cannot read are left out.
         """
         schedules = []
-        for text, seen in self._db.execute("SELECT schedule, seen FROM chaos_course WHERE topology = ? ORDER BY rowid",
-                                           (topology,)):
+        for text, seen in self._db.execute(
+            "SELECT schedule, seen FROM chaos_course WHERE topology = ? ORDER BY rowid", (topology,)
+        ):
             try:
                 schedules.append((parse_schedule(parse_yaml(text), "history"), seen))
             except (ScheduleError, yaml.YAMLError):
@@ -98,13 +117,17 @@ class ChaosHistory:
         """Record that ``campaign`` had ``count`` failures of ``kind``, the last in ``folder``. This replaces an earlier
         count.
         """
-        self._db.execute("INSERT OR REPLACE INTO chaos_finding VALUES (?, ?, ?, ?, ?)",
-                         (kind, campaign, topology, count, folder))
+        self._db.execute(
+            "INSERT OR REPLACE INTO chaos_finding VALUES (?, ?, ?, ?, ?)", (kind, campaign, topology, count, folder)
+        )
 
     def findings(self) -> list[tuple[str, str, str, int, str]]:
         """Return (campaign, topology, kind, count, folder) for every finding of every campaign, oldest first."""
-        return list(self._db.execute("SELECT night, topology, kind, count, folder FROM chaos_finding "
-                                     "ORDER BY night, topology, kind"))
+        return list(
+            self._db.execute(
+                "SELECT night, topology, kind, count, folder FROM chaos_finding ORDER BY night, topology, kind"
+            )
+        )
 
     def failovers(self, topology: str, before: str) -> list[float]:
         """Return the failover times, in seconds, of the episodes on ``topology`` that started before ``before`` (ISO
@@ -113,8 +136,9 @@ class ChaosHistory:
         rows = self._db.execute(
             "SELECT outage.seconds FROM outage JOIN run ON outage.run = run.id WHERE run.topology = ? AND "
             "run.begun < ? AND run.scenario LIKE 'chaos:%' AND outage.finished ORDER BY run.begun, outage.number",
-            (topology, before))
-        return [seconds for seconds, in rows]
+            (topology, before),
+        )
+        return [seconds for (seconds,) in rows]
 
     def episodes(self) -> list[tuple[str, str, str, str]]:
         """Return (start time, topology, profile, verdict) for each episode, oldest first."""

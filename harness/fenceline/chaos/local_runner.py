@@ -15,8 +15,15 @@ from fenceline.scenario.pool import ClusterPool
 
 
 @contextmanager
-def episode_runner(folder: Path, project: Project, driver: str, uri: str | None, history: Path | None,
-             log_progress: Callable[[str], None], reuse_worlds: bool = False) -> Iterator[EpisodeRunner]:
+def episode_runner(
+    folder: Path,
+    project: Project,
+    driver: str,
+    uri: str | None,
+    history: Path | None,
+    log_progress: Callable[[str], None],
+    reuse_worlds: bool = False,
+) -> Iterator[EpisodeRunner]:
     """Yield a runner for machines of ``driver``. Its clusters are removed when the block ends, even on Ctrl-C.
 
     Args:
@@ -30,6 +37,7 @@ def episode_runner(folder: Path, project: Project, driver: str, uri: str | None,
 
     def unsupported_reason(fault: str) -> str | None:
         return next(iter(unmet_requirements([fault], host)), None)
+
     pool = ClusterPool(ClusterOptions(driver, uri), Progress(log_progress), reuse_simulations=reuse_worlds)
     try:
         yield EpisodeRunner(pool, folder, project.topologies, unsupported_reason, history)

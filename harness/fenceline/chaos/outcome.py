@@ -77,9 +77,17 @@ def outcome_from_json(text: str) -> Outcome:
     """
     raw = json.loads(text)
     try:
-        return Outcome(**{**raw, "verdict": Verdict(raw["verdict"]), "broken": tuple(raw["broken"]),
-                          "hits": tuple(tuple(hit) for hit in raw["hits"]), "course": tuple(raw["course"]),
-                          "failovers_s": tuple(raw["failovers_s"]), "faults": tuple(raw["faults"])})
+        return Outcome(
+            **{
+                **raw,
+                "verdict": Verdict(raw["verdict"]),
+                "broken": tuple(raw["broken"]),
+                "hits": tuple(tuple(hit) for hit in raw["hits"]),
+                "course": tuple(raw["course"]),
+                "failovers_s": tuple(raw["failovers_s"]),
+                "faults": tuple(raw["faults"]),
+            }
+        )
     except (KeyError, TypeError) as error:
         raise ValueError(f"not an outcome: {error!r}") from error
 
@@ -99,14 +107,23 @@ def checked_outcome(text: str, episode_folder: Path) -> Outcome:
     except ValidationError:
         return malformed
     times_s = (outcome.seconds, outcome.redundancy_s or 0.0, *outcome.failovers_s)
-    names = (*outcome.broken, *outcome.course, *outcome.faults, outcome.state,
-             *(name for hit in outcome.hits for name in hit))
+    names = (
+        *outcome.broken,
+        *outcome.course,
+        *outcome.faults,
+        outcome.state,
+        *(name for hit in outcome.hits for name in hit),
+    )
     if not all(abs(time_s) <= _MAX_SECONDS for time_s in times_s) or not all(map(str.isprintable, names)):
         return malformed
     if (outcome.failed and not outcome.broken) or len(outcome.failovers_s) > _MAX_FAILOVERS:
         return malformed
-    run_folders = (path for path in episode_folder.glob("*") if path.name == Path(outcome.folder).name and path.is_dir())
-    return replace(outcome, reason=printable(outcome.reason), folder=outcome.folder and str(next(run_folders, episode_folder)))
+    run_folders = (
+        path for path in episode_folder.glob("*") if path.name == Path(outcome.folder).name and path.is_dir()
+    )
+    return replace(
+        outcome, reason=printable(outcome.reason), folder=outcome.folder and str(next(run_folders, episode_folder))
+    )
 
 
 _OUTCOME = TypeAdapter(Outcome)

@@ -68,10 +68,19 @@ class Plan(Strict):
     block: int = Field(10, ge=1)
     guided: bool = True
     driver: str = drivers.AUTO
-    reuse: bool = Field(False, description="reuse clusters in virtual time too: faster, but an episode cannot be reproduced from its seed")
-    confirm: dict[str, int] = Field(default_factory=dict, description="how often each finding is run again at the end, by driver")
+    reuse: bool = Field(
+        False,
+        description="reuse clusters in virtual time too: faster, but an episode cannot be reproduced from its seed",
+    )
+    confirm: dict[str, int] = Field(
+        default_factory=dict, description="how often each finding is run again at the end, by driver"
+    )
     disk: Size = Field(10 * 2**30, description="the limit for run folders, in bytes")
-    hang: Duration = Field(900.0, gt=0, description="an episode that overruns its length by this much is killed; time spent waiting for a CPU does not count")
+    hang: Duration = Field(
+        900.0,
+        gt=0,
+        description="an episode that overruns its length by this much is killed; time spent waiting for a CPU does not count",
+    )
     least: int = Field(1, ge=0, description="the campaign is inconclusive if fewer episodes pass or fail")
 
     @field_validator("driver", "confirm")
@@ -85,8 +94,9 @@ class Plan(Strict):
     @property
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
-        return hashlib.sha256(self.model_dump_json(exclude={"time", "clusters", "disk", "hang", "confirm"}).encode()
-                              ).hexdigest()[:12]
+        return hashlib.sha256(
+            self.model_dump_json(exclude={"time", "clusters", "disk", "hang", "confirm"}).encode()
+        ).hexdigest()[:12]
 
     def episode_settings(self, number: int) -> tuple[str, str, int]:
         """Return (topology, profile, seed) of the episode ``number``, counted from 0."""

@@ -63,11 +63,15 @@ class Profile(Strict):
 
     description: str = ""
     ground: Literal["survivable", "any", "maintenance"] = "survivable"
-    families: dict[str, Weight] = Field(default_factory=dict, description="weights of fault families, divided among their faults")
+    families: dict[str, Weight] = Field(
+        default_factory=dict, description="weights of fault families, divided among their faults"
+    )
     faults: dict[str, Weight] = Field(default_factory=dict, description="weights of single faults; 0 excludes one")
     at_once: int = Field(2, ge=1, le=8, description="the maximum number of active faults")
     lasts: tuple[Duration, Duration] = Field((2.0, 30.0), description="the range of a fault's duration, in seconds")
-    rest: tuple[Duration, Duration] = Field((4.0, 20.0), description="the range of the time from one injection to the next, in seconds")
+    rest: tuple[Duration, Duration] = Field(
+        (4.0, 20.0), description="the range of the time from one injection to the next, in seconds"
+    )
     anchored: float = Field(0.25, ge=0, le=1, description="the share of actions that wait for a moment of a failover")
     staying: float = Field(0.0, ge=0, le=1, description="the share of faults that stay active until the episode ends")
     moving: float = Field(0.3, ge=0, le=1, description="the share of faults that hit whichever node is active then")
@@ -106,7 +110,11 @@ class Profile(Strict):
         for name in FAULTS:
             if chaos_samples(FAULTS[name]):
                 faults_by_family.setdefault(family(name), []).append(name)
-        weights = {name: self.families.get(family_name, 0) / len(names) for family_name, names in faults_by_family.items() for name in names}
+        weights = {
+            name: self.families.get(family_name, 0) / len(names)
+            for family_name, names in faults_by_family.items()
+            for name in names
+        }
         weights |= self.faults
         return {name: weights[name] for name in sorted(weights) if weights[name] > 0}
 
@@ -120,15 +128,18 @@ def _check_weights(weights: dict[str, Weight], known_names: list[str], noun: str
     for name, weight in weights.items():
         if name not in known_names:
             similar = difflib.get_close_matches(name, known_names, 3, 0.5)
-            raise ValueError(f"no {noun} {name!r}; {'the nearest' if similar else 'there are'}: "
-                             f"{', '.join(similar or known_names)}")
+            raise ValueError(
+                f"no {noun} {name!r}; {'the nearest' if similar else 'there are'}: {', '.join(similar or known_names)}"
+            )
         if not 0 <= weight < 1e6:
             raise ValueError(f"{name}: a weight is 0 or more, not {weight:g}")
 
 
 def known_profiles(project_folders: Sequence[Path] = ()) -> dict[str, Path]:
     """Return the profile files by name. Those in ``project_folders`` override the shipped ones."""
-    return {path.stem: path for folder in (SHIPPED, *reversed(project_folders)) for path in sorted(folder.glob("*.yaml"))}
+    return {
+        path.stem: path for folder in (SHIPPED, *reversed(project_folders)) for path in sorted(folder.glob("*.yaml"))
+    }
 
 
 def load_profile(name: str, project_folders: Sequence[Path] = ()) -> Profile:
@@ -142,8 +153,10 @@ def load_profile(name: str, project_folders: Sequence[Path] = ()) -> Profile:
         known = known_profiles(project_folders)
         if name not in known:
             similar = difflib.get_close_matches(name, list(known), 3, 0.5)
-            raise ProfileError(f"no profile {name!r}: neither a YAML file nor one of {', '.join(sorted(known))}"
-                               + (f"; do you mean {similar[0]}?" if similar else ""))
+            raise ProfileError(
+                f"no profile {name!r}: neither a YAML file nor one of {', '.join(sorted(known))}"
+                + (f"; do you mean {similar[0]}?" if similar else "")
+            )
         path = known[name]
     try:
         return Profile.model_validate(read_mapping(path, ProfileError, "families and their weights"))

@@ -28,7 +28,9 @@ def schedule_of_run(folder: Path) -> Schedule:
         facts = read_run_facts(folder)
         events, topology = load_run(folder)
     except FileNotFoundError as error:
-        raise ScheduleError(f"{folder}: contains neither a schedule nor a run: name a schedule file, or the run folder of an episode or a scenario") from error
+        raise ScheduleError(
+            f"{folder}: contains neither a schedule nor a run: name a schedule file, or the run folder of an episode or a scenario"
+        ) from error
     except (OSError, ValueError) as error:
         raise ScheduleError(f"{folder}: its run can't be read: {error}") from error
     ready = next((event for event in events if event.kind == "ready"), None)
@@ -37,16 +39,27 @@ def schedule_of_run(folder: Path) -> Schedule:
     # Every run ends by healing its remaining faults. That is not part of the schedule.
     end_ns = next((event.t_ns for event in events if event.kind == "healing"), events[-1].t_ns)
     with reporting_bad_events(folder):
-        actions = tuple(_action(record, ready.t_ns, end_ns) for record in fault_records(build_history(events, topology))
-                        if record.name in FAULTS and record.injected_ns is not None)
+        actions = tuple(
+            _action(record, ready.t_ns, end_ns)
+            for record in fault_records(build_history(events, topology))
+            if record.name in FAULTS and record.injected_ns is not None
+        )
         length_s = math.ceil((end_ns - ready.t_ns) / SECOND)
     if not actions:
         raise ScheduleError(f"{folder}: no fault was injected in this run, so there is nothing to replay")
     given = facts.get("given") or {"topology": str((folder / "topology.yaml").absolute())}
-    return parse_schedule({
-        **given, "service": ready.data.get("service"), "seed": facts.get("seed"),
-        "driver": facts.get("driver_used", facts.get("driver")), "length": length_s,
-        "stays": True, "actions": actions}, str(folder))
+    return parse_schedule(
+        {
+            **given,
+            "service": ready.data.get("service"),
+            "seed": facts.get("seed"),
+            "driver": facts.get("driver_used", facts.get("driver")),
+            "length": length_s,
+            "stays": True,
+            "actions": actions,
+        },
+        str(folder),
+    )
 
 
 def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> dict[str, Any]:
@@ -56,5 +69,8 @@ def _action(record: FaultRecord, ready_ns: int, end_ns: int) -> dict[str, Any]:
         # An action's duration counts from its confirmation.
         duration_s = round(max(0, record.healed_ns - (record.confirmed_ns or record.injected_ns)) / SECOND, 6)
     return {
-        "fault": record.name, "with": {name: value for name, value in record.params.items() if value is not None},
-        "at": round((record.begin.t_ns - ready_ns) / SECOND, 6), "for": duration_s}
+        "fault": record.name,
+        "with": {name: value for name, value in record.params.items() if value is not None},
+        "at": round((record.begin.t_ns - ready_ns) / SECOND, 6),
+        "for": duration_s,
+    }

@@ -62,7 +62,9 @@ class Action(Strict):
     at: Duration | None = Field(None, description="seconds after the cluster is ready")
     after: SingleLine | None = Field(None, description="a moment, such as: fencing starts, node rs-02 starts to mount")
     delay: Duration = Field(0.0, le=600, description="seconds after that moment")
-    lasts: Duration | None = Field(None, le=3600, alias="for", description="seconds until it is healed; by default it stays active")
+    lasts: Duration | None = Field(
+        None, le=3600, alias="for", description="seconds until it is healed; by default it stays active"
+    )
 
     @model_validator(mode="after")
     def _has_a_time(self) -> Action:
@@ -130,8 +132,12 @@ def topology_key(topology: Topology) -> str:
     schedule as before.
     """
     raw = json.loads(topology.model_dump_json())
-    newer_fields = [(raw, "side_by_side")] + [(resource, "every") for service in raw["services"].values()
-                                       for resource in service["group"] if resource["kind"] == "daemon"]
+    newer_fields = [(raw, "side_by_side")] + [
+        (resource, "every")
+        for service in raw["services"].values()
+        for resource in service["group"]
+        if resource["kind"] == "daemon"
+    ]
     for mapping, name in newer_fields:
         if mapping[name] is None:
             del mapping[name]
@@ -145,8 +151,10 @@ def service_of(topology: Topology, name: str | None) -> str:
         ScheduleError: If there is no such service.
     """
     if name is not None and name not in topology.services:
-        raise ScheduleError(f"service: the topology {topology.name!r} has no {name!r}; there are "
-                            f"{', '.join(topology.services) or 'none'}")
+        raise ScheduleError(
+            f"service: the topology {topology.name!r} has no {name!r}; there are "
+            f"{', '.join(topology.services) or 'none'}"
+        )
     if not topology.services:
         raise ScheduleError(f"topology: {topology.name!r} has no service for clients to probe")
     return name or next(iter(topology.services))
@@ -161,11 +169,17 @@ def topology_of(schedule: Schedule, project_folders: Sequence[Path] = ()) -> Top
         ScheduleError: If it has changed since the schedule was generated, or has no such service.
     """
     topology = load_with_overrides(schedule.topology, project_folders, schedule.changes, "the schedule")
-    check_executable(topology, find_topology(schedule.topology, project_folders), project_folders,
-                     f"topology {schedule.topology!r} of the schedule")
+    check_executable(
+        topology,
+        find_topology(schedule.topology, project_folders),
+        project_folders,
+        f"topology {schedule.topology!r} of the schedule",
+    )
     service_of(topology, schedule.service)
     if schedule.topology_key not in (None, topology_key(topology)):
-        raise ScheduleError(f"topology_key: the topology {schedule.topology!r} has changed since this schedule was generated ({schedule.topology_key}, now {topology_key(topology)}): delete this line to run the schedule on the current topology")
+        raise ScheduleError(
+            f"topology_key: the topology {schedule.topology!r} has changed since this schedule was generated ({schedule.topology_key}, now {topology_key(topology)}): delete this line to run the schedule on the current topology"
+        )
     return topology
 
 
@@ -208,8 +222,10 @@ def dump_schedule(schedule: Schedule) -> str:
     actions = fields.pop("actions", [])
     lines = [yaml.safe_dump(fields, sort_keys=False, allow_unicode=True, width=10_000)]
     lines += ["actions:\n"] if actions else ["actions: []\n"]
-    lines += ["- " + yaml.safe_dump(action, sort_keys=False, allow_unicode=True, width=10_000,
-                                    default_flow_style=True) for action in actions]
+    lines += [
+        "- " + yaml.safe_dump(action, sort_keys=False, allow_unicode=True, width=10_000, default_flow_style=True)
+        for action in actions
+    ]
     return "".join(lines)
 
 
@@ -233,8 +249,11 @@ def resolve_roles(fault: str, parameters: Mapping[str, Any], node_of: Callable[[
         if isinstance(value, list | tuple):
             return tuple(resolve(part) for part in value)
         return node_of(value) if is_node_phrase(value) else value
-    return {name: resolve(value) if name in types and types[name].entity is NODE else value
-            for name, value in parameters.items()}
+
+    return {
+        name: resolve(value) if name in types and types[name].entity is NODE else value
+        for name, value in parameters.items()
+    }
 
 
 def schedule_errors(schedule: Schedule, topology: Topology) -> Iterator[str]:
@@ -249,12 +268,16 @@ def schedule_errors(schedule: Schedule, topology: Topology) -> Iterator[str]:
         if name in topology.nodes:
             return name
         if text not in node_by_role:
-            raise FaultError(f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, {ACTIVE_NODE_NOW}, or one of {', '.join(topology.nodes)}")
+            raise FaultError(
+                f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, {ACTIVE_NODE_NOW}, or one of {', '.join(topology.nodes)}"
+            )
         return node_by_role[text]
 
     for number, action in enumerate(schedule.actions):
         try:
-            reason = incompatibility(make_fault(action.fault, **resolve_roles(action.fault, action.parameters, node_of)), topology)
+            reason = incompatibility(
+                make_fault(action.fault, **resolve_roles(action.fault, action.parameters, node_of)), topology
+            )
             if reason:
                 yield f"actions.{number}: {reason}"
             if action.after is not None:

@@ -106,10 +106,21 @@ class Shrinker:
         times: How often the original and the final schedule are repeated.
     """
 
-    def __init__(self, run_schedule: RunSchedule, remaining_s: Callable[[], float] = lambda: math.inf,
-                 log_progress: Callable[[str], None] = lambda line: None, moments: Moments | None = None,
-                 times: int = 5) -> None:
-        self._run_schedule, self._remaining_s, self._log_progress, self._moments, self._times = run_schedule, remaining_s, log_progress, moments, times
+    def __init__(
+        self,
+        run_schedule: RunSchedule,
+        remaining_s: Callable[[], float] = lambda: math.inf,
+        log_progress: Callable[[str], None] = lambda line: None,
+        moments: Moments | None = None,
+        times: int = 5,
+    ) -> None:
+        self._run_schedule, self._remaining_s, self._log_progress, self._moments, self._times = (
+            run_schedule,
+            remaining_s,
+            log_progress,
+            moments,
+            times,
+        )
         self._rates: dict[str, Rate] = {}
         self._result: ShrinkResult | None = None
         self.invariant = ""
@@ -125,13 +136,20 @@ class Shrinker:
         self.invariant = invariant or ""
         before = self.repeat(schedule)
         if not before.failures:
-            raise NotReproducedError(f"{invariant or 'an invariant'} was violated in none of {before.runs} runs (the rate is below {100 * share_interval(0, before.runs)[1]:.0f} %), so there is nothing to shrink; try more runs with --times")
+            raise NotReproducedError(
+                f"{invariant or 'an invariant'} was violated in none of {before.runs} runs (the rate is below {100 * share_interval(0, before.runs)[1]:.0f} %), so there is nothing to shrink; try more runs with --times"
+            )
         self._log_progress(f"{self.invariant} is violated in {before} runs")
         result = self._result = ShrinkResult(schedule, self.invariant, before, before, last_failure=self._last_failure)
         accepted = [schedule]
         try:
             while True:
-                for change in (self._remove_actions, self._simplify_parameters, self._move_earlier, self._anchor_actions):
+                for change in (
+                    self._remove_actions,
+                    self._simplify_parameters,
+                    self._move_earlier,
+                    self._anchor_actions,
+                ):
                     for smaller in change(result):
                         result.schedule = smaller
                         result.last_failure = self._last_failure
@@ -190,7 +208,11 @@ class Shrinker:
         assert result is not None
         failure_share = result.before.failures / result.before.runs
         # At the original's rate, this many runs would almost certainly include a failure.
-        max_runs = 1 if failure_share == 1 else min(_MAX_RUNS, math.ceil(math.log(_ALPHA) / math.log(1 - min(failure_share, 0.95))))
+        max_runs = (
+            1
+            if failure_share == 1
+            else min(_MAX_RUNS, math.ceil(math.log(_ALPHA) / math.log(1 - min(failure_share, 0.95))))
+        )
         rate, undecided = self._rates.get(schedule.key, Rate(0, 0)), 0
         while not rate.failures and rate.runs < max_runs and undecided < _MAX_UNDECIDED:
             has_failed = self._run_once(schedule)
@@ -208,7 +230,7 @@ class Shrinker:
         actions, parts = list(result.schedule.actions), 2
         while len(actions) >= 2:
             size = math.ceil(len(actions) / parts)
-            chunks = [actions[first:first + size] for first in range(0, len(actions), size)]
+            chunks = [actions[first : first + size] for first in range(0, len(actions), size)]
             for number, chunk in enumerate(chunks):
                 rest = [action for other, part in enumerate(chunks) if other != number for action in part]
                 for candidate, next_parts, mode in ((chunk, 2, "only"), (rest, max(parts - 1, 2), "without")):
@@ -234,7 +256,9 @@ class Shrinker:
         for number in range(len(result.schedule.actions)):
             tried: set[str] = set()
             while True:
-                untried = [option for option in _simpler_forms(result.schedule.actions[number]) if option[0] not in tried]
+                untried = [
+                    option for option in _simpler_forms(result.schedule.actions[number]) if option[0] not in tried
+                ]
                 if not untried:
                     break
                 description, action = untried[0]
@@ -257,11 +281,14 @@ class Shrinker:
                 gap, at_s = _gap_s(result.schedule, number), result.schedule.actions[number].at
                 if gap is None or at_s is None or gap <= _MIN_GAP_S:
                     break
-                smaller = _moved(result.schedule, number, at_s - round(
-                    max(gap / 2, gap - _MIN_GAP_S if gap < 2 * _MIN_GAP_S else 0), 1))
+                smaller = _moved(
+                    result.schedule,
+                    number,
+                    at_s - round(max(gap / 2, gap - _MIN_GAP_S if gap < 2 * _MIN_GAP_S else 0), 1),
+                )
                 if smaller is None or not self._still_fails(
-                        smaller, f"{result.schedule.actions[number].fault} sooner, "
-                                 f"at {smaller.actions[number].at:g} s"):
+                    smaller, f"{result.schedule.actions[number].fault} sooner, at {smaller.actions[number].at:g} s"
+                ):
                     break
                 yield smaller
 
@@ -306,8 +333,10 @@ def _simpler_forms(action: Action) -> Iterator[tuple[str, Action]]:
         if isinstance(value, int | float) and not isinstance(value, bool):
             rounder = float(f"{value:.1g}")
             if rounder != value and name in types_of(cls):
-                yield f"{name}={rounder:g}", action.model_copy(
-                    update={"parameters": {**action.parameters, name: rounder}})
+                yield (
+                    f"{name}={rounder:g}",
+                    action.model_copy(update={"parameters": {**action.parameters, name: rounder}}),
+                )
     if action.lasts is not None and action.lasts > 2:
         yield "for 2 s", action.model_copy(update={"lasts": 2.0})
         rounder = float(math.ceil(action.lasts))
@@ -331,6 +360,8 @@ def _moved(schedule: Schedule, number: int, at_s: float) -> Schedule | None:
     if action is None or action.at is None or at_s >= action.at:
         return None
     shift_s = action.at - at_s
-    moved = [other if other.at is None or index < number else other.model_copy(update={"at": round(other.at - shift_s, 1)})
-             for index, other in enumerate(schedule.actions)]
+    moved = [
+        other if other.at is None or index < number else other.model_copy(update={"at": round(other.at - shift_s, 1)})
+        for index, other in enumerate(schedule.actions)
+    ]
     return schedule.with_actions(moved)

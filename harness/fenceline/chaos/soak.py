@@ -111,10 +111,15 @@ def sample_node(cluster: Any, node: str) -> tuple[str, int, int, int]:
         FencelineError: If the command fails, or its output is malformed.
     """
     names = " ".join(sorted(set(cluster.stack.daemons.values())))
-    out = cluster.session(node).run(f"daemons='{names}'\n{_SAMPLE_SCRIPT}",
-                                    within=_COMMAND_TIMEOUT_S * cluster.driver.slowdown).out
+    out = (
+        cluster.session(node)
+        .run(f"daemons='{names}'\n{_SAMPLE_SCRIPT}", within=_COMMAND_TIMEOUT_S * cluster.driver.slowdown)
+        .out
+    )
     try:
         boot, memory, files, logs = out.split()
         return boot, int(memory), int(files), int(logs)
     except ValueError as error:
-        raise UnreadableOutput(f"{node}: unexpected output when sampling its memory and open files: {out[:80]!r}") from error
+        raise UnreadableOutput(
+            f"{node}: unexpected output when sampling its memory and open files: {out[:80]!r}"
+        ) from error

@@ -80,7 +80,12 @@ class StateTracker:
                 self._quorum[node], self._changed_ns = membership, event.t_ns
         elif kind == "bmc.request" and data.get("action") in POWER_CUT_ACTIONS and node is not None:
             self._fencing_since_ns[node] = event.t_ns
-        elif kind == "bmc.done" and data.get("action") in POWER_CUT_ACTIONS and node is not None and self._power.get(node) == "off":
+        elif (
+            kind == "bmc.done"
+            and data.get("action") in POWER_CUT_ACTIONS
+            and node is not None
+            and self._power.get(node) == "off"
+        ):
             self._fencing_since_ns.pop(node, None)  # It was already off, so no power event will follow.
         elif kind == "agent.start" and node is not None:
             self._forget(node)
@@ -124,9 +129,15 @@ class StateTracker:
 
     def _add_resource_event(self, event: Event, node: str) -> None:
         data = event.data
-        key = (("mount", data["mountpoint"]) if event.kind == "mount" else
-               ("address", str(data["ip"]).split("/")[0]) if event.kind == "address" else
-               ("listen", int(data["port"])) if event.kind == "listen" else ("primary", str(data["resource"])))
+        key = (
+            ("mount", data["mountpoint"])
+            if event.kind == "mount"
+            else ("address", str(data["ip"]).split("/")[0])
+            if event.kind == "address"
+            else ("listen", int(data["port"]))
+            if event.kind == "listen"
+            else ("primary", str(data["resource"]))
+        )
         is_held = bool(data.get("mounted") or data.get("present") or data.get("role") == "Primary")
         holders = self._holders.setdefault(key, set())
         (holders.add if is_held else holders.discard)(node)
@@ -141,8 +152,11 @@ class StateTracker:
         """The members that are down, or that a running member does not list."""
         running = [node for node in self._members if self._is_running(node)]
         memberships = [self._quorum[node][1] for node in running if node in self._quorum]
-        return {node for node in self._members
-                if not self._is_running(node) or any(node not in members for members in memberships if members)}
+        return {
+            node
+            for node in self._members
+            if not self._is_running(node) or any(node not in members for members in memberships if members)
+        }
 
     def _pending_service(self) -> tuple[str, str | None, str] | None:
         """Return (name, node, resource kind) for the first service that is down, or None.
@@ -157,12 +171,16 @@ class StateTracker:
             if self._last_request_ns[name] - last_ns < _REPLY_VALID_NS // 3:
                 continue
             resources = [(resource, key) for resource in service.group if (key := resource_key(resource)) is not None]
-            holders = [self._holders.get(key, set()) & {node for node in self._members if self._is_running(node)}
-                     for _, key in resources]
+            holders = [
+                self._holders.get(key, set()) & {node for node in self._members if self._is_running(node)}
+                for _, key in resources
+            ]
             nodes = [node for held in holders for node in sorted(held)]
             target = nodes[0] if nodes else None
-            next_resource = next((resource.kind for (resource, _), held in zip(resources, holders, strict=True) if target not in held),
-                           resources[-1][0].kind if resources else "service")
+            next_resource = next(
+                (resource.kind for (resource, _), held in zip(resources, holders, strict=True) if target not in held),
+                resources[-1][0].kind if resources else "service",
+            )
             return name, target, next_resource
         return None
 
@@ -219,8 +237,7 @@ class StateTracker:
     # Roles.
 
     def role(self, node: str | None, fault: str = "") -> str:
-        """Return the role that coverage records for ``node`` as the target of ``fault``. None means the whole cluster.
-        """
+        """Return the role that coverage records for ``node`` as the target of ``fault``. None means the whole cluster."""
         if part := affected_part_of(fault):
             return part
         if node is None:

@@ -68,8 +68,10 @@ class StepWriter:
         cls = FAULTS[action.fault]
         active_nodes = self._possible_active_nodes  # The step must have the same meaning whichever node is active.
         try:
-            wanted = [make_fault(action.fault, **resolve_roles(action.fault, action.parameters, self._name_of(node)))
-                      for node in active_nodes]
+            wanted = [
+                make_fault(action.fault, **resolve_roles(action.fault, action.parameters, self._name_of(node)))
+                for node in active_nodes
+            ]
         except FencelineError:
             return None
         for step_text in getattr(cls, which, ()):
@@ -81,32 +83,61 @@ class StepWriter:
 
     def _name_of(self, active_node: str) -> Callable[[str], str]:
         node_by_role = {role: node for node, role in self._role_of.items()}
-        return lambda text: active_node if text == ACTIVE_NODE_NOW else node_by_role.get(text, text.removeprefix("node "))
+        return lambda text: (
+            active_node if text == ACTIVE_NODE_NOW else node_by_role.get(text, text.removeprefix("node "))
+        )
 
-    def _fill_in(self, cls: type[Fault], step_text: StepText, action: Action, wanted: Sequence[Any], active_nodes: Sequence[str],
-                must_match_fully: bool) -> str | None:
+    def _fill_in(
+        self,
+        cls: type[Fault],
+        step_text: StepText,
+        action: Action,
+        wanted: Sequence[Any],
+        active_nodes: Sequence[str],
+        must_match_fully: bool,
+    ) -> str | None:
         placeholders = step_text.placeholders("when")
         candidates = [list(self._candidates(cls, name, kind, action, wanted)) for name, kind in placeholders]
         for combination in itertools.islice(itertools.product(*candidates), _MAX_COMBINATIONS):
             filled = dict(zip((name for name, _ in placeholders), combination, strict=True))
-            if all(self._means(cls, step_text, {name: fill.values[number] for name, fill in filled.items()}, fault, node,
-                               must_match_fully)
-                   for number, (fault, node) in enumerate(zip(wanted, active_nodes, strict=True))):
+            if all(
+                self._means(
+                    cls,
+                    step_text,
+                    {name: fill.values[number] for name, fill in filled.items()},
+                    fault,
+                    node,
+                    must_match_fully,
+                )
+                for number, (fault, node) in enumerate(zip(wanted, active_nodes, strict=True))
+            ):
                 return _render(step_text, filled)
         return None
 
-    def _means(self, cls: type[Fault], step_text: StepText, values: dict[str, Any], wanted: Any, active_node: str, must_match_fully: bool) -> bool:
-        """Return whether the step with these ``values`` produces the fault ``wanted`` while ``active_node`` is active.
-        """
-        context = SimpleNamespace(cluster=SimpleNamespace(topology=self.topology, serving=lambda service: active_node),
-                                node=self._name_of(active_node))
+    def _means(
+        self,
+        cls: type[Fault],
+        step_text: StepText,
+        values: dict[str, Any],
+        wanted: Any,
+        active_node: str,
+        must_match_fully: bool,
+    ) -> bool:
+        """Return whether the step with these ``values`` produces the fault ``wanted`` while ``active_node`` is active."""
+        context = SimpleNamespace(
+            cluster=SimpleNamespace(topology=self.topology, serving=lambda service: active_node),
+            node=self._name_of(active_node),
+        )
         types = types_of(cls)
         try:
-            parameters = ({name: value for name, value in values.items() if name in types}
-                     | {name: value(context, values) if callable(value) else value for name, value in step_text.values.items()})
+            parameters = {name: value for name, value in values.items() if name in types} | {
+                name: value(context, values) if callable(value) else value for name, value in step_text.values.items()
+            }
             # A network role resolves to a tuple of networks, but this parameter takes a single one.
-            parameters = {name: value[0] if types[name] is NETWORK and isinstance(value, tuple) and len(value) == 1 else
-                     value for name, value in parameters.items()}
+            parameters = {
+                name: value[0] if types[name] is NETWORK and isinstance(value, tuple) and len(value) == 1 else value
+                for name, value in parameters.items()
+            }
             if must_match_fully:
                 return make_fault(cls.name, **parameters) == wanted
             return all(types[name].parse(value) == getattr(wanted, name) for name, value in parameters.items())
@@ -115,7 +146,9 @@ class StepWriter:
 
     # Candidates for placeholders.
 
-    def _candidates(self, cls: type[Fault], name: str, kind: str, action: Action, wanted: Sequence[Any]) -> Iterator[_Candidate]:
+    def _candidates(
+        self, cls: type[Fault], name: str, kind: str, action: Action, wanted: Sequence[Any]
+    ) -> Iterator[_Candidate]:
         count = len(wanted)
         values = tuple(getattr(fault, name, None) for fault in wanted)
         if "|" in kind:
@@ -152,8 +185,12 @@ def _literal_candidates(notation: str, values: tuple[Any, ...]) -> Iterator[_Can
     for number in dict.fromkeys((value, abs(value))):
         if number < 0:
             continue
-        text = {"s": f"{number:.10g} seconds", "ms": f"{number * 1000:.10g} ms", "count": str(number),
-                "number": f"{number:.10g}"}.get(notation)
+        text = {
+            "s": f"{number:.10g} seconds",
+            "ms": f"{number * 1000:.10g} ms",
+            "count": str(number),
+            "number": f"{number:.10g}",
+        }.get(notation)
         if text is not None:
             meaning = float(text.split()[0]) / 1000 if notation == "ms" else number
             yield _Candidate(text, (meaning,) * len(values))

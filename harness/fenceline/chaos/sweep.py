@@ -76,7 +76,15 @@ class SweepPlan:
     @property
     def key(self) -> str:
         """A hash that detects a resumption with a different plan."""
-        content = [dump_schedule(self.base), self.second_fault, self.parameters, self.first_moment, self.last_moment, self.max_runs, self.duration_s]
+        content = [
+            dump_schedule(self.base),
+            self.second_fault,
+            self.parameters,
+            self.first_moment,
+            self.last_moment,
+            self.max_runs,
+            self.duration_s,
+        ]
         return hashlib.sha256(json.dumps(content, sort_keys=True, default=str).encode()).hexdigest()[:12]
 
 
@@ -91,13 +99,20 @@ def points(events: Sequence[Event], first: str | None, last: str | None) -> list
     """
     schedule_start = next((event for event in events if event.kind == "chaos"), None)
     if schedule_start is None:
-        raise SweepError("the base run never started its schedule, because its cluster did not come up; see its run folder")
+        raise SweepError(
+            "the base run never started its schedule, because its cluster did not come up; see its run folder"
+        )
     end_ns = next((event.t_ns for event in events if event.kind == "chaos.end"), events[-1].t_ns)
-    start_ns = (_first_occurrence_ns(events, schedule_start.t_ns, first) if first else
-             next((event.t_ns for event in events if event.kind == "fault.injected"), schedule_start.t_ns))
+    start_ns = (
+        _first_occurrence_ns(events, schedule_start.t_ns, first)
+        if first
+        else next((event.t_ns for event in events if event.kind == "fault.injected"), schedule_start.t_ns)
+    )
     stop_ns = _first_occurrence_ns(events, start_ns, last) if last else end_ns
-    return [Point(number, (event.t_ns - schedule_start.t_ns) / 1e9, f"{event.kind} {event.node or ''}".strip())
-            for number, event in points_between(events, start_ns, stop_ns)]
+    return [
+        Point(number, (event.t_ns - schedule_start.t_ns) / 1e9, f"{event.kind} {event.node or ''}".strip())
+        for number, event in points_between(events, start_ns, stop_ns)
+    ]
 
 
 def _predicate(text: str) -> Predicate:
@@ -116,8 +131,10 @@ def variants(plan: SweepPlan, topology: Topology) -> list[dict[str, Any]]:
     """Return the parameter sets of the second fault: one for each cluster node if a parameter is ``each``."""
     if EACH not in plan.parameters.values():
         return [plan.parameters]
-    return [{name: node if value == EACH else value for name, value in plan.parameters.items()}
-            for node in topology.cluster_nodes]
+    return [
+        {name: node if value == EACH else value for name, value in plan.parameters.items()}
+        for node in topology.cluster_nodes
+    ]
 
 
 def check_sweep(plan: SweepPlan, topology: Topology) -> None:
@@ -128,8 +145,11 @@ def check_sweep(plan: SweepPlan, topology: Topology) -> None:
         FaultError: If there is no such moment.
     """
     begin = Point(0, 0.0, "the begin")
-    check_schedule(plan.base.with_actions([second_action(plan, begin, parameters) for parameters in variants(plan, topology)]),
-          topology, "the second fault")
+    check_schedule(
+        plan.base.with_actions([second_action(plan, begin, parameters) for parameters in variants(plan, topology)]),
+        topology,
+        "the second fault",
+    )
     for text in filter(None, (plan.first_moment, plan.last_moment)):
         _predicate(text)
 
@@ -154,8 +174,14 @@ class Sweep(Campaign):
 
 def second_action(plan: SweepPlan, point: Point, parameters: dict[str, Any]) -> Action:
     """Return the action that injects the second fault just after ``point``."""
-    return Action.model_validate({"fault": plan.second_fault, "with": parameters, "at": round(point.at_s + ACTION_DELAY_S, 9),
-                                  "for": plan.duration_s})
+    return Action.model_validate(
+        {
+            "fault": plan.second_fault,
+            "with": parameters,
+            "at": round(point.at_s + ACTION_DELAY_S, 9),
+            "for": plan.duration_s,
+        }
+    )
 
 
 def cases_of(plan: SweepPlan, outcome: Outcome, topology: Topology) -> tuple[list[Point], list]:
@@ -176,8 +202,9 @@ def cases_of(plan: SweepPlan, outcome: Outcome, topology: Topology) -> tuple[lis
     return all_points, [(point, parameters) for point in chosen for parameters in parameter_sets]
 
 
-def features_of(plan: SweepPlan, cases: Sequence[tuple[Point, dict[str, Any]]],
-                outcomes: dict[int, Outcome], topology: Topology) -> Iterator[tuple[int, str]]:
+def features_of(
+    plan: SweepPlan, cases: Sequence[tuple[Point, dict[str, Any]]], outcomes: dict[int, Outcome], topology: Topology
+) -> Iterator[tuple[int, str]]:
     """Yield (episode number, feature text) for each failed episode.
 
     If a moment shortly precedes the second fault, the fault is anchored to it, to the millisecond.
@@ -191,9 +218,11 @@ def features_of(plan: SweepPlan, cases: Sequence[tuple[Point, dict[str, Any]]],
         if anchor is not None:
             action = action.model_copy(update={"at": None, "after": anchor[0], "delay": round(anchor[1], 3)})
         schedule = plan.base.with_actions([*plan.base.actions, action])
-        notes = [f"found by fenceline sweep: {plan.second_fault} {_parameter_text(parameters)} at {point.at_s:.9f} s, just after "
-                 f"{point.description}",
-                 f"to the nanosecond: fenceline replay {outcome.folder} --until 'event {point.number}'"]
+        notes = [
+            f"found by fenceline sweep: {plan.second_fault} {_parameter_text(parameters)} at {point.at_s:.9f} s, just after "
+            f"{point.description}",
+            f"to the nanosecond: fenceline replay {outcome.folder} --until 'event {point.number}'",
+        ]
         yield number, feature_text(FailingSchedule(schedule, outcome.broken[0], "1 of 1"), topology, notes)
 
 
@@ -201,8 +230,9 @@ def _parameter_text(parameters: dict[str, Any]) -> str:
     return " ".join(f"{name}={value}" for name, value in parameters.items())
 
 
-def coverage(all_points: Sequence[Point], cases: Sequence[tuple[Point, dict[str, Any]]],
-             outcomes: dict[int, Outcome]) -> str:
+def coverage(
+    all_points: Sequence[Point], cases: Sequence[tuple[Point, dict[str, Any]]], outcomes: dict[int, Outcome]
+) -> str:
     """Return one line that says how many of the points were tested."""
     tested_numbers = [cases[number - 1][0].number for number in outcomes if number]
     tested = set(tested_numbers)
@@ -210,4 +240,4 @@ def coverage(all_points: Sequence[Point], cases: Sequence[tuple[Point, dict[str,
     for point in all_points:
         if point.number in tested or point is all_points[-1]:
             longest_gap_s, previous_s = max(longest_gap_s, point.at_s - previous_s), point.at_s
-    return (f"{len(tested)} of {len(all_points)} points tested ({len(tested_numbers)} of {len(cases)} runs), from {all_points[0].at_s:.3f} s to {all_points[-1].at_s:.3f} s; the longest untested gap is {longest_gap_s:.3f} s")
+    return f"{len(tested)} of {len(all_points)} points tested ({len(tested_numbers)} of {len(cases)} runs), from {all_points[0].at_s:.3f} s to {all_points[-1].at_s:.3f} s; the longest untested gap is {longest_gap_s:.3f} s"

@@ -28,7 +28,9 @@ def make_parser() -> argparse.ArgumentParser:
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
-        description="Chaos and acceptance tests for high-availability clusters, on real machines.\n" "`pytest features/` runs the scenarios. This command sets up the host, starts clusters\n" "for experiments, checks configurations, and analyses saved runs.",
+        description="Chaos and acceptance tests for high-availability clusters, on real machines.\n"
+        "`pytest features/` runs the scenarios. This command sets up the host, starts clusters\n"
+        "for experiments, checks configurations, and analyses saved runs.",
     )
     trust.add_options(parser.add_argument_group("trust options, before or after any command").add_argument)
     commands = Commands(parser, "command_name")

@@ -41,10 +41,12 @@ def write_access(folder: Path, topology: Topology, host_key: KeyPair, enter: Seq
     ``enter`` is the command prefix that runs a command inside the fabric.
     """
     addresses = {node: str(management_address(topology, node)) for node in topology.nodes}
-    (folder / "known_hosts").write_text("".join(
-        f"{node},{address} {host_key.public}\n" for node, address in addresses.items()))
-    (folder / HOSTS).write_text("127.0.0.1 localhost\n::1 localhost\n" + "".join(
-        f"{address} {node}\n" for node, address in addresses.items()))
+    (folder / "known_hosts").write_text(
+        "".join(f"{node},{address} {host_key.public}\n" for node, address in addresses.items())
+    )
+    (folder / HOSTS).write_text(
+        "127.0.0.1 localhost\n::1 localhost\n" + "".join(f"{address} {node}\n" for node, address in addresses.items())
+    )
     (folder / SSH_CONFIG).write_text(ssh_config(folder, addresses))
     script = folder / ENTER
     script.write_text(rootless.enter_script(enter))
@@ -59,13 +61,19 @@ def ssh_config(folder: Path, addresses: dict[str, str]) -> str:
         "ControlPath": f"{folder}/ssh-%n",
         "ProxyCommand": f"{folder}/{ENTER} bash -c '{_PROXY_SCRIPT}' %h %p",
     }
-    text = "".join(f"Host {node}\n    HostName {address}\n    HostKeyAlias {node}\n\n"
-                   for node, address in addresses.items())
+    text = "".join(
+        f"Host {node}\n    HostName {address}\n    HostKeyAlias {node}\n\n" for node, address in addresses.items()
+    )
     return text + f"Host {' '.join(addresses)}\n" + "".join(f"    {name} {value}\n" for name, value in options.items())
 
 
 def close_ssh_connections(folder: Path) -> None:
     """Close OpenSSH's persistent connections, whose processes would otherwise outlive the cluster."""
     for socket in folder.glob(_CONTROL_SOCKETS):
-        subprocess.run(["ssh", "-F", "none", "-O", "exit", "-o", f"ControlPath={socket}", "any"], capture_output=True,
-                       timeout=10, check=False, stdin=subprocess.DEVNULL)
+        subprocess.run(
+            ["ssh", "-F", "none", "-O", "exit", "-o", f"ControlPath={socket}", "any"],
+            capture_output=True,
+            timeout=10,
+            check=False,
+            stdin=subprocess.DEVNULL,
+        )

@@ -42,10 +42,16 @@ class Agents:
         """Return (node, disk) for each node that may not write to a disk of ``host``, because its key is not
         registered.
         """
-        return [(data["node"], data["lun"]) for (kind, *_), data in self._observers[host].current.items()
-                if kind == "scsi.key" and not data["writes"]]
+        return [
+            (data["node"], data["lun"])
+            for (kind, *_), data in self._observers[host].current.items()
+            if kind == "scsi.key" and not data["writes"]
+        ]
 
     def holdings_of(self, node: str) -> list[str]:
         """Return the mounts, addresses and listening ports that ``node`` holds, such as "address 10.0.0.1"."""
-        return [f"{kind} {key[0]}" for (kind, *key), data in self._observers[node].current.items()
-                if data.get("mounted") or (kind in ("address", "listen") and data["present"])]
+        return [
+            f"{kind} {key[0]}"
+            for (kind, *key), data in self._observers[node].current.items()
+            if data.get("mounted") or (kind in ("address", "listen") and data["present"])
+        ]

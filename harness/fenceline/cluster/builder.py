@@ -46,10 +46,12 @@ class Secrets:
     storage: str = field(init=False)
 
     def __post_init__(self) -> None:
-        for name, value in (("key", make_key(derive_bytes(self.secret, "key", KEY_BYTES))),
-                            ("host_key", make_key(derive_bytes(self.secret, "host key", KEY_BYTES))),
-                            ("bmc_password", derive_bytes(self.secret, "devices", 8).hex()),
-                            ("storage", derive_bytes(self.secret, "storage", 16).hex())):
+        for name, value in (
+            ("key", make_key(derive_bytes(self.secret, "key", KEY_BYTES))),
+            ("host_key", make_key(derive_bytes(self.secret, "host key", KEY_BYTES))),
+            ("bmc_password", derive_bytes(self.secret, "devices", 8).hex()),
+            ("storage", derive_bytes(self.secret, "storage", 16).hex()),
+        ):
             object.__setattr__(self, name, value)
 
 
@@ -74,27 +76,30 @@ def make_folder(topology: Topology, identity: str, journal: Journal, secrets: Se
 
 
 def open_journal(identity: str, undo: ExitStack) -> Journal:
-    """Open the undo journal of the cluster ``identity``. ``undo`` closes it, and removes it if nothing is left to undo.
-    """
+    """Open the undo journal of the cluster ``identity``. ``undo`` closes it, and removes it if nothing is left to undo."""
     journal = Journal(state_dir() / "journal" / f"{identity}.jsonl")
 
     def close() -> None:
         # keep the journal for `fenceline reap` if anything could not be removed; faults ended with their machines
-        remaining = [entry for entry in open_entries(journal.path)
-                if entry.kind != "fault" and entry.id not in journal.undone]
+        remaining = [
+            entry for entry in open_entries(journal.path) if entry.kind != "fault" and entry.id not in journal.undone
+        ]
         journal.close(remove=not remaining)
+
     undo.callback(close)
     return journal
 
 
-def make_sessions(topology: Topology, driver: Driver, fabric: Networks, secrets: Secrets, clock: Clock,
-                  undo: ExitStack) -> dict[str, Session]:
+def make_sessions(
+    topology: Topology, driver: Driver, fabric: Networks, secrets: Secrets, clock: Clock, undo: ExitStack
+) -> dict[str, Session]:
     """Return a session for each node. Each connects on first use, and ``undo`` closes them."""
     sessions = {}
     for node in topology.nodes:
         # A driver's own session has the same methods as an SSH session.
         sessions[node] = cast("Session | None", driver.session(node)) or Session(
-            node, _ssh_connector(topology, fabric, node), secrets.key, secrets.host_key, clock)
+            node, _ssh_connector(topology, fabric, node), secrets.key, secrets.host_key, clock
+        )
         undo.callback(sessions[node].close)
     return sessions
 
@@ -112,6 +117,7 @@ def _ssh_connector(topology: Topology, fabric: Networks, node: str) -> Callable[
             sock.close()
             raise
         return sock
+
     return connect
 
 
@@ -145,15 +151,29 @@ class MachinePlan:
 
     def _spec(self, node: str) -> MachineSpec:
         topology, settings = self.topology, self.topology.nodes[node]
-        disks = tuple(path for kind in storage_kinds_in(topology) for path in kind.make_disks(topology, node, self.folder))
+        disks = tuple(
+            path for kind in storage_kinds_in(topology) for path in kind.make_disks(topology, node, self.folder)
+        )
         path = self.folder / f"{node}.seed"
         self._seed(node).write(path)
-        nics = tuple(Nic(network, self.fabric.mac(node, network), self.fabric.bridge(network),
-                         self.fabric.tap(node, network)) for network in topology.networks_of(node))
+        nics = tuple(
+            Nic(network, self.fabric.mac(node, network), self.fabric.bridge(network), self.fabric.tap(node, network))
+            for network in topology.networks_of(node)
+        )
         # no node name has a dot, so the folder cannot coincide with a file of the cluster or of its driver
         folder = self.folder / f"{node}.d"
-        return MachineSpec(node, settings.memory, nics, path, folder, self.consoles / f"{node}.log", disks,
-                           topology.boot_time or self.driver.boot_time, self.images[node], settings.role == "storage")
+        return MachineSpec(
+            node,
+            settings.memory,
+            nics,
+            path,
+            folder,
+            self.consoles / f"{node}.log",
+            disks,
+            topology.boot_time or self.driver.boot_time,
+            self.images[node],
+            settings.role == "storage",
+        )
 
     def _seed(self, node: str) -> Seed:
         topology, settings, kinds = self.topology, self.topology.nodes[node], storage_kinds_in(self.topology)

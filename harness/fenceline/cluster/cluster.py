@@ -70,8 +70,14 @@ class Cluster:
     Observations go to ``log``, and console output to ``consoles``/NODE.log.
     """
 
-    def __init__(self, topology: Topology, log: EventLog, consoles: Path, options: ClusterOptions | None = None,
-                 progress: Progress | None = None) -> None:
+    def __init__(
+        self,
+        topology: Topology,
+        log: EventLog,
+        consoles: Path,
+        options: ClusterOptions | None = None,
+        progress: Progress | None = None,
+    ) -> None:
         self.topology = topology
         self.log = log
         self.options = options or ClusterOptions()
@@ -103,7 +109,9 @@ class Cluster:
                 for session in self._sessions.values():
                     session.wait(self.boot_deadline)
                 return
-            self.waits.healthy(self._scaled(self.topology.boot_deadline + self.topology.form_deadline), may_clean_up=True)
+            self.waits.healthy(
+                self._scaled(self.topology.boot_deadline + self.topology.form_deadline), may_clean_up=True
+            )
         except FencelineError:
             if self._sessions:
                 self.progress("the cluster did not come up: saving the guests' logs before taking it down")
@@ -123,12 +131,15 @@ class Cluster:
         self.guests.check(topology, self.options.driver)
         ensure_driver_kernel(self.options.driver, self.options.uri, self.progress)
         images = [self.guests.images[node] for node in topology.cluster_nodes or topology.nodes]
-        image = next((candidate for candidate in (*images, *self.guests.all_images()) if not candidate.boots_itself), images[0])
+        image = next(
+            (candidate for candidate in (*images, *self.guests.all_images()) if not candidate.boots_itself), images[0]
+        )
         self.journal = open_journal(self.identity, self._undo)
         self.folder = make_folder(topology, self.identity, self.journal, self._secrets, self._undo)
         self.consoles.mkdir(parents=True, exist_ok=True)
-        self.fabric = make_fabric(self.options.driver, self.options.uri, self.identity, topology, self.journal,
-                                  self.clock)
+        self.fabric = make_fabric(
+            self.options.driver, self.options.uri, self.identity, topology, self.journal, self.clock
+        )
         self._undo.callback(self.fabric.close)
         self.fabric.create()
         if needs_network(self.options.driver, self.options.uri):
@@ -149,9 +160,15 @@ class Cluster:
         self._make_machines()
         self.pdus = PduRack(self.fabric, topology, self.log, self.bmc_password, self.machines.__getitem__)
         self._undo.callback(self.pdus.close)
-        self.bmcs = BmcRack(self.fabric, topology, self.log, self.bmc_password,
-                            {node: self.machines[node] for node in topology.service_nodes}, self._press_power,
-                            self.pdus.has_supply)
+        self.bmcs = BmcRack(
+            self.fabric,
+            topology,
+            self.log,
+            self.bmc_password,
+            {node: self.machines[node] for node in topology.service_nodes},
+            self._press_power,
+            self.pdus.has_supply,
+        )
         self._undo.callback(self.bmcs.close)
         self.client = ClientObserver(self.fabric, topology, self.log, self.loop)
         self.routed_client = RoutedClientObserver(self.router, topology, self.log, self.loop)
@@ -169,8 +186,16 @@ class Cluster:
             self.machines[node].start()
 
     def _make_machines(self) -> None:
-        plan = MachinePlan(self.topology, self._secrets, self.guests.images, self.fabric, self.stack, self.driver, self.folder,
-                    self.consoles)
+        plan = MachinePlan(
+            self.topology,
+            self._secrets,
+            self.guests.images,
+            self.fabric,
+            self.stack,
+            self.driver,
+            self.folder,
+            self.consoles,
+        )
         for spec in plan.specs():
             machine = self.machines[spec.name] = self.driver.create(spec)
             if (slowness := self.topology.nodes[spec.name].slowness) != 1:
@@ -205,9 +230,11 @@ class Cluster:
         wait in vain if the node were powered on before that.
         """
         with contextlib.suppress(ClusterError):  # if the fence device never finishes, power the node on anyway
-            self.poll(lambda: (self.is_running(node)
-                               or not is_being_fenced(self.log.events(), node, self.clock.now_ns())),
-                      self.topology.fencing.timeout * self.driver.slowdown, f"the fencing of {node} to finish")
+            self.poll(
+                lambda: self.is_running(node) or not is_being_fenced(self.log.events(), node, self.clock.now_ns()),
+                self.topology.fencing.timeout * self.driver.slowdown,
+                f"the fencing of {node} to finish",
+            )
         self.pdus.reset(node)
         try:
             self.machines[node].start()
@@ -256,8 +283,12 @@ class Cluster:
         try:
             state = self.stack.state(node)
         except ClusterSilent as silent:
-            self.log.record("stack", node, "state.unknown", {
-                "asked_ns": start_ns, "nodes": silent.nodes, "unreachable": silent.unreachable, "error": str(silent)})
+            self.log.record(
+                "stack",
+                node,
+                "state.unknown",
+                {"asked_ns": start_ns, "nodes": silent.nodes, "unreachable": silent.unreachable, "error": str(silent)},
+            )
             raise
         self.log.record("stack", state.seen_by, "state", state.as_dict())
         return state
@@ -278,8 +309,15 @@ class Cluster:
         older, self.guests.images[node] = self.guests.images[node], newer
         return changed_versions(older, newer, self.driver.name)
 
-    def poll(self, condition: Callable[[], bool], within: float, what: str,
-             error: type[Exception] = ClusterError, backoff: float = 0.0, interval_s: float = POLL_INTERVAL_S) -> float:
+    def poll(
+        self,
+        condition: Callable[[], bool],
+        within: float,
+        what: str,
+        error: type[Exception] = ClusterError,
+        backoff: float = 0.0,
+        interval_s: float = POLL_INTERVAL_S,
+    ) -> float:
         """Wait for a ``condition`` that no event announces, and return the seconds waited.
 
         See ``poll_until`` for ``backoff`` and ``interval_s``.

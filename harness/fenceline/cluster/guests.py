@@ -14,8 +14,20 @@ from fenceline.model.guest import Guest
 from fenceline.model.topology import Topology
 
 #: The packages that affect failover, under their names in all supported releases.
-FAILOVER_PACKAGES = ("pacemaker", "corosync", "resource-agents", "fence-agents", "fence-agents-common", "open-iscsi",
-                    "drbd-utils", "heartbeat", "keepalived", "nfs-kernel-server", "nginx-light", "mariadb-server")
+FAILOVER_PACKAGES = (
+    "pacemaker",
+    "corosync",
+    "resource-agents",
+    "fence-agents",
+    "fence-agents-common",
+    "open-iscsi",
+    "drbd-utils",
+    "heartbeat",
+    "keepalived",
+    "nfs-kernel-server",
+    "nginx-light",
+    "mariadb-server",
+)
 
 
 class Guests:
@@ -27,26 +39,40 @@ class Guests:
         ImageError: If an image is missing and cannot be built.
     """
 
-    def __init__(self, topology: Topology, debs: tuple[str, ...], progress: Progress,
-                 ensure: Callable[[Progress, Guest], GuestImage] = ensure_image) -> None:
+    def __init__(
+        self,
+        topology: Topology,
+        debs: tuple[str, ...],
+        progress: Progress,
+        ensure: Callable[[Progress, Guest], GuestImage] = ensure_image,
+    ) -> None:
         overrides = Guest(debs=debs)
         guests = {node: overrides.merged_over(topology.guest_of(node)) for node in topology.nodes}
         #: The current image of each node.
         self.images = {node: ensure(progress, guest) for node, guest in guests.items()}
         self._initial = dict(self.images)
         # build these now: a cluster in the middle of an upgrade cannot wait for an image build
-        self._upgrades = {node: ensure(progress, overrides.merged_over(topology.upgraded_guest_of(node)))
-                       for node in topology.nodes} if topology.upgrade else {}
-        self._deb_packages = sorted({path.name.partition("_")[0] for guest in guests.values() for path in deb_files(guest)})
+        self._upgrades = (
+            {node: ensure(progress, overrides.merged_over(topology.upgraded_guest_of(node))) for node in topology.nodes}
+            if topology.upgrade
+            else {}
+        )
+        self._deb_packages = sorted(
+            {path.name.partition("_")[0] for guest in guests.values() for path in deb_files(guest)}
+        )
 
     def check(self, topology: Topology, driver: str) -> None:
         """Raise ClusterError if ``driver`` cannot boot these images, or the topology cannot use them."""
         custom_nodes = [node for node, image in self.images.items() if image.boots_itself]
         if custom_nodes and not isinstance(DRIVERS.find(driver), BootsDisks):
             options = " or ".join(f"--driver={name}" for name in kinds_with(BootsDisks))
-            raise ClusterError(f"{custom_nodes[0]} uses your own disk image (guest.image), which boots only with {options}")
+            raise ClusterError(
+                f"{custom_nodes[0]} uses your own disk image (guest.image), which boots only with {options}"
+            )
         if custom_nodes and has_database(topology):
-            raise ClusterError(f"{custom_nodes[0]} uses your own disk image (guest.image), but a database's tables can only be created with Fenceline's guest image")
+            raise ClusterError(
+                f"{custom_nodes[0]} uses your own disk image (guest.image), but a database's tables can only be created with Fenceline's guest image"
+            )
 
     def all_images(self) -> Iterator[GuestImage]:
         """Yield each distinct image that a node has or may be upgraded to."""
@@ -64,8 +90,11 @@ class Guests:
             ClusterError: If the topology has no upgrade, or the node already has it.
         """
         if self._upgrades.get(node, self.images[node]) == self.images[node]:
-            raise ClusterError(f"{node} has been upgraded already" if self._upgrades else
-                               "the topology does not say what its nodes are upgraded to: upgrade: {release: ...}")
+            raise ClusterError(
+                f"{node} has been upgraded already"
+                if self._upgrades
+                else "the topology does not say what its nodes are upgraded to: upgrade: {release: ...}"
+            )
         return self._upgrades[node]
 
     def versions(self, driver: str) -> dict[str, str]:
@@ -73,19 +102,24 @@ class Guests:
         wanted = tuple(dict.fromkeys((*FAILOVER_PACKAGES, *self._deb_packages)))
         per_image = [versions_in(image, driver, wanted) for image in dict.fromkeys(self.images.values())]
         # if guests differ, list each version in the order of the nodes
-        return {name: " and ".join(dict.fromkeys(versions[name] for versions in per_image if name in versions))
-                for name in dict.fromkeys(name for versions in per_image for name in versions)}
+        return {
+            name: " and ".join(dict.fromkeys(versions[name] for versions in per_image if name in versions))
+            for name in dict.fromkeys(name for versions in per_image for name in versions)
+        }
 
 
 def versions_in(image: GuestImage, driver: str, wanted: Sequence[str] = FAILOVER_PACKAGES) -> dict[str, str]:
-    """Return the versions of ``image``, of the kernel that ``driver`` boots, and of the installed ``wanted`` packages.
-    """
+    """Return the versions of ``image``, of the kernel that ``driver`` boots, and of the installed ``wanted`` packages."""
     packages = image.versions()
     kind = DRIVERS.find(driver)
     kernel_packages = dict(kind.kernel_packages(image)) if isinstance(kind, BootsOwnKernel) else {}
     kernel = {"kernel": version} if (version := kind.kernel(image)) else {}
-    return {"image": image.key, **kernel, **kernel_packages,
-            **{name: packages[name] for name in wanted if name in packages}}
+    return {
+        "image": image.key,
+        **kernel,
+        **kernel_packages,
+        **{name: packages[name] for name in wanted if name in packages},
+    }
 
 
 def changed_versions(older: GuestImage, newer: GuestImage, driver: str) -> dict[str, str]:

@@ -20,14 +20,20 @@ if TYPE_CHECKING:
 
 def health_problems(cluster: ClusterHandle) -> list[str]:
     """Return the health problems of ``cluster`` as messages, causes before their effects. Empty if it is healthy."""
-    problems = [f"{node} is {machine.power()}" for node, machine in cluster.machines.items()
-             if machine.power() is not Power.ON]
-    problems += [f"the fault {active.fault.name} is still active" for active in (
-        cluster.faults.blocking_recovery if cluster.faults else ())]
+    problems = [
+        f"{node} is {machine.power()}" for node, machine in cluster.machines.items() if machine.power() is not Power.ON
+    ]
+    problems += [
+        f"the fault {active.fault.name} is still active"
+        for active in (cluster.faults.blocking_recovery if cluster.faults else ())
+    ]
     if problems:
         return problems
-    problems += [f"{node} has not joined: its agent reports no quorum" for node in cluster.topology.cluster_nodes
-              if not is_quorate_and_complete(cluster, node)]
+    problems += [
+        f"{node} has not joined: its agent reports no quorum"
+        for node in cluster.topology.cluster_nodes
+        if not is_quorate_and_complete(cluster, node)
+    ]
     if problems:
         return problems
     try:
@@ -40,9 +46,11 @@ def health_problems(cluster: ClusterHandle) -> list[str]:
         return [error.message]
     problems += [problem for kind in storage_kinds_in(cluster.topology) for problem in kind.health_problems(cluster)]
     # services without an address or an application are not probed
-    problems += [f"{name} does not answer on {'every node' if service.active == 'all' else 'its VIP'}"
-              for name, service in cluster.topology.services.items()
-              if serves_clients(service) and not cluster.services.is_answering(name)]
+    problems += [
+        f"{name} does not answer on {'every node' if service.active == 'all' else 'its VIP'}"
+        for name, service in cluster.topology.services.items()
+        if serves_clients(service) and not cluster.services.is_answering(name)
+    ]
     return problems
 
 
@@ -65,5 +73,8 @@ def state_problems(cluster: ClusterHandle, state: ClusterState) -> list[str]:
             problems.append(f"{service} runs on {owner}, outside of its failover domain")
     status = state.as_dict()
     # the user's own configuration may leave resources unmanaged, which is no reason to wait
-    return problems + status_problems(topology, status) + (
-        [] if topology.stack.runs_own_configuration else unmanaged_problems(topology, status))
+    return (
+        problems
+        + status_problems(topology, status)
+        + ([] if topology.stack.runs_own_configuration else unmanaged_problems(topology, status))
+    )

@@ -46,8 +46,9 @@ class GuestLogs:
                 for path in cluster.stack.logs:
                     result = session.run(f"tail -c 2000000 {path}", within=20, check=False)
                     (target / Path(path).name).write_text(result.out)
-                journal = session.run("journalctl -b --no-pager -o short-monotonic | tail -n 3000", within=20,
-                                      check=False)
+                journal = session.run(
+                    "journalctl -b --no-pager -o short-monotonic | tail -n 3000", within=20, check=False
+                )
                 (target / "journal.txt").write_text(journal.out)
             except FencelineError as error:
                 (target / "missing.txt").write_text(f"{error}\n")

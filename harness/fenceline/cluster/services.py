@@ -48,8 +48,11 @@ class Services:
             last_problem[:] = [f"the service {service!r} does not run completely on any node"]
             owners[:] = [owner] if owner is not None else []
             return bool(owners)
+
         try:
-            cluster.poll(has_owner, OWNER_TIMEOUT_S * cluster.driver.slowdown, f"the cluster to report where {service} runs")
+            cluster.poll(
+                has_owner, OWNER_TIMEOUT_S * cluster.driver.slowdown, f"the cluster to report where {service} runs"
+            )
         except ClusterError as error:
             if silent:
                 raise silent[0] from error
@@ -74,9 +77,11 @@ class Services:
                 holder = cluster.state().holder(remote)
                 holders[:] = [holder] if holder is not None else []
             return bool(holders)
+
         try:
-            cluster.poll(has_holder, OWNER_TIMEOUT_S * cluster.driver.slowdown,
-                         f"a member to hold the connection to {remote}")
+            cluster.poll(
+                has_holder, OWNER_TIMEOUT_S * cluster.driver.slowdown, f"a member to hold the connection to {remote}"
+            )
         except ClusterError as error:
             raise ClusterError(f"no member holds the connection to {remote} ({error.message})") from error
         return holders[0]
@@ -96,15 +101,19 @@ class Services:
             return self.owner(service)
         since = cluster.clock.now_ns()
         try:
-            event, _ = cluster.log.wait_for(good_reply(service, since), REPLY_TIMEOUT_S * cluster.driver.slowdown,
-                                            f"{service} to answer", since)
+            event, _ = cluster.log.wait_for(
+                good_reply(service, since), REPLY_TIMEOUT_S * cluster.driver.slowdown, f"{service} to answer", since
+            )
         except Timeout:
             return self.owner(service)
         holders = [event.data["from"]]
         if settings.real_servers:
             vip = f"address {settings.vip.address}"
-            holders = [node for node in cluster.topology.cluster_nodes
-                       if cluster.is_running(node) and vip in cluster.agents.holdings_of(node)]
+            holders = [
+                node
+                for node in cluster.topology.cluster_nodes
+                if cluster.is_running(node) and vip in cluster.agents.holdings_of(node)
+            ]
         if len(holders) == 1 and holders[0] in cluster.topology.service_nodes:
             return holders[0]
         return self.owner(service)
@@ -131,8 +140,12 @@ class Services:
             return False
         since = cluster.clock.now_ns()
         try:
-            cluster.log.wait_for(good_reply(service, since, node), MOVE_TIMEOUT_S * cluster.driver.slowdown,
-                                 f"{node} to answer for {service}", since)
+            cluster.log.wait_for(
+                good_reply(service, since, node),
+                MOVE_TIMEOUT_S * cluster.driver.slowdown,
+                f"{node} to answer for {service}",
+                since,
+            )
         except Timeout:
             return False
         return True

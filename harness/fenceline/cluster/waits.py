@@ -26,9 +26,11 @@ class Waits:
             ClusterError: If that takes longer than ``within`` seconds.
         """
         cluster = self._cluster
-        return cluster.poll(lambda: all(is_quorate_and_complete(cluster, node) for node in
-                                        cluster.topology.cluster_nodes),
-                            within, "every node to see every other, with quorum")
+        return cluster.poll(
+            lambda: all(is_quorate_and_complete(cluster, node) for node in cluster.topology.cluster_nodes),
+            within,
+            "every node to see every other, with quorum",
+        )
 
     def routed_replies(self, within: float) -> None:
         """Wait until every service that the routed client probes has answered it.
@@ -50,8 +52,11 @@ class Waits:
         """
         log = self._cluster.log
         for service in self._cluster.client.services:
-            log.wait_for(lambda event, service=service: event.kind == "reply" and event.data["service"] == service,
-                         within, f"a client to probe {service}")
+            log.wait_for(
+                lambda event, service=service: event.kind == "reply" and event.data["service"] == service,
+                within,
+                f"a client to probe {service}",
+            )
 
     def cleaned_up(self) -> None:
         """Clean up the cluster's failed actions, and retry until that succeeds.
@@ -60,8 +65,7 @@ class Waits:
             ClusterError: If the DC keeps changing for ``boot_deadline`` seconds.
         """
         cluster = self._cluster
-        cluster.poll(lambda: try_cleanup(cluster), cluster.boot_deadline,
-                     "the cleanup of failed actions")
+        cluster.poll(lambda: try_cleanup(cluster), cluster.boot_deadline, "the cleanup of failed actions")
 
     def healthy(self, within: float, may_clean_up: bool = False) -> float:
         """Wait until the cluster is healthy, and return the seconds waited.
@@ -97,12 +101,15 @@ class Waits:
                 if not may_clean:
                     cluster.progress("cleaned up actions that failed while the machines booted")
             if deadline.has_passed or self._has_lost_a_machine():
-                suspect = next((node for node in cluster.topology.nodes if any(node in text for text in problems)),
-                             cluster.topology.cluster_nodes[0])
+                suspect = next(
+                    (node for node in cluster.topology.nodes if any(node in text for text in problems)),
+                    cluster.topology.cluster_nodes[0],
+                )
                 raise ClusterError(
                     f"{cluster.topology.name} was not healthy after {deadline.elapsed_s:.1f} s: {'; '.join(problems)}"
                     + self._host_overload_hint(deadline),
-                    last_lines(cluster.consoles / f"{suspect}.log", "console"))
+                    last_lines(cluster.consoles / f"{suspect}.log", "console"),
+                )
             cluster.clock.sleep(0.2)
 
     def _has_lost_a_machine(self) -> bool:
@@ -112,8 +119,12 @@ class Waits:
         if off is None:
             return False
         try:
-            cluster.log.wait_for(lambda event: event.kind == "power.on" and event.node == off,
-                                 5.0 * cluster.driver.slowdown, f"{off} to be switched on", cluster.clock.now_ns())
+            cluster.log.wait_for(
+                lambda event: event.kind == "power.on" and event.node == off,
+                5.0 * cluster.driver.slowdown,
+                f"{off} to be switched on",
+                cluster.clock.now_ns(),
+            )
         except Timeout:
             return cluster.machines[off].power() is Power.OFF
         return False
@@ -123,12 +134,11 @@ class Waits:
         cpu_wait_s = host_delay_s(self._cluster.log.events(), deadline.start_ns, self._cluster.clock.now_ns())
         if cpu_wait_s <= deadline.elapsed_s / 2:
             return ""
-        return (f"; its machines waited for a CPU for {cpu_wait_s:.0f} s of that time: the host is overloaded, try again when it is less busy")
+        return f"; its machines waited for a CPU for {cpu_wait_s:.0f} s of that time: the host is overloaded, try again when it is less busy"
 
 
 def try_cleanup(cluster: Any) -> bool:
-    """Clean up the cluster's failed actions. Return False if that failed, as after a change of DC, and needs a retry.
-    """
+    """Clean up the cluster's failed actions. Return False if that failed, as after a change of DC, and needs a retry."""
     try:
         cluster.stack.cleanup()
     except ClusterError:

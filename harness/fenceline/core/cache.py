@@ -40,9 +40,10 @@ def is_truncated(path: Path) -> bool:
 
 def _declared_size(file: BinaryIO) -> int:
     header = file.read(1024)
-    if _ELF64.startswith(header[:len(_ELF64)]):
+    if _ELF64.startswith(header[: len(_ELF64)]):
         segments_at, sections_at, segment_size, segments, section_size, sections = struct.unpack_from(
-            "<32xQQ6xHHHH", header)
+            "<32xQQ6xHHHH", header
+        )
         file.seek(segments_at)
         extents = [struct.unpack_from("<8xQ16xQ", file.read(segment_size)) for _ in range(segments)]
         return int(max([sections_at + sections * section_size, *(offset + size for offset, size in extents)]))

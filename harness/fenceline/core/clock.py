@@ -151,6 +151,7 @@ class Task:
                 work()
             finally:
                 self._ended.set()
+
         clock.thread(run, name)
 
     @property

@@ -16,7 +16,10 @@ def code_key() -> str:
     package = Path(__file__).resolve().parents[1]
     linked = ("steps", "topologies", "features", "docs")  # symbolic links in a checkout, folders in a wheel
     package_files = [path for path in package.rglob("*") if path.relative_to(package).parts[0] not in linked]
-    for folder, paths in ((package, package_files), *((shipped(name), shipped(name).rglob("*")) for name in linked[:2])):
+    for folder, paths in (
+        (package, package_files),
+        *((shipped(name), shipped(name).rglob("*")) for name in linked[:2]),
+    ):
         for path in sorted(paths):
             if path.suffix in _SUFFIXES and path.is_file():
                 digest.update(str(path.relative_to(folder)).encode() + b"\0" + path.read_bytes())

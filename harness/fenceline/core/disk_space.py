@@ -24,8 +24,10 @@ class DiskFullError(HostError):
     status = 2
 
     def __init__(self, folder: Path) -> None:
-        super().__init__(f"{folder}: the disk is full ({os.strerror(errno.ENOSPC)}); finished results are kept; free "
-                         "some space and run the command again")
+        super().__init__(
+            f"{folder}: the disk is full ({os.strerror(errno.ENOSPC)}); finished results are kept; free "
+            "some space and run the command again"
+        )
 
 
 def is_full(folder: Path) -> bool:

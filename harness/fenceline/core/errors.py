@@ -6,7 +6,6 @@ None of them is an AssertionError, so Allure shows them as broken and never as f
 from __future__ import annotations
 
 
-
 class FencelineError(Exception):
     """An error whose message says what went wrong, where, and how to fix it.
 
@@ -53,8 +52,9 @@ class ClusterSilent(ClusterError):
         unreachable: The nodes that could not be queried.
     """
 
-    def __init__(self, message: str, detail: str = "", nodes: tuple[str, ...] = (),
-                 unreachable: tuple[str, ...] = ()) -> None:
+    def __init__(
+        self, message: str, detail: str = "", nodes: tuple[str, ...] = (), unreachable: tuple[str, ...] = ()
+    ) -> None:
         super().__init__(message, detail)
         self.nodes, self.unreachable = nodes, unreachable
 

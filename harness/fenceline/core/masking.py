@@ -23,7 +23,8 @@ Span = tuple[int, int]
 
 _SECRET_NAME = re.compile(
     r"passw|passphrase|passcode|secret|credential|community|pwd|pswd?$|kennwort|"
-    r"(pass|pw|psk|token|creds?|[a-z_]key|[a-z_]auth|_kg|_cookie|_pin|_otp|_salt|webhook(_url)?)(_?\d+)?$")
+    r"(pass|pw|psk|token|creds?|[a-z_]key|[a-z_]auth|_kg|_cookie|_pin|_otp|_salt|webhook(_url)?)(_?\d+)?$"
+)
 #: These also name modes and numbers (``auth=md5``, ``key=1``), so the value decides.
 _AMBIGUOUS_NAME = re.compile(r"key|auth|kg|pin|otp|salt|bearer|identity|authorization|.*key_id")
 #: A secret's name with a qualifier (``apikey_prod``), or a setting (``token_warning``), so the value decides.
@@ -31,16 +32,22 @@ _QUALIFIED_NAME = re.compile(r"(api_?key|access_?key|token|db_?pass|^pass)_")
 _HARMLESS_NAME = re.compile(
     r"(file|script|path|dir|method|type|prot|timeout|encryption|program|command|cmd|backend|length|check|chat|sync|"
     r"server|name|enable|empty|authentication|bypass|secauth|apiauth|lifetime|policy)$|^(old)?pwd_?dir|^chpasswd$|"
-    r"(proxy|cgi|wsgi|grpc|memcached)_?pass$|(transition|operation|pub|public|cache|hash|sort|reservation|ssl)_?key$")
+    r"(proxy|cgi|wsgi|grpc|memcached)_?pass$|(transition|operation|pub|public|cache|hash|sort|reservation|ssl)_?key$"
+)
 _SECRET_FILE_NAME = re.compile(
-    r"(?i)(pass(w(or)?d)?|pwd?|secret|key|token|identity|credentials?)[_-]?(file|script|path)$|ssl_?key$")
+    r"(?i)(pass(w(or)?d)?|pwd?|secret|key|token|identity|credentials?)[_-]?(file|script|path)$|ssl_?key$"
+)
 
 # Values.
 
-_SWITCH = re.compile(r"(?i)yes|no|on|off|true|false|none|[01]|\.\.\.\W*|@bmc-password@|"
-                     r"(compat|files)( [a-z ]+)?")  # nsswitch.conf(5)
-_PATH = re.compile(r"(/(etc|usr|var|srv|opt|root|home|run|dev|mnt|tmp|s?bin)|~|\.\.?)/[\w./@+-]*|"
-                   r"/[a-z][a-z\d_-]*/[a-z\d_./-]+|[\w./-]+\.(key|pem|crt|keytab)")
+_SWITCH = re.compile(
+    r"(?i)yes|no|on|off|true|false|none|[01]|\.\.\.\W*|@bmc-password@|"
+    r"(compat|files)( [a-z ]+)?"
+)  # nsswitch.conf(5)
+_PATH = re.compile(
+    r"(/(etc|usr|var|srv|opt|root|home|run|dev|mnt|tmp|s?bin)|~|\.\.?)/[\w./@+-]*|"
+    r"/[a-z][a-z\d_-]*/[a-z\d_./-]+|[\w./-]+\.(key|pem|crt|keytab)"
+)
 #: Corosync's token timeout, or a port.
 _QUANTITY = re.compile(r"[\d.]{1,7}\s*[a-z]{0,4}")
 _AFTER_TOKEN = re.compile(r"(?i)(?<=token[=: ])|(?<=token[=: ][\"' ])")
@@ -52,21 +59,28 @@ _ONE_WORD = re.compile(r"\s*(?![\w.-]+=[^=\s]|[a-z\d-]+(\.[a-z\d-]+)+\s*\Z)[^\s<
 _PUBLIC_FILE = re.compile(r"hostname|haresources|.*\.html?")
 _ADDRESS = re.compile(r"\d+(\.\d+){3}([:/]\d+)?")
 #: Such a value may also be a keyword, so it is replaced only where it stands as a secret, and in comments.
-_ORDINARY = re.compile(r".{0,5}|[A-Za-z][a-z]{0,6}|[A-Z]{0,7}|\d{0,7}|(?i:password|pacemaker|corosync|heartbeat|"
-                       r"hacluster|postgres(ql)?|keepalived|filesystem|resource|primitive|location|property|interval|"
-                       r"username|database|replication|localhost|infinity|promoted|mandatory|power_cycle)")
+_ORDINARY = re.compile(
+    r".{0,5}|[A-Za-z][a-z]{0,6}|[A-Z]{0,7}|\d{0,7}|(?i:password|pacemaker|corosync|heartbeat|"
+    r"hacluster|postgres(ql)?|keepalived|filesystem|resource|primitive|location|property|interval|"
+    r"username|database|replication|localhost|infinity|promoted|mandatory|power_cycle)"
+)
 _PROSE = re.compile(r"[A-Za-z][a-z]*([-'][a-z]+)*[.,:;)]*|[A-Z]+|.{0,5}|[\d.]+[a-z]*")
 _VARIABLE = re.compile(r"\$\{?([A-Za-z_]\w*|[\d@*])(?:\[[^\]]*\])?(?::?[-=]([^}]*)|:?\?[^}]*)?\}?")
 _TEMPLATE = re.compile(r"\{\{|\{%|<%")
 #: Where a configuration names its nodes, resources and agents: these names are public, whatever else they are.
 _IDENTIFIER = re.compile(
     r"""(?:\b(?:id|uname|type)=["']|\b(?:primitive|group|create|cluster_name:|name:)[ \t]+|"""
-    r"\b(?:systemd|lsb|service|stonith|ocf:\w+):)([\w.@-]+)|^[ \t]*node[ \t]+([^\n=#{]+)$", re.MULTILINE)
+    r"\b(?:systemd|lsb|service|stonith|ocf:\w+):)([\w.@-]+)|^[ \t]*node[ \t]+([^\n=#{]+)$",
+    re.MULTILINE,
+)
 
 # Syntax.
 
-_QUOTED = (r'"(?P<double>(?:\\.|[^"\\\n])*\\?)"' r"""|\$?'(?P<single>(?:[^'\n]|'\\''|'"'"')*)'|"""
-           r'&quot;(?P<entity>[^\n]*?)&quot;|\\"(?P<escaped>[^\n]*?)\\"')
+_QUOTED = (
+    r'"(?P<double>(?:\\.|[^"\\\n])*\\?)"'
+    r"""|\$?'(?P<single>(?:[^'\n]|'\\''|'"'"')*)'|"""
+    r'&quot;(?P<entity>[^\n]*?)&quot;|\\"(?P<escaped>[^\n]*?)\\"'
+)
 _EXPANSION = r"\$\{[^}\n]*\}|\$\([^)\n]*\)|"
 #: Punctuation belongs to a bare value unless it ends it, or begins the next option of a list.
 _BARE = r"""[^\s"'`<>|,;&)}\\]|\\\S|["'`<>|)}]+(?=\w)|[,;&](?![\w-]+=|quot;|[\s"']|$)"""
@@ -85,60 +99,90 @@ _COMMENT = re.compile(r"(?:^|(?<=\s))#(?![!\w]).*|^[ \t]*[#!;](?!!|uname).*|<!--
 _TAG = re.compile(r"""<[\w:-]+\s(?:[^<>"']|"[^"<]*"|'[^'<]*')*>""")
 _ATTRIBUTE = re.compile(r"""(?<![\w-])(name|key|value)\s*=\s*(?:"([^"]*)"|'([^']*)')""")
 _CONTENT = r">\s*+(?:<!\[CDATA\[)?(?P<value>(?<=CDATA\[)[^\n]{1,400}?(?=\]\]>)|[^<>\n]++(?=\s*</))"
-_ELEMENTS = (re.compile(rf"<{_NAME}(?:\s[^<>]*)?{_CONTENT}"),
-             re.compile(rf"""<[\w:-]+\s(?:name|key)=["']{_NAME}["']{_CONTENT}"""))
+_ELEMENTS = (
+    re.compile(rf"<{_NAME}(?:\s[^<>]*)?{_CONTENT}"),
+    re.compile(rf"""<[\w:-]+\s(?:name|key)=["']{_NAME}["']{_CONTENT}"""),
+)
 #: ``define('NAME', VALUE)`` of PHP, ``cibsecret set RESOURCE NAME VALUE``, and a YAML value on the next line.
-_NAMED_ARGUMENTS = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
-    rf"""\bdefine\([ \t]*["']{_NAME}["'],[ \t]*""", rf"\bcibsecret[ \t]+set[ \t]+\S+[ \t]+{_NAME}[ \t]+",
-    rf"^([ \t]*+){_NAME}:[ \t]*(?:[|>]-?)?\r?\n\1[ \t]+(?=\S*[^\s:]\r?$)"))
+_NAMED_ARGUMENTS = tuple(
+    re.compile(pattern, re.MULTILINE)
+    for pattern in (
+        rf"""\bdefine\([ \t]*["']{_NAME}["'],[ \t]*""",
+        rf"\bcibsecret[ \t]+set[ \t]+\S+[ \t]+{_NAME}[ \t]+",
+        rf"^([ \t]*+){_NAME}:[ \t]*(?:[|>]-?)?\r?\n\1[ \t]+(?=\S*[^\s:]\r?$)",
+    )
+)
 _ARGUMENTS = r"(?:\\\n|[^\n|;&]){0,400}?\s"
 _PRINT = r"""\b(?:echo[ \t]+(?:-\w+[ \t]+)?|printf[ \t]+(?:["']%s(?:\\n)?["'][ \t]+)?+)"""
 #: What stands before a secret that has no name.
-_PREFIXES = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
-    rf"\b(?:mysql|mariadb)\w*\b{_ARGUMENTS}-p(?=\S)",
-    rf"\b(?:sshpass|fence_\w+|pcs|mongo\w*)(?=\s){_ARGUMENTS}-p[ \t]*",
-    *(rf"\bipmitool\b{_ARGUMENTS}-{letter}[ \t]*" for letter in "Pky"),
-    *(rf"\bsnmp\w+(?=\s){_ARGUMENTS}-{letter}[ \t]*" for letter in "cAX"),
-    rf"\bredis-cli\b{_ARGUMENTS}-a[ \t]+", rf"\bldap\w+(?=\s){_ARGUMENTS}-w[ \t]*",
-    rf"\b(?:curl|smbclient|net)(?=\s){_ARGUMENTS}(?:-[uU]|--user)[ \t=]*[\"']?[\w.@\\-]+[:%]",
-    r"passw\w*_script\W{1,9}(?:[\w\"=/ ]{0,20}/)?echo[ \t]+",
-    r"\b(?:sqlplus|rman)\b[^\n/]{0,80}\w/", r"\bstats[ \t]+auth[ \t]+[\"']?[^\s:]+:",
-    r"(?<![\w-])(?:auth_pass|shared-secret|insecure-password|requirepass|masterauth)[ \t]+",
-    r"^[ \t]*(?:user|machine)[ \t].*?[ \t]password[ \t]+", r"\bsentinel[ \t]+auth-pass[ \t]+\S+[ \t]+",
-    r"(?i)\bidentified[ \t]+(?:with[ \t]+\w+[ \t]+)?by[ \t]+(?:password[ \t]+)?(?=\\?['\"])",
-    r"(?i)\b(?:password|secret)[ \t(]+(?=['\"]\S+['\"])",
-    r"(?i)\bauthorization:?[ \t\"'\\]+(?:basic|bearer|token)[ \t\\]+",
-    rf"{_PRINT}(?=[^\n|]*\|[ \t]*(?:sudo[ \t]+)?passwd\b)", rf"\bpasswd(?=\s){_ARGUMENTS}<<<[ \t]*",
-    rf"\buser(?:add|mod)(?=\s){_ARGUMENTS}-p[ \t]*", rf"\bmysqladmin(?=\s){_ARGUMENTS}password[ \t]+",
-    r"\bhtpasswd[ \t]+-\w*b\w*(?:[ \t]+-\w+)*(?:[ \t]+\S+){2}[ \t]+", rf"\bSUSEConnect{_ARGUMENTS}-r[ \t]+",
-    r"(?i)\bhdbuserstore[ \t]+set(?:[ \t]+\S+){3}[ \t]+", r"(?i)^[ \t]*(?:incoming|outgoing)user[ \t]+\S+[ \t]+",
-    r"^[ \t]*(?:r[ow]community6?|com2sec6?(?:[ \t]+\S+){2})[ \t]+", r":[ \t]+PSK[ \t]+",
-    *(rf"^[ \t]*createUser{_ARGUMENTS}(?:{protocol})[\d-]*[ \t]+" for protocol in ("MD5|SHA", "DES|AES")),
-    r"^[ \t]*neighbor[ \t]+\S+[ \t]+password[ \t]+", r"(?i)\bx-(?:api-key|auth-token)[: \t]+",
-    r"^[ \t]*\d+[ \t]+(?i:sha1|md5|sha256|sha512)[ \t]+"))  # authkeys(5)
+_PREFIXES = tuple(
+    re.compile(pattern, re.MULTILINE)
+    for pattern in (
+        rf"\b(?:mysql|mariadb)\w*\b{_ARGUMENTS}-p(?=\S)",
+        rf"\b(?:sshpass|fence_\w+|pcs|mongo\w*)(?=\s){_ARGUMENTS}-p[ \t]*",
+        *(rf"\bipmitool\b{_ARGUMENTS}-{letter}[ \t]*" for letter in "Pky"),
+        *(rf"\bsnmp\w+(?=\s){_ARGUMENTS}-{letter}[ \t]*" for letter in "cAX"),
+        rf"\bredis-cli\b{_ARGUMENTS}-a[ \t]+",
+        rf"\bldap\w+(?=\s){_ARGUMENTS}-w[ \t]*",
+        rf"\b(?:curl|smbclient|net)(?=\s){_ARGUMENTS}(?:-[uU]|--user)[ \t=]*[\"']?[\w.@\\-]+[:%]",
+        r"passw\w*_script\W{1,9}(?:[\w\"=/ ]{0,20}/)?echo[ \t]+",
+        r"\b(?:sqlplus|rman)\b[^\n/]{0,80}\w/",
+        r"\bstats[ \t]+auth[ \t]+[\"']?[^\s:]+:",
+        r"(?<![\w-])(?:auth_pass|shared-secret|insecure-password|requirepass|masterauth)[ \t]+",
+        r"^[ \t]*(?:user|machine)[ \t].*?[ \t]password[ \t]+",
+        r"\bsentinel[ \t]+auth-pass[ \t]+\S+[ \t]+",
+        r"(?i)\bidentified[ \t]+(?:with[ \t]+\w+[ \t]+)?by[ \t]+(?:password[ \t]+)?(?=\\?['\"])",
+        r"(?i)\b(?:password|secret)[ \t(]+(?=['\"]\S+['\"])",
+        r"(?i)\bauthorization:?[ \t\"'\\]+(?:basic|bearer|token)[ \t\\]+",
+        rf"{_PRINT}(?=[^\n|]*\|[ \t]*(?:sudo[ \t]+)?passwd\b)",
+        rf"\bpasswd(?=\s){_ARGUMENTS}<<<[ \t]*",
+        rf"\buser(?:add|mod)(?=\s){_ARGUMENTS}-p[ \t]*",
+        rf"\bmysqladmin(?=\s){_ARGUMENTS}password[ \t]+",
+        r"\bhtpasswd[ \t]+-\w*b\w*(?:[ \t]+-\w+)*(?:[ \t]+\S+){2}[ \t]+",
+        rf"\bSUSEConnect{_ARGUMENTS}-r[ \t]+",
+        r"(?i)\bhdbuserstore[ \t]+set(?:[ \t]+\S+){3}[ \t]+",
+        r"(?i)^[ \t]*(?:incoming|outgoing)user[ \t]+\S+[ \t]+",
+        r"^[ \t]*(?:r[ow]community6?|com2sec6?(?:[ \t]+\S+){2})[ \t]+",
+        r":[ \t]+PSK[ \t]+",
+        *(rf"^[ \t]*createUser{_ARGUMENTS}(?:{protocol})[\d-]*[ \t]+" for protocol in ("MD5|SHA", "DES|AES")),
+        r"^[ \t]*neighbor[ \t]+\S+[ \t]+password[ \t]+",
+        r"(?i)\bx-(?:api-key|auth-token)[: \t]+",
+        r"^[ \t]*\d+[ \t]+(?i:sha1|md5|sha256|sha512)[ \t]+",
+    )
+)  # authkeys(5)
 #: The group is the secret.
-_PATTERNS = tuple(re.compile(pattern, re.MULTILINE) for pattern in (
-    r"://[^/\s:@]*:(?!\d+/)([^\s\"'<]+)@", r"https?://([\w-]{16,})@", r"[?&](?:sig|signature)=([^&\s\"']+)",
-    r"\bcrm_resource\b[^\n]*?\s-v[ \t]+[\"']?([^\s\"']+)[\"']?[ \t]+-p[ \t]+\w*passw",
-    r"^[\w.*/-]+:(?:\d+|\*):[\w.*-]+:[\w.*@-]+:(\S+)[ \t\r]*$",  # .pgpass
-    rf"""{_PRINT}["']?\w+:([^\n|]*?)["']?[ \t]*\|[ \t]*(?:sudo[ \t]+)?chpasswd""",
-    r"""\bchpasswd[ \t]*<<(?:<[ \t]*["']?|[^<\n]+\n[ \t]*)\w+:([^\s"']+)""",
-    r"""(?:jdbc:oracle:\w+:|connect\w*=["']?)\w+/([^\s@"']+)@""",
-    r"""^"[\w.@-]+"[ \t]+"((?:md5|SCRAM-SHA-256\$)[^"\n]+)\"""",  # PgBouncer's auth_file
-    r"(?<!\w)(\$(?:1|2[aby]|5|6|y|apr1)\$[\w./$=]{8,}|\{S?SHA\d*\}[\w+/=]+)",  # crypt(5), htpasswd(1)
-    r"\b(AKIA[0-9A-Z]{16}|gh[pousr]_\w{30,}|glpat-[\w-]{20,}|xox[abp]-[\w-]{10,}|eyJ[\w-]{8,}\.[\w-]+\.[\w-]+)",
-    r"//hooks\.slack\.com/services/([\w/]+)"))
+_PATTERNS = tuple(
+    re.compile(pattern, re.MULTILINE)
+    for pattern in (
+        r"://[^/\s:@]*:(?!\d+/)([^\s\"'<]+)@",
+        r"https?://([\w-]{16,})@",
+        r"[?&](?:sig|signature)=([^&\s\"']+)",
+        r"\bcrm_resource\b[^\n]*?\s-v[ \t]+[\"']?([^\s\"']+)[\"']?[ \t]+-p[ \t]+\w*passw",
+        r"^[\w.*/-]+:(?:\d+|\*):[\w.*-]+:[\w.*@-]+:(\S+)[ \t\r]*$",  # .pgpass
+        rf"""{_PRINT}["']?\w+:([^\n|]*?)["']?[ \t]*\|[ \t]*(?:sudo[ \t]+)?chpasswd""",
+        r"""\bchpasswd[ \t]*<<(?:<[ \t]*["']?|[^<\n]+\n[ \t]*)\w+:([^\s"']+)""",
+        r"""(?:jdbc:oracle:\w+:|connect\w*=["']?)\w+/([^\s@"']+)@""",
+        r"""^"[\w.@-]+"[ \t]+"((?:md5|SCRAM-SHA-256\$)[^"\n]+)\"""",  # PgBouncer's auth_file
+        r"(?<!\w)(\$(?:1|2[aby]|5|6|y|apr1)\$[\w./$=]{8,}|\{S?SHA\d*\}[\w+/=]+)",  # crypt(5), htpasswd(1)
+        r"\b(AKIA[0-9A-Z]{16}|gh[pousr]_\w{30,}|glpat-[\w-]{20,}|xox[abp]-[\w-]{10,}|eyJ[\w-]{8,}\.[\w-]+\.[\w-]+)",
+        r"//hooks\.slack\.com/services/([\w/]+)",
+    )
+)
 #: ``-pWORD``, or ``-p WORD`` after a user, of a command that is not known.
 _SHORT_OPTION = re.compile(rf"""(?<=[\s"'=])-[pP](?=\S)(?!rint0)|(?<=[\s"'])-[uUl]{_ARGUMENTS}-[pP][ \t]+""")
 #: ha.cf(5): a plugin's parameters have no names. The first is the device or the node; any other may be the password.
 _STONITH_HOST = re.compile(r"^[ \t]*#?stonith(?:_host[ \t]+\S+)?(?:[ \t]+\S+){2}(.*)", re.MULTILINE)
-_PRIVATE_KEY = re.compile(r"-----BEGIN [A-Z ]*(?:PRIVATE KEY|Static key V1)[A-Z ]*-----((?:[\s\w+/=:,\\#;&]|-(?!-))*)"
-                          r"(?:-----END [^-]*-----)?")
+_PRIVATE_KEY = re.compile(
+    r"-----BEGIN [A-Z ]*(?:PRIVATE KEY|Static key V1)[A-Z ]*-----((?:[\s\w+/=:,\\#;&]|-(?!-))*)"
+    r"(?:-----END [^-]*-----)?"
+)
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 #: In a file of secrets: a line of one word, ``user:secret``, or what a password script prints.
 _SECRET_LINE = re.compile(
     r"""^[ \t]*(?:(?:echo|printf)(?:[ \t]+(?:-n|["']?%s(?:\\n)?["']?))?[ \t]+["']?([^"'\n]+)["']?|"""
-    r"(?:[\w.@-]+:)?(?!-----|(?:fi|done|esac|else|then|do|exit)\b)([^\s#]\S{3,}))[ \t\r]*$", re.MULTILINE)
+    r"(?:[\w.@-]+:)?(?!-----|(?:fi|done|esac|else|then|do|exit)\b)([^\s#]\S{3,}))[ \t\r]*$",
+    re.MULTILINE,
+)
 _SUBSTITUTE = re.compile(r"msk[0-9a-f]{5}(?:x[0-9a-f]{5})?")
 #: VRRP compares only this many characters of a password (RFC 2338, 5.3.6.2).
 _VRRP_LENGTH = 8
@@ -167,8 +211,11 @@ def is_secret(name: str, value: str | None = None) -> bool:
 def mask(text: str) -> str:
     """Return ``text`` for a person to read: secrets and substitutes are ``...``, and control characters are escaped."""
     # In a message, a colon after a value is punctuation.
-    spans = [(start, end - text.endswith(":", start + 1, end)) for start, end in _named_spans(text)
-             if not _is_reference(text[start:end])]
+    spans = [
+        (start, end - text.endswith(":", start + 1, end))
+        for start, end in _named_spans(text)
+        if not _is_reference(text[start:end])
+    ]
     text = _replace(text, dict.fromkeys(spans, "..."))
     return "\n".join(map(one_line, _SUBSTITUTE.sub("...", text).split("\n")))
 
@@ -205,24 +252,36 @@ class Secrets:
         self._serials = (serial for serial in map("msk{:05x}".format, itertools.count(1)) if serial not in self._taken)
         self._prefixes: dict[str, str] = {}
         self._substitutes: dict[str, str] = {}
-        self._identifiers = {word for match in _IDENTIFIER.finditer(everything)
-                             for word in (match[1] or match[2]).split()}
+        self._identifiers = {
+            word for match in _IDENTIFIER.finditer(everything) for word in (match[1] or match[2]).split()
+        }
         self._spans = self._search(files, everything)
         values = dict.fromkeys(text[start:end] for text, spans in self._spans.items() for start, end in spans)
         #: Every secret that was found.
         self.values = frozenset(values)
-        spellings = {spelling for value in values for spelling in (value, html.unescape(value), html.escape(value))
-                     if spelling not in self._identifiers}
+        spellings = {
+            spelling
+            for value in values
+            for spelling in (value, html.unescape(value), html.escape(value))
+            if spelling not in self._identifiers
+        }
         distinctive = {value for value in spellings if not _ORDINARY.fullmatch(value)}
         self._anywhere = _any_of(distinctive, r"(?:(?<![A-Za-z0-9])|(?<=-[A-Za-z]))", r"(?![A-Za-z0-9])")
-        self._in_comments = _any_of({value for value in spellings - distinctive if len(value) > 3},
-                                    r"(?<![\w/.-])", r"(?![\w/-])")
+        self._in_comments = _any_of(
+            {value for value in spellings - distinctive if len(value) > 3}, r"(?<![\w/.-])", r"(?![\w/-])"
+        )
 
     def substitute(self, text: str) -> str:
         """Return ``text``, one of the files that were searched, with substitutes in the place of its secrets."""
-        spans = [*self._spans.get(text, ()), *(match.span() for match in self._anywhere.finditer(text)), *(
-            match.span() for comment in _COMMENT.finditer(text)
-            for match in self._in_comments.finditer(text, *comment.span()))]
+        spans = [
+            *self._spans.get(text, ()),
+            *(match.span() for match in self._anywhere.finditer(text)),
+            *(
+                match.span()
+                for comment in _COMMENT.finditer(text)
+                for match in self._in_comments.finditer(text, *comment.span())
+            ),
+        ]
         return _replace(text, {span: self._substitute_for(text[slice(*span)]) for span in sorted(spans)})
 
     def _substitute_for(self, value: str) -> str:
@@ -232,13 +291,17 @@ class Secrets:
             if prefix not in self._prefixes:
                 self._prefixes[prefix] = next(self._serials)
             self._substitutes[value] = self._prefixes[prefix] + (
-                "" if value == prefix else f"x{len(self._substitutes):05x}")
+                "" if value == prefix else f"x{len(self._substitutes):05x}"
+            )
         return self._substitutes[value]
 
     def _search(self, files: list[tuple[str, str]], everything: str) -> dict[str, list[Span]]:
         """Return {text: spans}. A variable that is used as a secret is a secret where it is assigned."""
-        secret_files = {PurePosixPath(everything[slice(*span)]).name for name, span in _assignments(everything)
-                        if _SECRET_FILE_NAME.search(name)}
+        secret_files = {
+            PurePosixPath(everything[slice(*span)]).name
+            for name, span in _assignments(everything)
+            if _SECRET_FILE_NAME.search(name)
+        }
         assigned: dict[str, list[tuple[str, Span]]] = {}
         pending: list[tuple[str, Span]] = []
         for name, text in files:
@@ -257,15 +320,19 @@ class Secrets:
         for text, (start, end) in pending:  # grows as variables are followed
             value = text[start:end]
             reference = _VARIABLE.fullmatch(value)
-            expands = shell[text] and text[start - 1:start] != "'"
+            expands = shell[text] and text[start - 1 : start] != "'"
             is_computed = _TEMPLATE.match(value) or (expands and value.startswith(("$(", "`")))
             if reference and (expands or reference[1] in variables or reference[1].isupper() or "{" in value):
-                sources = [(other, span) for other, span in assigned.pop(reference[1], [])
-                           if other[slice(*span)] not in self._identifiers]
+                sources = [
+                    (other, span)
+                    for other, span in assigned.pop(reference[1], [])
+                    if other[slice(*span)] not in self._identifiers
+                ]
                 sources += [(text, (start + reference.start(2), start + reference.end(2)))] if reference[2] else []
                 is_setting = _AFTER_TOKEN.match(text, start) or reference[1].lower().endswith("port")
-                pending += [(other, span) for other, span in sources
-                            if not (is_setting and _QUANTITY.fullmatch(other, *span))]
+                pending += [
+                    (other, span) for other, span in sources if not (is_setting and _QUANTITY.fullmatch(other, *span))
+                ]
             elif _may_be_secret(value) and not is_computed:
                 secret_spans.setdefault(text, []).append((start, end))
         return secret_spans
@@ -285,8 +352,9 @@ def with_throwaway_keys(texts: dict[str, str]) -> dict[str, str]:
 
     key = Ed25519PrivateKey.from_private_bytes(bytes(32))
     subject = x509.Name.from_rfc4514_string("CN=fenceline.invalid")
-    certificate = x509.CertificateBuilder(subject, subject, key.public_key(), 1, datetime(2000, 1, 1),
-                                          datetime(2100, 1, 1)).sign(key, None)
+    certificate = x509.CertificateBuilder(
+        subject, subject, key.public_key(), 1, datetime(2000, 1, 1), datetime(2100, 1, 1)
+    ).sign(key, None)
     pem = serialization.Encoding.PEM
     key_text = key.private_bytes(pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()).decode().strip()
     certificate_text = certificate.public_bytes(pem).decode().strip()
@@ -318,7 +386,7 @@ def _values_after(pattern: re.Pattern[str], text: str) -> Iterator[tuple[re.Matc
 def _assignments(text: str) -> Iterator[tuple[str, Span]]:
     """Yield (name, value) of each ``name=value``, also within another value."""
     for match, (start, end) in _values_after(_ASSIGNMENT, text):
-        quote = text[match.start() - 1:match.start()]
+        quote = text[match.start() - 1 : match.start()]
         if quote in ("'", '"') and start == match.end() and quote not in match[0]:  # "name=two words"
             rest = re.compile(rf"[^\n={quote}]*(?={quote})").match(text, end)
             end = rest.end() if rest else end
@@ -346,8 +414,9 @@ def _unnamed_spans(text: str, identifiers: Collection[str]) -> Iterator[Span]:
     for pattern in _PREFIXES:
         yield from (span for _, span in _values_after(pattern, text))
     for pattern in (_OPTION, _ATTRIBUTE_UPDATE, *_NAMED_ARGUMENTS):
-        yield from (span for match, span in _values_after(pattern, text)
-                    if is_secret(match["name"], text[slice(*span)]))
+        yield from (
+            span for match, span in _values_after(pattern, text) if is_secret(match["name"], text[slice(*span)])
+        )
     is_shell = bool(_IS_SHELL.search(text))
     for match, span in _values_after(_DIRECTIVE, text):
         has_sign = bool(match["sign"].strip()) and match["sign"] != ":"

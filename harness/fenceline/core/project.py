@@ -45,8 +45,10 @@ class Project:
             ProjectError: If the project's root is ``run_folder`` or lies inside it.
         """
         if self.root.resolve().is_relative_to(run_folder.resolve()):
-            raise ProjectError(f"{run_folder} is a run folder, not a project: change to your own project's folder and "
-                               "name the run from there")
+            raise ProjectError(
+                f"{run_folder} is a run folder, not a project: change to your own project's folder and "
+                "name the run from there"
+            )
 
 
 def current_project(start: Path | None = None) -> Project:
@@ -64,8 +66,10 @@ def current_project(start: Path | None = None) -> Project:
 
 def enclosing_project(start: Path) -> Path | None:
     """Return the nearest folder at or above the absolute path ``start`` that looks like a project, if there is one."""
-    return next((folder for folder in (start, *start.parents) if any((folder / mark).exists() for mark in _PROJECT_MARKERS)),
-                None)
+    return next(
+        (folder for folder in (start, *start.parents) if any((folder / mark).exists() for mark in _PROJECT_MARKERS)),
+        None,
+    )
 
 
 def ini_paths(root: Path, option: str) -> list[str]:

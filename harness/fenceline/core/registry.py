@@ -31,9 +31,17 @@ from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import HostError
 
 #: The entry point group of each kind of registry.
-GROUPS = {"stack": "fenceline.stacks", "storage": "fenceline.storage", "daemon": "fenceline.daemons",
-          "driver": "fenceline.drivers", "fault": "fenceline.faults", "promise": "fenceline.promises",
-          "step": "fenceline.steps", "importer": "fenceline.importers", "finding": "fenceline.findings"}
+GROUPS = {
+    "stack": "fenceline.stacks",
+    "storage": "fenceline.storage",
+    "daemon": "fenceline.daemons",
+    "driver": "fenceline.drivers",
+    "fault": "fenceline.faults",
+    "promise": "fenceline.promises",
+    "step": "fenceline.steps",
+    "importer": "fenceline.importers",
+    "finding": "fenceline.findings",
+}
 
 T = TypeVar("T")
 
@@ -104,8 +112,10 @@ class Registry(Mapping[str, T], Generic[T]):
 
     def not_installed_message(self, name: str) -> str:
         """Return the error message for a required ``name`` whose plug-in is missing, with the remedy."""
-        return (f"no installed plug-in provides the {self.kind} {name!r}; there are {', '.join(self) or 'none'}; "
-                f"{stale_checkout() or f'install a plug-in that provides it through the entry points {self._group}'}")
+        return (
+            f"no installed plug-in provides the {self.kind} {name!r}; there are {', '.join(self) or 'none'}; "
+            f"{stale_checkout() or f'install a plug-in that provides it through the entry points {self._group}'}"
+        )
 
     def __getitem__(self, name: str) -> T:
         self.load()
@@ -140,7 +150,11 @@ def modules(kind: str) -> tuple[str, ...]:
     Raises:
         HostError: If a module cannot be imported. The message names its distribution and the cause.
     """
-    return tuple(dict.fromkeys(name for entry in _entries(GROUPS[kind]) for name in _import_entry(kind, entry, import_recursively)))
+    return tuple(
+        dict.fromkeys(
+            name for entry in _entries(GROUPS[kind]) for name in _import_entry(kind, entry, import_recursively)
+        )
+    )
 
 
 def stale_checkout() -> str:
@@ -155,10 +169,20 @@ def stale_checkout() -> str:
         return ""
     if project.get("name") != DISTRIBUTION:
         return ""
-    missing = {name for group in GROUPS.values() for name, value in project.get("entry-points", {}).get(group, {}).items()
-               if value not in {entry.value for entry in entry_points(group=group)}}
-    return (f"the entry points of {root} are not installed as its pyproject.toml has them (missing: "
-            f"{', '.join(sorted(missing))}): pip install -e {root}") if missing else ""
+    missing = {
+        name
+        for group in GROUPS.values()
+        for name, value in project.get("entry-points", {}).get(group, {}).items()
+        if value not in {entry.value for entry in entry_points(group=group)}
+    }
+    return (
+        (
+            f"the entry points of {root} are not installed as its pyproject.toml has them (missing: "
+            f"{', '.join(sorted(missing))}): pip install -e {root}"
+        )
+        if missing
+        else ""
+    )
 
 
 def _source(entry: EntryPoint) -> str:
@@ -171,12 +195,15 @@ def _import_entry(kind: str, entry: EntryPoint, import_module: Callable[[str], T
     except HostError:
         raise  # from another plug-in that this one depends on
     except Exception as error:  # noqa: BLE001 - a plug-in may raise anything
-        raise HostError(f"the {kind} plug-in {entry.name!r} of {_source(entry)} can't be imported: "
-                        f"{type(error).__name__}: {error}",
-                        stale_checkout() or "fix the plug-in, or uninstall that distribution") from error
+        raise HostError(
+            f"the {kind} plug-in {entry.name!r} of {_source(entry)} can't be imported: {type(error).__name__}: {error}",
+            stale_checkout() or "fix the plug-in, or uninstall that distribution",
+        ) from error
 
 
 def _entries(group: str) -> list[EntryPoint]:
     """Return the group's entry points. Shipped ones come first, so that a plug-in cannot take their names."""
-    entries = sorted(entry_points(group=group), key=lambda entry: (not entry.value.startswith("fenceline."), entry.name))
+    entries = sorted(
+        entry_points(group=group), key=lambda entry: (not entry.value.startswith("fenceline."), entry.name)
+    )
     return list({entry.value: entry for entry in entries}.values())

@@ -53,12 +53,17 @@ class Permission:
             os.environ[self.variable] = "1"
 
 
-NO_SANDBOX = Permission("no-sandbox", "run guests, cluster tools and commands from input without the sandbox, with "
-                                      "all of your rights; only for input that you trust")
-ALLOW_EXECUTABLE = Permission("allow-executable", "accept executable fields (such as ask.command and guest.run) in a "
-                                                  "schedule or a saved run")
-ALLOW_PATH = Permission("allow-path", "let topologies read this file or folder outside their project; may be repeated",
-                        "PATH")
+NO_SANDBOX = Permission(
+    "no-sandbox",
+    "run guests, cluster tools and commands from input without the sandbox, with "
+    "all of your rights; only for input that you trust",
+)
+ALLOW_EXECUTABLE = Permission(
+    "allow-executable", "accept executable fields (such as ask.command and guest.run) in a schedule or a saved run"
+)
+ALLOW_PATH = Permission(
+    "allow-path", "let topologies read this file or folder outside their project; may be repeated", "PATH"
+)
 PERMISSIONS = (NO_SANDBOX, ALLOW_EXECUTABLE, ALLOW_PATH)
 #: Not an option. A command records here the topology files that the user named to it.
 NAMED_TOPOLOGIES = Permission("named-topologies", "schedules may use these files as the user's own", "PATH")
@@ -68,8 +73,10 @@ def add_options(add_argument: Callable[..., Any], prefix: str = "", **overrides:
     """Declare every permission with ``add_argument``, which is argparse's or pytest's ``addoption``."""
     for permission in PERMISSIONS:
         form = {"action": "append", "metavar": permission.metavar} if permission.metavar else {"action": "store_true"}
-        add_argument(f"--{prefix}{permission.name}",
-                     **{"dest": permission.variable, "help": permission.help, **form, **overrides})
+        add_argument(
+            f"--{prefix}{permission.name}",
+            **{"dest": permission.variable, "help": permission.help, **form, **overrides},
+        )
 
 
 def grant_options(parsed: object) -> None:

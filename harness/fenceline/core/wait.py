@@ -40,9 +40,15 @@ def timed_out(text: str, waited: float) -> Exception:
     return Timeout(text, waited)
 
 
-def poll_until(clock: Clock, condition: Callable[[], object], within: float, what: str,
-          error: Callable[[str, float], BaseException] = timed_out, interval_s: float = POLL_INTERVAL_S,
-          backoff: float = 0.0) -> float:
+def poll_until(
+    clock: Clock,
+    condition: Callable[[], object],
+    within: float,
+    what: str,
+    error: Callable[[str, float], BaseException] = timed_out,
+    interval_s: float = POLL_INTERVAL_S,
+    backoff: float = 0.0,
+) -> float:
     """Poll ``condition`` until it is true, and return the seconds that this took.
 
     The condition is checked at once, and a last time after the deadline. A true result counts even if it comes late.

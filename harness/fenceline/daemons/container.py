@@ -41,9 +41,14 @@ _START = """\
     done
     exit 1 ;;
 """
-_SCRIPT = process_agent("container", "A container with Fenceline's ledger", _START,
-                 {"root": "string", "port": "integer", "sync": "integer"}, _SETTINGS,
-                 "ready() { [ -s /proc/$1/root/run/ledger.pid ] 2>/dev/null; }\n")
+_SCRIPT = process_agent(
+    "container",
+    "A container with Fenceline's ledger",
+    _START,
+    {"root": "string", "port": "integer", "sync": "integer"},
+    _SETTINGS,
+    "ready() { [ -s /proc/$1/root/run/ledger.pid ] 2>/dev/null; }\n",
+)
 
 
 def is_container(service: Service) -> bool:
@@ -62,5 +67,8 @@ def seed_container(seed: Seed, service: Service) -> None:
 def parameters(service: Service) -> dict[str, str]:
     """Return the parameters of the container's resource agent."""
     daemon = service.builtin_daemon
-    return {"root": daemon.document_root or service.required_filesystem.mountpoint, "port": str(daemon.port),
-            "sync": str(int(daemon.sync))}
+    return {
+        "root": daemon.document_root or service.required_filesystem.mountpoint,
+        "port": str(daemon.port),
+        "sync": str(int(daemon.sync)),
+    }

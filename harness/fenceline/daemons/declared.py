@@ -1,5 +1,4 @@
-"""Support for applications declared in YAML: their files, their agents' parameters and the one-time disk preparation.
-"""
+"""Support for applications declared in YAML: their files, their agents' parameters and the one-time disk preparation."""
 
 from __future__ import annotations
 
@@ -52,5 +51,8 @@ def prepare_parameters(name: str, service: Service, resource: AgentResource) -> 
     """Return the parameters of the agent that prepares the disk of ``resource``."""
     assert resource.prepare is not None
     placeholders = placeholder_values(name, service, resource)
-    return {"creates": fill_markers(resource.prepare.creates, placeholders), "run": fill_markers(resource.prepare.run, placeholders),
-            "state": f"/run/fenceline-prepared-{shlex.quote(name)}"}
+    return {
+        "creates": fill_markers(resource.prepare.creates, placeholders),
+        "run": fill_markers(resource.prepare.run, placeholders),
+        "state": f"/run/fenceline-prepared-{shlex.quote(name)}",
+    }

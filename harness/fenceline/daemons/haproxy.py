@@ -15,9 +15,14 @@ class HAProxy(DaemonKind):
     is_proxy = True
 
     def problems(self, topology: TopologyView) -> list[str]:
-        return [] if topology.stack.moves_addresses_only else [
-            f"{path}.name: {self.name} is for the stack {stacks_with('moves_addresses_only')}"
-            for path, _, _ in self.resources(topology)]
+        return (
+            []
+            if topology.stack.moves_addresses_only
+            else [
+                f"{path}.name: {self.name} is for the stack {stacks_with('moves_addresses_only')}"
+                for path, _, _ in self.resources(topology)
+            ]
+        )
 
 
 DAEMON_KINDS.register(HAProxy.name, HAProxy())

@@ -20,9 +20,13 @@ _START = f"""\
     while ! [ -s $P ]; do [ -d /proc/$! ] || exit 1; sleep 0.05; done
     exit 0 ;;
 """
-_SCRIPT = process_agent("ledger", "Fenceline's ledger", _START,
-                 {"file": "string", "port": "integer", "sync": "integer", "shared": "integer"},
-                 settings="P=/run/fenceline-ledger.pid\n")
+_SCRIPT = process_agent(
+    "ledger",
+    "Fenceline's ledger",
+    _START,
+    {"file": "string", "port": "integer", "sync": "integer", "shared": "integer"},
+    settings="P=/run/fenceline-ledger.pid\n",
+)
 
 
 class Ledger(DaemonKind):

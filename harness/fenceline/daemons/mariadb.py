@@ -56,15 +56,24 @@ class MariaDB(DaemonKind):
                 messages.append(f"{path}: mariadb must start after the file system that holds its data")
             if resource.document_root is not None:
                 messages.append(f"{path}.document_root: mariadb keeps its data on the group's file system")
-            kind, disk = (cast(Topology, topology).disk_of(service.filesystem) if service.filesystem else None) or (None, None)
+            kind, disk = (cast(Topology, topology).disk_of(service.filesystem) if service.filesystem else None) or (
+                None,
+                None,
+            )
             if kind is not None and disk is not None and kind.is_block and disk.size < _MIN_DISK_BYTES:
                 filesystem_index = service.group.index(service.filesystem)
-                messages.append(f"services.{name}.group.{filesystem_index}.{kind.disk_field}: mariadb needs a file system of "
-                             f"{_MIN_DISK_BYTES // 2**20}M at least, {disk.name!r} has {disk.size // 2**20}M")
+                messages.append(
+                    f"services.{name}.group.{filesystem_index}.{kind.disk_field}: mariadb needs a file system of "
+                    f"{_MIN_DISK_BYTES // 2**20}M at least, {disk.name!r} has {disk.size // 2**20}M"
+                )
             if resource.agent not in _AGENTS:
-                messages.append(f"{path}.agent: {resource.agent} does not start mariadb; use one of {', '.join(_AGENTS)}")
+                messages.append(
+                    f"{path}.agent: {resource.agent} does not start mariadb; use one of {', '.join(_AGENTS)}"
+                )
         if len(service_names) > 1:
-            messages.append(f"services: {' and '.join(service_names)} each have a mariadb, but a node has only one configuration for it")
+            messages.append(
+                f"services: {' and '.join(service_names)} each have a mariadb, but a node has only one configuration for it"
+            )
         return messages
 
     def seed(self, seed: Seed, name: str, service: Service) -> None:
@@ -76,8 +85,15 @@ class MariaDB(DaemonKind):
         """Return the agent's parameters. It runs mariadbd directly, because mysqld_safe would hide failures by
         restarting it.
         """
-        return {"binary": "/usr/sbin/mariadbd", "client_binary": "/usr/bin/mariadb", "config": CONF,
-                "datadir": data_folder(service), "pid": _PID, "socket": _SOCKET, "log": _LOG}
+        return {
+            "binary": "/usr/sbin/mariadbd",
+            "client_binary": "/usr/bin/mariadb",
+            "config": CONF,
+            "datadir": data_folder(service),
+            "pid": _PID,
+            "socket": _SOCKET,
+            "log": _LOG,
+        }
 
 
 DAEMON_KINDS.register(MariaDB.name, MariaDB())
@@ -91,15 +107,33 @@ def data_folder(service: Service) -> str:
 def my_cnf(service: Service) -> str:
     """Return the text of my.cnf, tuned for little memory and a fast start."""
     daemon = service.builtin_daemon
-    lines = ["[client]", f"socket={_SOCKET}", "[mysqld]", "user=mysql", f"datadir={data_folder(service)}",
-             f"socket={_SOCKET}", f"pid-file={_PID}", f"log-error={_LOG}", f"port={daemon.port}",
-             "bind-address=0.0.0.0", "skip-name-resolve", f"init-file={INIT}",
-             f"innodb_flush_log_at_trx_commit={int(daemon.sync)}",
-             "innodb_buffer_pool_size=32M", "innodb_log_file_size=16M",
-             "innodb_temp_data_file_path=ibtmp1:1M:autoextend", "key_buffer_size=1M",
-             "aria_pagecache_buffer_size=4M", "performance_schema=OFF", "thread_cache_size=64",
-             # The client observer connects 100 times a second and disconnects without a goodbye.
-             "max_connections=400", "max_connect_errors=4294967295", "log_warnings=1", "connect_timeout=3"]
+    lines = [
+        "[client]",
+        f"socket={_SOCKET}",
+        "[mysqld]",
+        "user=mysql",
+        f"datadir={data_folder(service)}",
+        f"socket={_SOCKET}",
+        f"pid-file={_PID}",
+        f"log-error={_LOG}",
+        f"port={daemon.port}",
+        "bind-address=0.0.0.0",
+        "skip-name-resolve",
+        f"init-file={INIT}",
+        f"innodb_flush_log_at_trx_commit={int(daemon.sync)}",
+        "innodb_buffer_pool_size=32M",
+        "innodb_log_file_size=16M",
+        "innodb_temp_data_file_path=ibtmp1:1M:autoextend",
+        "key_buffer_size=1M",
+        "aria_pagecache_buffer_size=4M",
+        "performance_schema=OFF",
+        "thread_cache_size=64",
+        # The client observer connects 100 times a second and disconnects without a goodbye.
+        "max_connections=400",
+        "max_connect_errors=4294967295",
+        "log_warnings=1",
+        "connect_timeout=3",
+    ]
     if not daemon.sync:
         # Otherwise InnoDB would still flush its log once a second.
         lines += ["innodb_flush_log_at_timeout=600"]

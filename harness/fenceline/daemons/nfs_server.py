@@ -45,9 +45,12 @@ class NfsServer(DaemonKind):
 
     def seed(self, seed: Seed, name: str, service: Service) -> None:
         grace = round(service.builtin_daemon.grace)
-        seed.add(CONF, "[general]\npipefs-directory=/run/rpc_pipefs\n[mountd]\nmanage-gids=n\n"
-                       f"[nfsd]\nthreads=8\nport={service.builtin_daemon.port}\ngrace-time={grace}\nlease-time={grace}\n"
-                       "vers3=n\n")
+        seed.add(
+            CONF,
+            "[general]\npipefs-directory=/run/rpc_pipefs\n[mountd]\nmanage-gids=n\n"
+            f"[nfsd]\nthreads=8\nport={service.builtin_daemon.port}\ngrace-time={grace}\nlease-time={grace}\n"
+            "vers3=n\n",
+        )
         seed.setup += [
             "modprobe nfsd",
             # The agent prefers the init script to the units, and would then neither wait for the threads nor stop
@@ -55,15 +58,20 @@ class NfsServer(DaemonKind):
             "rm -f /etc/init.d/nfs-kernel-server",
             # Mask the NFSv3 units. A unit that is wanted but cannot start costs seconds.
             "for u in rpcbind.socket rpcbind.service rpc-statd.service rpc-statd-notify.service rpc-gssd.service "
-            "rpc-svcgssd.service auth-rpcgss-module.service; do ln -sfn /dev/null /etc/systemd/system/$u; done"]
+            "rpc-svcgssd.service auth-rpcgss-module.service; do ln -sfn /dev/null /etc/systemd/system/$u; done",
+        ]
 
     def seed_helper(self, topology: TopologyView, node: str, seed: Seed) -> None:
         seed_client(cast(Topology, topology), node, seed)
 
     def parameters(self, name: str, service: Service) -> dict[str, str]:
         """Return the agent's parameters. Clients reclaim their state only if all nodes have the same server scope."""
-        return {"nfs_shared_infodir": f"{service.required_filesystem.mountpoint}/{STATE_DIRECTORY}", "nfsv4_only": "1",
-                "nfs_no_notify": "1", "nfs_server_scope": name}
+        return {
+            "nfs_shared_infodir": f"{service.required_filesystem.mountpoint}/{STATE_DIRECTORY}",
+            "nfsv4_only": "1",
+            "nfs_no_notify": "1",
+            "nfs_server_scope": name,
+        }
 
 
 DAEMON_KINDS.register(NfsServer.name, NfsServer())
@@ -96,8 +104,10 @@ def _client_problems(topology: Topology, name: str) -> list[str]:
         if not is_server:
             messages.append(f"{path}.client: is only for an nfs-server; Fenceline probes other services itself")
         if service.client.node not in topology.nodes_with("client"):
-            messages.append(f"{path}.client.node: there is no machine {service.client.node!r} with the role client; there "
-                         f"are {', '.join(topology.nodes_with('client')) or 'none'}")
+            messages.append(
+                f"{path}.client.node: there is no machine {service.client.node!r} with the role client; there "
+                f"are {', '.join(topology.nodes_with('client')) or 'none'}"
+            )
         elif not set(topology.networks_of(service.client.node)) & set(topology.networks_with("service")):
             messages.append(f"{path}.client.node: {service.client.node} is not plugged into the service network")
         if service.vip is None:
@@ -109,10 +119,14 @@ def export_parameters(topology: Topology, service: Service) -> dict[str, str]:
     """Return the parameters of ocf:heartbeat:exportfs."""
     export = service.export
     assert export is not None
-    return {"directory": export_path(service), "fsid": str(export.fsid),
-            "clientspec": str(service_subnet(topology)),
-            "options": f"rw,{'sync' if export.sync else 'async'},no_root_squash,no_subtree_check",
-            "wait_for_leasetime_on_stop": "0", "rmtab_backup": "none"}
+    return {
+        "directory": export_path(service),
+        "fsid": str(export.fsid),
+        "clientspec": str(service_subnet(topology)),
+        "options": f"rw,{'sync' if export.sync else 'async'},no_root_squash,no_subtree_check",
+        "wait_for_leasetime_on_stop": "0",
+        "rmtab_backup": "none",
+    }
 
 
 def export_path(service: Service) -> str:
@@ -127,12 +141,15 @@ def seed_client(topology: Topology, node: str, seed: Seed) -> None:
         if client is None or client.node != node:
             continue
         seed.add(PROGRAM, PROGRAM_SOURCE.read_text(), 0o755)
-        options = (f"vers={_VERSION},{'hard' if client.hard else 'soft'},timeo={round(client.timeo * 10)},"
-                   f"retrans={client.retrans},noatime")
+        options = (
+            f"vers={_VERSION},{'hard' if client.hard else 'soft'},timeo={round(client.timeo * 10)},"
+            f"retrans={client.retrans},noatime"
+        )
         source = f"{service.required_vip.address}:{export_path(service)}"
         seed.setup += ["modprobe -a nfs nfsv4", f"mkdir -p {client.mountpoint}"]
         seed.late += [
             # The cluster is still forming, so retry.
             f"until mount -t nfs -o {options},retry=0 {source} {client.mountpoint}; do sleep 0.3; done",
             f"setsid python3 -S {PROGRAM} {client.mountpoint}/{FILE} {client.port} /run/ledger-{name}.pid "
-            f"{int(client.sync)} 0 </dev/null >>/var/log/fenceline-ledger.log 2>&1 &"]
+            f"{int(client.sync)} 0 </dev/null >>/var/log/fenceline-ledger.log 2>&1 &",
+        ]

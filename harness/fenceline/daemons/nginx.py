@@ -75,14 +75,23 @@ def _return_path_commands(topology: Topology, service: Service) -> list[str]:
     if forwarding == "nat":
         # The clients are in the same network, but replies must pass through the director, which rewrites the source.
         network = topology.networks_with("service")[0]
-        return [f"ip route add {client}/32 via {vip}"
-                for client in (harness_address(topology, network), router_address(topology, network))]
+        return [
+            f"ip route add {client}/32 via {vip}"
+            for client in (harness_address(topology, network), router_address(topology, network))
+        ]
     # Replies have the VIP as their source, but the real server must not answer ARP requests for it.
-    lines = ["for c in all lo; do echo 1 > /proc/sys/net/ipv4/conf/$c/arp_ignore; "
-             "echo 2 > /proc/sys/net/ipv4/conf/$c/arp_announce; done"]
+    lines = [
+        "for c in all lo; do echo 1 > /proc/sys/net/ipv4/conf/$c/arp_ignore; "
+        "echo 2 > /proc/sys/net/ipv4/conf/$c/arp_announce; done"
+    ]
     if forwarding == "tun":
-        return [*lines, "modprobe ipip", "ip link set tunl0 up", f"ip addr add {vip}/32 dev tunl0",
-                "for c in all tunl0; do echo 0 > /proc/sys/net/ipv4/conf/$c/rp_filter; done"]
+        return [
+            *lines,
+            "modprobe ipip",
+            "ip link set tunl0 up",
+            f"ip addr add {vip}/32 dev tunl0",
+            "for c in all tunl0; do echo 0 > /proc/sys/net/ipv4/conf/$c/rp_filter; done",
+        ]
     return [*lines, f"ip addr add {vip}/32 dev lo"]
 
 

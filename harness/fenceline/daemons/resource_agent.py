@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 
-def process_agent(name: str, description: str, start: str, parameters: Mapping[str, str], settings: str, functions: str = "") -> str:
+def process_agent(
+    name: str, description: str, start: str, parameters: Mapping[str, str], settings: str, functions: str = ""
+) -> str:
     """Return the script of an OCF agent for an application that is a single process.
 
     Args:
@@ -19,8 +21,9 @@ def process_agent(name: str, description: str, start: str, parameters: Mapping[s
         settings: Shell code that sets P to the path of the PID file.
         functions: Shell functions that ``start`` uses.
     """
-    parameter_xml = "\n".join(f'<parameter name="{key}"><content type="{kind}"/></parameter>'
-                          for key, kind in parameters.items())
+    parameter_xml = "\n".join(
+        f'<parameter name="{key}"><content type="{kind}"/></parameter>' for key, kind in parameters.items()
+    )
     return f"""\
 #!/bin/sh
 {settings}\

@@ -19,9 +19,13 @@ _REQUIRED_FILES = ("ibdata1", "ib_logfile0", "mysql")
 
 def has_database(topology: Topology, volume: str | None = None) -> bool:
     """Return whether a service keeps a database on the disk ``volume``, or on any disk if that is None."""
-    return any(service.daemon and service.daemon.name == MariaDB.name and service.filesystem
-               and (volume is None or volume in service.filesystem.disks.values())
-               for service in topology.services.values())
+    return any(
+        service.daemon
+        and service.daemon.name == MariaDB.name
+        and service.filesystem
+        and (volume is None or volume in service.filesystem.disks.values())
+        for service in topology.services.values()
+    )
 
 
 def data_path(folder: Path) -> Path:
@@ -38,11 +42,19 @@ def extract(rootfs: Path, folder: Path) -> None:
     """
     target = data_path(folder)
     target.parent.mkdir()
-    result = subprocess.run(["debugfs", "-R", f"rdump {_SOURCE} {target.parent}", str(rootfs)], capture_output=True,
-                          text=True, check=False, timeout=120)
+    result = subprocess.run(
+        ["debugfs", "-R", f"rdump {_SOURCE} {target.parent}", str(rootfs)],
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=120,
+    )
     missing = [name for name in _REQUIRED_FILES if not confined(target.parent, f"{DATA}/{name}").exists()]
     if result.returncode or missing:
-        raise HostError(f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): {result.stderr.strip().rpartition(chr(10))[2]}; rebuild it with: fenceline image build")
+        raise HostError(
+            f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): {result.stderr.strip().rpartition(chr(10))[2]}; rebuild it with: fenceline image build"
+        )
     # The log file has 96 MiB of mostly zeros, which debugfs writes out in full.
-    subprocess.run(["fallocate", "--dig-holes", str(target / "ib_logfile0")], capture_output=True, check=False,
-                   timeout=60)
+    subprocess.run(
+        ["fallocate", "--dig-holes", str(target / "ib_logfile0")], capture_output=True, check=False, timeout=60
+    )

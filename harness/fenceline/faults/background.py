@@ -27,7 +27,9 @@ class Worker:
     An unexpected exception is also reported to ``on_bug``.
     """
 
-    def __init__(self, name: str, iteration: Iteration, pause_s: float, on_bug: Callable[[str], None], clock: Clock) -> None:
+    def __init__(
+        self, name: str, iteration: Iteration, pause_s: float, on_bug: Callable[[str], None], clock: Clock
+    ) -> None:
         self._iteration, self._pause_s, self._on_bug = iteration, pause_s, on_bug
         self._name = name
         self._stop = Flag(clock)
@@ -76,8 +78,10 @@ def start_worker(cluster: ClusterHandle, fault: Any, iteration: Iteration, pause
     workers = _workers.setdefault(cluster.faults, {})
     if fault in workers:
         raise FaultError(f"{fault.name} is already active")
+
     def report_bug(reason: str) -> None:
         cluster.log.record("scenario", None, "broken", {"reason": reason})
+
     workers[fault] = Worker(f"fault {fault.name}", iteration, pause_s, report_bug, cluster.clock)
 
 

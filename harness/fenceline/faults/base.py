@@ -154,8 +154,12 @@ def fault(cls: type) -> type:
     if cast(str, cls.__doc__).startswith(f"{cls.__name__}("):  # the default docstring of a dataclass
         raise TypeError(f"{subject} has no docstring: add one, it becomes the entry in the fault reference")
     if not callable(getattr(cls, "impact", None)):
-        raise TypeError(f"{subject} does not declare its impact: add impact(topology) -> Impact, so that the judge knows what to require of the cluster while the fault is active")
-    missing = [member for member in ("targets", "inject", "confirm", "heal", "confirm_healed") if not hasattr(cls, member)]
+        raise TypeError(
+            f"{subject} does not declare its impact: add impact(topology) -> Impact, so that the judge knows what to require of the cluster while the fault is active"
+        )
+    missing = [
+        member for member in ("targets", "inject", "confirm", "heal", "confirm_healed") if not hasattr(cls, member)
+    ]
     if missing:
         raise TypeError(f"{subject} has no {', no '.join(missing)}")
     for attribute in ("inject_steps", "heal_steps"):
@@ -239,16 +243,30 @@ class FaultControl:
         if refusal is not None:
             # Nothing was injected, so there is no impact and nothing to heal. The judge must still see the attempt.
             fault_id = next(self._ids)
-            log.record("fault", None, "fault.begin", {"id": fault_id, "fault": fault.name,
-                                                      "targets": list(fault.targets), "params": parameters, "cost": {}})
+            log.record(
+                "fault",
+                None,
+                "fault.begin",
+                {"id": fault_id, "fault": fault.name, "targets": list(fault.targets), "params": parameters, "cost": {}},
+            )
             log.record("fault", None, "fault.unconfirmed", {"id": fault_id, "reason": refusal})
             raise FaultError(refusal)
         entry = self._cluster.journal.begin("fault", name=fault.name, parameters=parameters)
         fault_id = next(self._ids)
-        begin_event = log.record("fault", None, "fault.begin", {
-            "id": fault_id, "fault": fault.name, "targets": list(fault.targets), "params": parameters,
-            "cost": fault.impact(self._cluster.topology).as_dict(), **({"drawn": True} if generated else {}),
-            **ending_fields(fault, self._cluster.topology)})
+        begin_event = log.record(
+            "fault",
+            None,
+            "fault.begin",
+            {
+                "id": fault_id,
+                "fault": fault.name,
+                "targets": list(fault.targets),
+                "params": parameters,
+                "cost": fault.impact(self._cluster.topology).as_dict(),
+                **({"drawn": True} if generated else {}),
+                **ending_fields(fault, self._cluster.topology),
+            },
+        )
         active = ActiveFault(fault_id, fault, entry, begin_event.t_ns)
         self.active.append(active)
         try:
@@ -256,21 +274,30 @@ class FaultControl:
             log.record("fault", None, "fault.injected", {"id": fault_id})
             active.evidence = fault.confirm(self._cluster, begin_event.t_ns)
         except FencelineError as error:
-            log.record("fault", None, "fault.unconfirmed", {"id": fault_id, "reason": error.message,
-                                                            **({"undone": True} if isinstance(error, CommandIgnored)
-                                                               else {})})
-            raise FaultError(f"the fault {fault.name} on {', '.join(fault.targets) or 'the cluster'} had no effect: {error.message}") from error
+            log.record(
+                "fault",
+                None,
+                "fault.unconfirmed",
+                {
+                    "id": fault_id,
+                    "reason": error.message,
+                    **({"undone": True} if isinstance(error, CommandIgnored) else {}),
+                },
+            )
+            raise FaultError(
+                f"the fault {fault.name} on {', '.join(fault.targets) or 'the cluster'} had no effect: {error.message}"
+            ) from error
         log.record("fault", None, "fault.confirmed", {"id": fault_id, "evidence": active.evidence})
         return active
 
     def refusal_reason(self, fault: Fault) -> str | None:
         """Return why a fault cannot be injected into this cluster now, or None if it can."""
         from fenceline.faults.compatibility import incompatibility
+
         return incompatibility(fault, self._cluster.topology) or self._claims().conflict(fault)
 
     def _claims(self) -> ClaimTracker:
-        return ClaimTracker(self._cluster.topology, self.active, self._cluster.log.events,
-                      self._cluster.clock)
+        return ClaimTracker(self._cluster.topology, self.active, self._cluster.log.events, self._cluster.clock)
 
     def is_claimed_by_other(self, fault: Fault, claim: Claim) -> bool:
         """Return whether another active fault also holds a claim of ``fault``, which is being healed."""
@@ -313,7 +340,9 @@ class FaultControl:
                 return fault.confirm_healed(self._cluster)
             except FencelineError:
                 retries -= 1
-                if retries < 0 or not any(is_event("power.off")(event) for event in log.events() if event.t_ns >= start_ns):
+                if retries < 0 or not any(
+                    is_event("power.off")(event) for event in log.events() if event.t_ns >= start_ns
+                ):
                     raise
 
     def heal_all(self) -> list[str]:
@@ -340,8 +369,11 @@ class FaultControl:
         count.
         """
         claims, topology = self._claims(), self._cluster.topology
-        return [active for active in self.active
-                if not active.fault.impact(topology).is_transient and not claims.has_released(active)]
+        return [
+            active
+            for active in self.active
+            if not active.fault.impact(topology).is_transient and not claims.has_released(active)
+        ]
 
     def active_by_name(self, name: str) -> list[ActiveFault]:
         """Return the active faults with the given name."""

@@ -87,8 +87,9 @@ class InjectedFault(Protocol):
 class ClaimTracker:
     """Tracks which active fault holds which claim. The event log shows the restarts that released claims."""
 
-    def __init__(self, topology: Topology, active: Iterable[InjectedFault],
-                 events: Callable[[], Iterable[Event]], clock: Clock) -> None:
+    def __init__(
+        self, topology: Topology, active: Iterable[InjectedFault], events: Callable[[], Iterable[Event]], clock: Clock
+    ) -> None:
         self._topology, self._active, self._events, self._clock = topology, list(active), events, clock
 
     def _held_by(self, active: InjectedFault) -> frozenset[Claim]:
@@ -99,8 +100,11 @@ class ClaimTracker:
         machine_claims = {claim for claim in claims if claim.machine is not None}
         if not machine_claims:
             return claims
-        restarted = {event.node for event in self._events()
-                   if event.kind == "power.on" and event.t_ns > active.begun_ns and not event.data.get("baseline")}
+        restarted = {
+            event.node
+            for event in self._events()
+            if event.kind == "power.on" and event.t_ns > active.begun_ns and not event.data.get("baseline")
+        }
         return claims - {claim for claim in machine_claims if claim.machine in restarted}
 
     def has_released(self, active: InjectedFault) -> bool:
@@ -118,8 +122,11 @@ class ClaimTracker:
 
     def other_holders(self, active: InjectedFault, claim: Claim) -> list[InjectedFault]:
         """Return the active faults other than ``active`` that currently hold a claim's resource."""
-        return [other for other in self._active if other is not active
-                and claim.resource in {held.resource for held in self._held_by(other)}]
+        return [
+            other
+            for other in self._active
+            if other is not active and claim.resource in {held.resource for held in self._held_by(other)}
+        ]
 
     def remaining_holders(self, active: InjectedFault) -> list[InjectedFault]:
         """Return the other faults that hold the claims of ``active``, provided that they hold all of them.
@@ -128,5 +135,8 @@ class ClaimTracker:
         """
         claims = sorted(claims_of(active.fault, self._topology), key=str)
         holders_by_claim = [self.other_holders(active, claim) for claim in claims]
-        return list({id(other): other for others in holders_by_claim for other in others}.values()) if claims and all(
-            holders_by_claim) else []
+        return (
+            list({id(other): other for others in holders_by_claim for other in others}.values())
+            if claims and all(holders_by_claim)
+            else []
+        )

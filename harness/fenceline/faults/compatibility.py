@@ -66,7 +66,9 @@ def incompatibility(fault: Any, topology: Topology) -> str | None:
         for daemon in named.get(DAEMON, ()):
             if node not in nodes_running(topology, daemon):
                 return f"{daemon} does not run on {node}; it runs on {', '.join(nodes_running(topology, daemon))}"
-    reason = missing_capabilities_reason(topology, topology_needs(fault)) or (fault.incompatibility(topology) if hasattr(fault, "incompatibility") else None)
+    reason = missing_capabilities_reason(topology, topology_needs(fault)) or (
+        fault.incompatibility(topology) if hasattr(fault, "incompatibility") else None
+    )
     return f"the fault {fault.name} can't be injected: {reason}" if reason else None
 
 

@@ -71,8 +71,9 @@ def wait_for_boot(cluster: ClusterHandle, node: str, since_ns: int, extra_s: flo
     Raises:
         FaultError: If that takes more than ``extra_s`` seconds longer than a boot may.
     """
-    return wait_for_event(cluster, is_event("agent.start", node), extra_s + cluster.boot_deadline, f"{node} to boot again",
-                    since_ns)
+    return wait_for_event(
+        cluster, is_event("agent.start", node), extra_s + cluster.boot_deadline, f"{node} to boot again", since_ns
+    )
 
 
 def start_component(cluster: ClusterHandle, node: str, component: str) -> bool:

@@ -115,8 +115,9 @@ class Seconds(Number):
         if not self.signed:
             return parse_duration(value)
         negative = isinstance(value, (int, float)) and value < 0 or isinstance(value, str) and value[:1] == "-"
-        magnitude = parse_duration(value[1:] if isinstance(value, str) and value[:1] in ("+", "-") else
-                              -value if negative else value)
+        magnitude = parse_duration(
+            value[1:] if isinstance(value, str) and value[:1] in ("+", "-") else -value if negative else value
+        )
         return -magnitude if negative else magnitude
 
 
@@ -267,8 +268,9 @@ def _describe_daemons() -> str:
 
 def _disk_lister(disk_key: str) -> Callable[[Topology], Iterable[str]]:
     """Return a function that lists a topology's disks for the storage kind with the given key ("lun", "drbd")."""
-    return lambda topology: [disk.name for kind in storage_kinds_in(topology) if kind.disk_field == disk_key
-                             for disk in kind.disks(topology)]
+    return lambda topology: [
+        disk.name for kind in storage_kinds_in(topology) if kind.disk_field == disk_key for disk in kind.disks(topology)
+    ]
 
 
 NODE = Entity("node", lambda topology: topology.nodes, "a node of the cluster", placeholder_kind="node")
@@ -277,8 +279,12 @@ SERVICE = Entity("service", lambda topology: topology.services, "a service of th
 DAEMON = Entity("daemon", stack_daemons, _describe_daemons)
 LUN = Entity("LUN", _disk_lister("lun"), "a LUN of storage.iscsi")
 DRBD_RESOURCE = Entity("DRBD resource", _disk_lister("drbd"), "a resource of storage.drbd")
-PINGED = Entity("machine", lambda topology: (CLIENT_NAME, *topology.nodes),
-               f"a machine that the stack pings, or {CLIENT_NAME}", placeholder_kind="bare")
+PINGED = Entity(
+    "machine",
+    lambda topology: (CLIENT_NAME, *topology.nodes),
+    f"a machine that the stack pings, or {CLIENT_NAME}",
+    placeholder_kind="bare",
+)
 
 UNIT = Entity("power distribution unit", lambda topology: topology.fencing.pdus, "a unit of fencing.pdus")
 
@@ -302,8 +308,13 @@ def _declarations(cls: type) -> dict[str, tuple[ParameterType, str]]:
         metadata = getattr(hints[field.name], "__metadata__", ())
         types = [annotation for annotation in metadata if isinstance(annotation, ParameterType)]
         if not types:
-            raise TypeError(f"{cls.__name__}: the parameter {field.name!r} has no parameter type: declare it with a type of fenceline.faults.parameters")
-        declarations[field.name] = types[-1], next((annotation for annotation in reversed(metadata) if isinstance(annotation, str)), "")
+            raise TypeError(
+                f"{cls.__name__}: the parameter {field.name!r} has no parameter type: declare it with a type of fenceline.faults.parameters"
+            )
+        declarations[field.name] = (
+            types[-1],
+            next((annotation for annotation in reversed(metadata) if isinstance(annotation, str)), ""),
+        )
     return declarations
 
 

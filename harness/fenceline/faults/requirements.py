@@ -44,10 +44,16 @@ class Environment:
     def missing_for(self, requirement: str) -> str | None:
         """Return what is missing for a requirement and how to fix it, or None if the requirement is met."""
         from fenceline.machines.drivers import DRIVERS, is_repeatable
+
         driver = DRIVERS.find(self.driver)
         if requirement == "virtual time":
-            return None if is_repeatable(self.driver) else (
-                f"it needs the simulated hardware of virtual time, which the driver {self.driver} does not have: try another --driver")
+            return (
+                None
+                if is_repeatable(self.driver)
+                else (
+                    f"it needs the simulated hardware of virtual time, which the driver {self.driver} does not have: try another --driver"
+                )
+            )
         *kind, name = requirement.split()
         if kind != ["guest", "module"] and not driver.has_bridges:
             return None
@@ -58,7 +64,9 @@ class Environment:
                 return None
             return "neither this host's kernel nor the guests' has netem (module sch_netem)"
         checks: dict[str, Callable[[str], str | None]] = {
-            "program": self._check_program, "guest module": self._check_guest_module}
+            "program": self._check_program,
+            "guest module": self._check_guest_module,
+        }
         return checks[" ".join(kind)](name)
 
     def _check_program(self, name: str) -> str | None:
@@ -68,12 +76,17 @@ class Environment:
         return self.guest_modules is None or name in self.guest_modules
 
     def _check_guest_module(self, name: str) -> str | None:
-        return None if self._has_in_guest(name) else (f"the guest kernel of the driver {self.driver} has no module {name}: try another --driver")
+        return (
+            None
+            if self._has_in_guest(name)
+            else (f"the guest kernel of the driver {self.driver} has no module {name}: try another --driver")
+        )
 
 
 def local_environment(driver: str, uri: str | None = None, host: HostInfo | None = None) -> Environment:
     """Describe this host with the given driver, which may be "auto"."""
     from fenceline.machines.drivers import resolve_driver_name
+
     host = host or HostInfo()
     image, name = host.image(), resolve_driver_name(driver, uri)
     return Environment(name, host, guest_modules(image, name) if image else None)
@@ -82,22 +95,30 @@ def local_environment(driver: str, uri: str | None = None, host: HostInfo | None
 @functools.cache
 def guest_modules(image: GuestImage, driver: str) -> frozenset[str] | None:
     """Return the built-in and loadable modules of the kernel that a driver boots, or None if they cannot be read."""
-    versions = [line.split("/")[5] for line in _debugfs(image, "ls -p /usr/lib/modules").splitlines()
-                if line.count("/") >= 6 and not line.split("/")[5].startswith(".")]
+    versions = [
+        line.split("/")[5]
+        for line in _debugfs(image, "ls -p /usr/lib/modules").splitlines()
+        if line.count("/") >= 6 and not line.split("/")[5].startswith(".")
+    ]
     from fenceline.machines.drivers import DRIVERS
+
     version = DRIVERS.find(driver).kernel(image)
     if version not in versions:
         return None
-    text = "".join(_debugfs(image, f"cat /usr/lib/modules/{version}/{name}") for name in ("modules.dep",
-                                                                                          "modules.builtin"))
-    modules = {line.split(":")[0].rpartition("/")[2].partition(".ko")[0].replace("_", "-") for line in text.splitlines()}
+    text = "".join(
+        _debugfs(image, f"cat /usr/lib/modules/{version}/{name}") for name in ("modules.dep", "modules.builtin")
+    )
+    modules = {
+        line.split(":")[0].rpartition("/")[2].partition(".ko")[0].replace("_", "-") for line in text.splitlines()
+    }
     return frozenset(modules | {name.replace("-", "_") for name in modules}) if text else None
 
 
 def _debugfs(image: GuestImage, command: str) -> str:
     try:
-        return subprocess.run(["debugfs", "-R", command, str(image.rootfs)], capture_output=True, text=True, timeout=20,
-                              check=False).stdout
+        return subprocess.run(
+            ["debugfs", "-R", command, str(image.rootfs)], capture_output=True, text=True, timeout=20, check=False
+        ).stdout
     except OSError:
         return ""
 

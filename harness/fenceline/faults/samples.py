@@ -51,8 +51,12 @@ class RoleMap:
     def nodes(self) -> dict[str, str]:
         """The name of each machine, by role."""
         nodes = dict(zip(_ORDINALS, self.node_order or self.topology.preferred_nodes(self.service), strict=False))
-        sample_roles: dict[NodeRole, str] = {"storage": "storage-host", "quorum-device": "quorum-device", "real-server": "real-server",
-                  "client": "client"}
+        sample_roles: dict[NodeRole, str] = {
+            "storage": "storage-host",
+            "quorum-device": "quorum-device",
+            "real-server": "real-server",
+            "client": "client",
+        }
         for role, sample_role in sample_roles.items():
             for number, node in enumerate(self.topology.nodes_with(role), 1):
                 nodes[sample_role if number == 1 else f"{sample_role}-{number}"] = node
@@ -96,7 +100,12 @@ class RoleMap:
 
 def _default_sample_value(kind: ParameterType) -> str:
     """Return the default sample value for a required parameter that is not a single node."""
-    roles: dict[ParameterType, str] = {NETWORK: "{heartbeat-net}", SERVICE: "{service}", LUN: "{lun}", DRBD_RESOURCE: "{drbd}"}
+    roles: dict[ParameterType, str] = {
+        NETWORK: "{heartbeat-net}",
+        SERVICE: "{service}",
+        LUN: "{lun}",
+        DRBD_RESOURCE: "{drbd}",
+    }
     if isinstance(kind, Groups):
         return "{active}|{standby}"
     if isinstance(kind, NameList):
@@ -114,20 +123,27 @@ def samples(cls: type) -> tuple[str, ...]:
         return vars(cls)["samples"]
     nodes = iter(("{active}", "{standby}"))
     required = {name: kind for name, kind in types_of(cls).items() if default_of(cls, name) is None}
-    return (" ".join(f"{name}={next(nodes) if kind is NODE else _default_sample_value(kind)}"
-                     for name, kind in required.items()),)
+    return (
+        " ".join(
+            f"{name}={next(nodes) if kind is NODE else _default_sample_value(kind)}" for name, kind in required.items()
+        ),
+    )
 
 
 def _is_offered(role_map: RoleMap, need: str) -> bool:
     topology, service = role_map.topology, role_map.topology.services[role_map.service]
     daemon, quorum, members = service.daemon, topology.stack.quorum, len(topology.cluster_nodes)
     sample_conditions = {
-        **{name: daemon is not None and daemon.name == name for name in DAEMON_KINDS}, "process": daemon is not None,
-        "filesystem": service.filesystem is not None, "address": service.vip is not None,
+        **{name: daemon is not None and daemon.name == name for name in DAEMON_KINDS},
+        "process": daemon is not None,
+        "filesystem": service.filesystem is not None,
+        "address": service.vip is not None,
         "three votes": members > 2 and quorum.without_quorum != "ignore",
         "ping": bool(getattr(topology.stack, "pinged", ())),
     }
-    return sample_conditions[need] if need in sample_conditions else missing_capabilities_reason(topology, [need]) is None
+    return (
+        sample_conditions[need] if need in sample_conditions else missing_capabilities_reason(topology, [need]) is None
+    )
 
 
 def fault_from_sample(role_map: RoleMap, name: str, sample: str) -> Any | None:

@@ -59,8 +59,9 @@ class StepText:
         """Return (name, kind or "") for each placeholder in the text for ``keyword``, "when" or "given"."""
         return [(match["name"], match["kind"] or "") for match in _PLACEHOLDER.finditer(self.texts[keyword])]
 
-    def render(self, keyword: str, substitute: Callable[[str, str], str],
-               escape: Callable[[str], str] = lambda text: text) -> str:
+    def render(
+        self, keyword: str, substitute: Callable[[str, str], str], escape: Callable[[str], str] = lambda text: text
+    ) -> str:
         """Return the text for ``keyword`` with its placeholders replaced.
 
         Args:
@@ -70,7 +71,7 @@ class StepText:
         """
         text, pieces, position = self.texts[keyword], [], 0
         for match in _PLACEHOLDER.finditer(text):
-            pieces += [escape(text[position:match.start()]), substitute(match["name"], match["kind"] or "")]
+            pieces += [escape(text[position : match.start()]), substitute(match["name"], match["kind"] or "")]
             position = match.end()
         return "".join([*pieces, escape(text[position:])])
 

@@ -101,8 +101,10 @@ def bmc_settings(topology: Topology, password: str) -> dict[str, dict[str, Any]]
     """Return {node: settings} for every node with a BMC. The keys are address, port (UDP), user and password."""
     if topology.fencing.method == "none":
         return {}
-    return {node: {"address": str(bmc_address(topology, node)), "port": PORT, "user": BMC_USER, "password": password}
-            for node in topology.service_nodes}
+    return {
+        node: {"address": str(bmc_address(topology, node)), "port": PORT, "user": BMC_USER, "password": password}
+        for node in topology.service_nodes
+    }
 
 
 class BmcRack:
@@ -129,10 +131,16 @@ class BmcRack:
         HostError: If an address cannot be bound, or the thread cannot enter the fabric.
     """
 
-    def __init__(self, fabric: Networks, topology: Topology, log: EventLog, password: str,
-                 power: Mapping[str, Machine] | Callable[[str], Machine],
-                 press: Callable[[str], None] = lambda node: None,
-                 has_supply: Callable[[str], bool] = lambda node: True) -> None:
+    def __init__(
+        self,
+        fabric: Networks,
+        topology: Topology,
+        log: EventLog,
+        password: str,
+        power: Mapping[str, Machine] | Callable[[str], Machine],
+        press: Callable[[str], None] = lambda node: None,
+        has_supply: Callable[[str], bool] = lambda node: True,
+    ) -> None:
         self._log = log
         self._on_node_supply = topology.fencing.bmc_supply == "node"
         self._cut_s = topology.fencing.cut_time
@@ -161,8 +169,9 @@ class BmcRack:
         except HostError as error:
             raise HostError(f"the BMC of {node}: {error.message}") from error
         device = _Device(node, sock)
-        device.endpoint = Endpoint(sock, dict(self._passwords), lambda *request: self._handle_request(device, *request),
-                                   self._log.clock)
+        device.endpoint = Endpoint(
+            sock, dict(self._passwords), lambda *request: self._handle_request(device, *request), self._log.clock
+        )
         self._loop.add(sock, lambda: self._receive(device))
         return device
 
@@ -197,14 +206,15 @@ class BmcRack:
             device.socket.close()
         for worker in self._workers:
             if not worker.join(_CLOSE_TIMEOUT_S):
-                self._log.record("scenario", None, "broken",
-                                 {"reason": f"a BMC's power action hangs: {worker.name}"})
+                self._log.record("scenario", None, "broken", {"reason": f"a BMC's power action hangs: {worker.name}"})
 
     def _set(self, device: _Device, mode: BmcMode) -> None:
         device.mode, device.claims_on = mode, None
         has_wrong_password = mode == BmcMode.WRONG_PASSWORD
         password = self._passwords[BMC_USER]
-        device.endpoint.passwords[BMC_USER] = derive_bytes(password, "another", 8).hex() if has_wrong_password else password
+        device.endpoint.passwords[BMC_USER] = (
+            derive_bytes(password, "another", 8).hex() if has_wrong_password else password
+        )
         if has_wrong_password or mode == BmcMode.SILENT:
             device.endpoint.drop_all_sessions()
 
@@ -219,7 +229,8 @@ class BmcRack:
         if device.mode != BmcMode.ON_NODE_SUPPLY and not self._on_node_supply:
             return False
         return not self._has_supply(device.node) or (
-            self._off_reasons.get(device.node) == "power_off" and self._machine_of(device.node).power() is Power.OFF)
+            self._off_reasons.get(device.node) == "power_off" and self._machine_of(device.node).power() is Power.OFF
+        )
 
     def _note_power(self, event: Event) -> None:
         if event.kind == "power.off" and event.node is not None:
@@ -277,10 +288,10 @@ class BmcRack:
             device.deferred_actions -= 1
             if not device.deferred_actions and device.mode == mode:
                 device.claims_on = None
+
         self._loop.later(mode.seconds, lambda: self._spawn(device, mode, action, on_executed, is_reported=True))
 
-    def _spawn(self, device: _Device, mode: BmcMode, action: str, reply: Reply,
-               is_reported: bool = False) -> None:
+    def _spawn(self, device: _Device, mode: BmcMode, action: str, reply: Reply, is_reported: bool = False) -> None:
         """Execute ``action`` in a new thread. ``is_reported`` means that its ``bmc.done`` is already in the log."""
         node = mode.other or device.node
 
@@ -292,14 +303,16 @@ class BmcRack:
 
     def _in_loop(self, device: _Device, reply: Reply) -> Reply:
         """Wrap ``reply`` so that a worker can call it. IPMI sessions may be used only in the loop's thread."""
+
         def send(code: int, is_on: bool) -> None:
             if device.mode != BmcMode.SILENT:
                 reply(code, is_on)
 
         return lambda code, is_on: self._loop.call_soon(lambda: send(code, is_on))
 
-    def _execute(self, device: _Device, mode: BmcMode, machine: Machine, action: str, reply: Reply,
-                is_reported: bool) -> None:
+    def _execute(
+        self, device: _Device, mode: BmcMode, machine: Machine, action: str, reply: Reply, is_reported: bool
+    ) -> None:
         """Execute ``action``. This runs in a worker thread."""
         try:
             if action == "status":
@@ -323,8 +336,9 @@ class BmcRack:
             self._record_done(device, mode, action, self._record_broken(machine, action, error))
             reply(FAILED, False)
 
-    def _cut_power(self, device: _Device, mode: BmcMode, machine: Machine, action: str, reply: Reply,
-             is_reported: bool) -> None:
+    def _cut_power(
+        self, device: _Device, mode: BmcMode, machine: Machine, action: str, reply: Reply, is_reported: bool
+    ) -> None:
         with self._power_locks[machine.name]:
             if action != "off" and machine.power() is Power.OFF:
                 if not is_reported:
@@ -377,8 +391,12 @@ class BmcRack:
     def _record_broken(self, machine: Machine, action: str, error: Exception) -> str:
         """Record a driver failure as ``broken``, since the cluster is not to blame. Return its message."""
         reason = str(error) or repr(error)
-        self._log.record("scenario", None, "broken",
-                         {"reason": f"a fencing device could not switch {machine.name} ({action}): {reason}"})
+        self._log.record(
+            "scenario",
+            None,
+            "broken",
+            {"reason": f"a fencing device could not switch {machine.name} ({action}): {reason}"},
+        )
         return reason
 
     def _record_done(self, device: _Device, mode: BmcMode, action: str, error: str | None) -> None:

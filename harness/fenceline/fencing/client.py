@@ -54,8 +54,23 @@ def query_bmc(cluster: BmcCluster, node: str, *command: str, timeout_s: float = 
     Raises:
         HostError: If ipmitool is not installed, or no node is running that could send the request.
     """
-    arguments = ["ipmitool", "-I", "lanplus", "-H", str(bmc_address(cluster.topology, node)), "-U", BMC_USER, "-E", "-v",
-             "-N", f"{max(1, round(timeout_s))}", "-R", "2", "chassis", *command]
+    arguments = [
+        "ipmitool",
+        "-I",
+        "lanplus",
+        "-H",
+        str(bmc_address(cluster.topology, node)),
+        "-U",
+        BMC_USER,
+        "-E",
+        "-v",
+        "-N",
+        f"{max(1, round(timeout_s))}",
+        "-R",
+        "2",
+        "chassis",
+        *command,
+    ]
     start_s = cluster.clock.now()
     run = _run_on_host if cluster.fabric.is_on_host else _run_in_guest
     result = run(cluster, node, arguments, 2 * timeout_s + _TIMEOUT_MARGIN_S)
@@ -64,8 +79,11 @@ def query_bmc(cluster: BmcCluster, node: str, *command: str, timeout_s: float = 
         return IpmiResult(False, "no answer", seconds)
     status, out, err = result
     # With -v, stderr says why a login was refused. After a success it has only debugging output.
-    messages = [line.strip("> ") for line in (out + ("" if status == 0 else err)).splitlines()
-            if line and not line.startswith(("Loading", "Using best"))]
+    messages = [
+        line.strip("> ")
+        for line in (out + ("" if status == 0 else err)).splitlines()
+        if line and not line.startswith(("Loading", "Using best"))
+    ]
     return IpmiResult(status == 0, "; ".join(messages), seconds)
 
 
@@ -75,24 +93,42 @@ def _run_on_host(cluster: BmcCluster, node: str, arguments: list[str], timeout_s
         raise HostError("ipmitool is not installed: `fenceline doctor` shows how to install it")
     fabric = cast(HostNetworks, cluster.fabric)  # the caller checked is_on_host
     try:
-        result = subprocess.run(fabric.command(arguments), env={"IPMI_PASSWORD": cluster.bmc_password, "PATH": _PATH},
-                              capture_output=True, text=True, timeout=timeout_s, check=False)
+        result = subprocess.run(
+            fabric.command(arguments),
+            env={"IPMI_PASSWORD": cluster.bmc_password, "PATH": _PATH},
+            capture_output=True,
+            text=True,
+            timeout=timeout_s,
+            check=False,
+        )
     except subprocess.TimeoutExpired:
         return None
     return result.returncode, result.stdout, result.stderr
 
 
-def _run_in_guest(cluster: BmcCluster, node: str, arguments: list[str], timeout_s: float) -> tuple[int, str, str] | None:
+def _run_in_guest(
+    cluster: BmcCluster, node: str, arguments: list[str], timeout_s: float
+) -> tuple[int, str, str] | None:
     topology = cluster.topology
     management_network = topology.networks_with("management")[0]
-    client_node = next((name for name in topology.cluster_nodes if name != node and management_network in topology.networks_of(name)
-                 and cluster.is_running(name)), None)
+    client_node = next(
+        (
+            name
+            for name in topology.cluster_nodes
+            if name != node and management_network in topology.networks_of(name) and cluster.is_running(name)
+        ),
+        None,
+    )
     if client_node is None:
         raise HostError(f"no running node can query the fencing device of {node}")
     try:
         # Pass the password on stdin to keep it out of the command log.
-        result = cluster.session(client_node).run("read -r IPMI_PASSWORD; export IPMI_PASSWORD; " + " ".join(arguments),
-                                         within=timeout_s, check=False, text=f"{cluster.bmc_password}\n")
+        result = cluster.session(client_node).run(
+            "read -r IPMI_PASSWORD; export IPMI_PASSWORD; " + " ".join(arguments),
+            within=timeout_s,
+            check=False,
+            text=f"{cluster.bmc_password}\n",
+        )
     except Timeout:
         return None
     return result.status, result.out, result.err

@@ -93,8 +93,7 @@ class _ServerSession(ServerSession):
         # The base class registered the session in pyghmi's global table, which is not used here.
         Session.bmc_handlers.pop(client, None)
 
-    def _xmit_packet(self, retry: bool = True, delay_xmit: float | None = None,
-                     timeout: float | None = None) -> None:
+    def _xmit_packet(self, retry: bool = True, delay_xmit: float | None = None, timeout: float | None = None) -> None:
         if self.sequencenumber:
             self.sequencenumber += 1
         self.endpoint.send(bytes(self.netpacket), self.sockaddr)
@@ -104,8 +103,9 @@ class _ServerSession(ServerSession):
             self.clientpriv = getattr(self, "clientpriv", 4)
             super().handle_client_request(request)
             return
-        header = _RequestHeader(self.seqlun, self.rqlun, self.clientaddr, self.clientnetfn, self.clientcommand,
-                       bytes(request["data"]))
+        header = _RequestHeader(
+            self.seqlun, self.rqlun, self.clientaddr, self.clientnetfn, self.clientcommand, bytes(request["data"])
+        )
         if header == self.pending:
             return  # a retransmission; the action must not run twice
         if self.answered is not None and header == self.answered[0]:
@@ -134,8 +134,7 @@ class Endpoint(Bmc):
     ``passwords`` maps user names to passwords. A change affects only new sessions.
     """
 
-    def __init__(self, sock: socket.socket, passwords: dict[str, str], request: RequestHandler,
-                 clock: Clock) -> None:
+    def __init__(self, sock: socket.socket, passwords: dict[str, str], request: RequestHandler, clock: Clock) -> None:
         # Skip IpmiServer.__init__, which would open its own socket and start pyghmi's thread.
         self.socket = self.serversocket = sock
         self.port = 623
@@ -198,8 +197,23 @@ class Endpoint(Bmc):
         elif netfn == _CHASSIS and command == _IDENTIFY:
             self._request("identify", client, answer)
         elif netfn == 6 and command == 1:  # get device id
-            session.answer(header, OK, [self.deviceid, self.revision, self.firmwaremajor, self.firmwareminor,
-                                       self.ipmiversion, self.additionaldevices, 0, 0, 0, 0, 0])
+            session.answer(
+                header,
+                OK,
+                [
+                    self.deviceid,
+                    self.revision,
+                    self.firmwaremajor,
+                    self.firmwareminor,
+                    self.ipmiversion,
+                    self.additionaldevices,
+                    0,
+                    0,
+                    0,
+                    0,
+                    0,
+                ],
+            )
         else:
             session.answer(header, _UNKNOWN_COMMAND, [])
 

@@ -46,11 +46,13 @@ class PduRack:
         HostError: If an address cannot be bound, or the thread cannot enter the fabric.
     """
 
-    def __init__(self, fabric: Networks, topology: Topology, log: EventLog, community: str,
-                 power: Callable[[str], Machine]) -> None:
+    def __init__(
+        self, fabric: Networks, topology: Topology, log: EventLog, community: str, power: Callable[[str], Machine]
+    ) -> None:
         self._log, self._community, self._machine_of = log, community, power
-        self._node_by_outlet = {(unit, outlet): node for unit, pdu in topology.fencing.pdus.items()
-                     for outlet, node in pdu.outlets.items()}
+        self._node_by_outlet = {
+            (unit, outlet): node for unit, pdu in topology.fencing.pdus.items() for outlet, node in pdu.outlets.items()
+        }
         self._on = dict.fromkeys(self._node_by_outlet, True)
         self._dead: set[str] = set()
         self._lock = threading.Lock()  # serializes switching: two outlets of one node may get requests at once
@@ -74,7 +76,9 @@ class PduRack:
 
     def has_supply(self, node: str) -> bool:
         """Return whether an outlet supplies ``node``, or the node is not connected to any PDU."""
-        outlet_states = [self._on[outlet] for outlet, outlet_node in self._node_by_outlet.items() if outlet_node == node]
+        outlet_states = [
+            self._on[outlet] for outlet, outlet_node in self._node_by_outlet.items() if outlet_node == node
+        ]
         return not outlet_states or any(outlet_states)
 
     def set_dead(self, unit: str, dead: bool) -> None:
@@ -97,8 +101,12 @@ class PduRack:
             sock.close()
         for worker in self._workers:
             if not worker.join(_CLOSE_TIMEOUT_S):
-                self._log.record("scenario", None, "broken",
-                                 {"reason": f"a power distribution unit's switching hangs: {worker.name}"})
+                self._log.record(
+                    "scenario",
+                    None,
+                    "broken",
+                    {"reason": f"a power distribution unit's switching hangs: {worker.name}"},
+                )
 
     def _receive(self, unit: str, sock: socket.socket) -> None:
         try:
@@ -107,8 +115,12 @@ class PduRack:
             return
         if unit in self._dead:
             return
-        response = snmp.respond(packet, self._community, self._table(unit),
-                           lambda name, value: self._handle_set(unit, name, value, client[0]))
+        response = snmp.respond(
+            packet,
+            self._community,
+            self._table(unit),
+            lambda name, value: self._handle_set(unit, name, value, client[0]),
+        )
         if response is not None:
             with contextlib.suppress(OSError):
                 sock.sendto(response, client)
@@ -138,7 +150,11 @@ class PduRack:
         node = self._node_by_outlet[outlet]
         if self._on[outlet] == on:
             return
-        has_other_supply = any(self._on[other] for other, outlet_node in self._node_by_outlet.items() if outlet_node == node and other != outlet)
+        has_other_supply = any(
+            self._on[other]
+            for other, outlet_node in self._node_by_outlet.items()
+            if outlet_node == node and other != outlet
+        )
         if has_other_supply:
             self._on[outlet] = on
             self._record_outlet(outlet)
@@ -149,8 +165,9 @@ class PduRack:
         if error is None:
             self._on[outlet] = on
             self._record_outlet(outlet)
-        self._log.record("bmc", node, "bmc.done", {"action": action, "ok": error is None, "error": error,
-                                                   "device": outlet[0]})
+        self._log.record(
+            "bmc", node, "bmc.done", {"action": action, "ok": error is None, "error": error, "device": outlet[0]}
+        )
 
     def _power(self, machine: Machine, on: bool) -> str | None:
         """Power ``machine`` on or off. Return the error message, if any."""
@@ -161,11 +178,19 @@ class PduRack:
                 machine.start()
         except Exception as error:  # the cluster is not to blame for a driver failure
             reason = str(error) or repr(error)
-            self._log.record("scenario", None, "broken",
-                             {"reason": f"a power distribution unit could not switch {machine.name}: {reason}"})
+            self._log.record(
+                "scenario",
+                None,
+                "broken",
+                {"reason": f"a power distribution unit could not switch {machine.name}: {reason}"},
+            )
             return reason
         return None
 
     def _record_outlet(self, outlet: Outlet) -> None:
-        self._log.record("bmc", self._node_by_outlet[outlet], "outlet", {"device": outlet[0], "outlet": outlet[1],
-                                                              "on": self._on[outlet]})
+        self._log.record(
+            "bmc",
+            self._node_by_outlet[outlet],
+            "outlet",
+            {"device": outlet[0], "outlet": outlet[1], "on": self._on[outlet]},
+        )

@@ -17,8 +17,9 @@ _NO_SUCH_NAME, _BAD_VALUE = 2, 3
 _NO_SUCH_OBJECT, _END_OF_VIEW = b"\x80\x00", b"\x82\x00"
 
 
-def respond(packet: bytes, community: str, table: Mapping[Oid, Value],
-           on_set: Callable[[Oid, int], bool]) -> bytes | None:
+def respond(
+    packet: bytes, community: str, table: Mapping[Oid, Value], on_set: Callable[[Oid, int], bool]
+) -> bytes | None:
     """Return the response to ``packet``, or None if it is not a request or has the wrong ``community``.
 
     ``on_set`` is called with each OID and value to set, and returns whether the value is accepted.
@@ -111,11 +112,11 @@ def _read_tlv(data: bytes, offset: int, expected_tag: int | None = None) -> tupl
     offset += 2
     if length & 0x80:
         count = length & 0x7F
-        length = int.from_bytes(data[offset:offset + count], "big")
+        length = int.from_bytes(data[offset : offset + count], "big")
         offset += count
     if offset + length > len(data) or (expected_tag is not None and tag != expected_tag):
         raise ValueError("truncated element or unexpected tag")
-    return tag, data[offset:offset + length], offset + length
+    return tag, data[offset : offset + length], offset + length
 
 
 def _decode_oid(raw: bytes) -> Oid:

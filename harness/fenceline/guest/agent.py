@@ -87,7 +87,7 @@ def netlink_messages(data):
         length, kind = struct.unpack_from("=IH", data, offset)
         if length < 16 or offset + length > len(data):
             raise ValueError(f"netlink message of {length} bytes where {len(data) - offset} are left")
-        yield kind, data[offset:offset + length]
+        yield kind, data[offset : offset + length]
         offset += (length + 3) & ~3
 
 
@@ -120,7 +120,7 @@ def parse_attributes(data):
         length, kind = struct.unpack_from("=HH", data, offset)
         if length < 4:
             break
-        attributes[kind] = data[offset + 4:offset + length]
+        attributes[kind] = data[offset + 4 : offset + length]
         offset += (length + 3) & ~3
     return attributes
 
@@ -140,7 +140,7 @@ def parse_listening(data, ports):
             code = -struct.unpack_from("=i", message, 16)[0]
             raise OSError(code, f"the kernel can't list listening sockets: {os.strerror(code)} (CONFIG_INET_DIAG)")
         if kind == SOCK_DIAG_BY_FAMILY:  # struct inet_diag_msg: family, state, timer, retransmissions, source port
-            port, = struct.unpack_from("!H", message, 20)
+            (port,) = struct.unpack_from("!H", message, 20)
             if port in ports:
                 listening.add(port)
     return listening, False
@@ -295,15 +295,22 @@ class Agent:
             self._poll.register(self._listeners, select.POLLPRI)
         if config.get("membership"):
             from membership import watch  # type: ignore[import-not-found]
+
             watch(config["membership"], self._quorum_from_thread).start()
-        self.machines = {name: {**settings, "present": False} for name, settings in (config.get("machines") or {}).items()}
+        self.machines = {
+            name: {**settings, "present": False} for name, settings in (config.get("machines") or {}).items()
+        }
         if self.machines:
             from machinewatch import MachineWatch  # type: ignore[import-not-found]
+
             for name in self.machines:
-                MachineWatch(name, lambda runs, name=name: self._call_from_thread(self._report_machine, name, runs)).start()
+                MachineWatch(
+                    name, lambda runs, name=name: self._call_from_thread(self._report_machine, name, runs)
+                ).start()
         self.drbd = None
         if config.get("drbd"):
             from drbdwatch import DrbdState, DrbdWatch  # type: ignore[import-not-found]
+
             self.drbd = DrbdState(config["drbd"])
             DrbdWatch(lambda line: self._call_from_thread(self._report_drbd, line)).start()
 
@@ -402,8 +409,7 @@ class Agent:
         self.mounts = current
 
     def _put_mount(self, mountpoint, source, fstype, mounted):
-        self.out.put("mount", {"source": source, "mountpoint": mountpoint, "fstype": fstype,
-                               "mounted": mounted})
+        self.out.put("mount", {"source": source, "mountpoint": mountpoint, "fstype": fstype, "mounted": mounted})
 
     def _request_address_dump(self):
         self._dump = set()
@@ -497,8 +503,16 @@ class Agent:
                 previous = self.registered.get((disk, node))
                 if current != previous:
                     self.registered[disk, node] = current
-                    self.out.put("scsi.key", {"lun": disk, "node": node, "registered": current[0], "writes": current[1],
-                                              "preempted": bool(previous and previous[0]) and not current[1]})
+                    self.out.put(
+                        "scsi.key",
+                        {
+                            "lun": disk,
+                            "node": node,
+                            "registered": current[0],
+                            "writes": current[1],
+                            "preempted": bool(previous and previous[0]) and not current[1],
+                        },
+                    )
 
     def check_logs(self):
         self._line_budget = min(float(LOG_LINES_PER_S), self._line_budget + LOG_LINES_PER_S * TICK_S)
@@ -509,8 +523,7 @@ class Agent:
                 self.out.put("log", {"file": tail.path, "line": line})
             self._line_budget -= min(len(lines), allowance)
             if len(lines) > allowance:
-                self.out.put("log", {"file": tail.path,
-                                     "line": f"[fenceline: {len(lines) - allowance} lines dropped]"})
+                self.out.put("log", {"file": tail.path, "line": f"[fenceline: {len(lines) - allowance} lines dropped]"})
 
     def check_lines(self):
         for tail, patterns in self.lines.values():

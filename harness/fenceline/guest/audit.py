@@ -10,7 +10,12 @@ from dataclasses import dataclass
 
 from fenceline.core.errors import ClusterError
 
-_CORE_FOLDERS = ("/var/lib/pacemaker/cores", "/var/lib/corosync", "/var/lib/heartbeat/cores", "/var/lib/systemd/coredump")
+_CORE_FOLDERS = (
+    "/var/lib/pacemaker/cores",
+    "/var/lib/corosync",
+    "/var/lib/heartbeat/cores",
+    "/var/lib/systemd/coredump",
+)
 _MIN_FREE_PERCENT = 5
 
 
@@ -35,18 +40,23 @@ class Audit:
         """Return a message for each problem."""
         problems = [f"{self.node}: core file {path}" for path in self.cores]
         problems += [f"{self.node}: a process crashed: {line}" for line in self.crashes]
-        problems += [f"{self.node}: {mountpoint} has only {free} % free" for mountpoint, free in self.free.items()
-                  if free < _MIN_FREE_PERCENT]
+        problems += [
+            f"{self.node}: {mountpoint} has only {free} % free"
+            for mountpoint, free in self.free.items()
+            if free < _MIN_FREE_PERCENT
+        ]
         problems += [f"{self.node}: nothing was logged to {path}" for path, size in self.logs.items() if not size]
         return problems
 
 
 def command(logs: Sequence[str]) -> str:
     """Return the shell command for the audit. ``logs`` are the log files of the cluster software."""
-    return (f"find {' '.join(_CORE_FOLDERS)} -name 'core*' -type f 2>/dev/null | sed 's/^/core /'; "
-            "dmesg | grep -E 'segfault at|traps: |general protection' | sed 's/^/crash /'; "
-            "df -P / /var/log | sed 's/^/df /'; "
-            f"for f in {' '.join(logs)}; do echo log $f $(stat -c %s $f 2>/dev/null || echo 0); done")
+    return (
+        f"find {' '.join(_CORE_FOLDERS)} -name 'core*' -type f 2>/dev/null | sed 's/^/core /'; "
+        "dmesg | grep -E 'segfault at|traps: |general protection' | sed 's/^/crash /'; "
+        "df -P / /var/log | sed 's/^/df /'; "
+        f"for f in {' '.join(logs)}; do echo log $f $(stat -c %s $f 2>/dev/null || echo 0); done"
+    )
 
 
 def parse(node: str, text: str) -> Audit:

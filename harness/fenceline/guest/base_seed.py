@@ -20,8 +20,10 @@ from fenceline.model.topology_fields import NetworkRole
 from fenceline.model.service import Service
 
 #: The image build keeps packages from starting their services. In a running machine they may do so.
-_ALLOW_SERVICE_STARTS = ("rm -f /usr/sbin/policy-rc.d; [ ! -e /usr/sbin/start-stop-daemon.REAL ] || "
-              "mv -f /usr/sbin/start-stop-daemon.REAL /usr/sbin/start-stop-daemon")
+_ALLOW_SERVICE_STARTS = (
+    "rm -f /usr/sbin/policy-rc.d; [ ! -e /usr/sbin/start-stop-daemon.REAL ] || "
+    "mv -f /usr/sbin/start-stop-daemon.REAL /usr/sbin/start-stop-daemon"
+)
 _AGENT = Path(__file__).with_name("agent.py")
 _RC_FAILED = "/run/fenceline-rc-failed"
 #: Records each command of ``rc_local`` that fails with an unchecked exit status. These do not count as failures: a
@@ -42,8 +44,9 @@ trap failed ERR
 """
 
 
-def base_seed(topology: Topology, node: str, key: KeyPair, host_key: KeyPair,
-              watched: Mapping[str, Any] = MappingProxyType({})) -> Seed:
+def base_seed(
+    topology: Topology, node: str, key: KeyPair, host_key: KeyPair, watched: Mapping[str, Any] = MappingProxyType({})
+) -> Seed:
     """Return the seed of ``node`` before storage and cluster software add to it. ``watched`` adds agent settings."""
     seed = Seed()
     seed.add("/etc/hostname", node + "\n")
@@ -93,11 +96,13 @@ def _address_lines(topology: Topology, node: str) -> list[str]:
         prefix = topology.networks[network].subnet.prefixlen
         device_name = device(topology, node, network)
         # Find the card by its MAC and rename it: UML names cards vecN, QEMU ethN, each in its own order.
-        lines += [f'for card in /sys/class/net/*; do read -r is <$card/address; if [ "$is" = '
-                  f'{mac(topology, node, network)} ]; then name=${{card##*/}}; '
-                  f'[ "$name" = {device_name} ] || ip link set "$name" down name {device_name}; fi; done',
-                  f"ip link set {device_name} up",
-                  f"ip addr add {node_address}/{prefix} brd + dev {device_name}"]
+        lines += [
+            f'for card in /sys/class/net/*; do read -r is <$card/address; if [ "$is" = '
+            f"{mac(topology, node, network)} ]; then name=${{card##*/}}; "
+            f'[ "$name" = {device_name} ] || ip link set "$name" down name {device_name}; fi; done',
+            f"ip link set {device_name} up",
+            f"ip addr add {node_address}/{prefix} brd + dev {device_name}",
+        ]
     return lines
 
 
@@ -116,13 +121,19 @@ def _agent_settings(topology: Topology, node: str) -> dict:
         "mountpoints": [resource.mountpoint for service in services for resource in service.filesystems],
         "addresses": [str(resource.address) for service in services for resource in service.vips],
         "ports": [application.port for service in services for application in service.daemons],
-        "machines": {name: _machine_settings(service)
-                     for name, service in all_services.items() if is_virtual_machine(service)},
+        "machines": {
+            name: _machine_settings(service) for name, service in all_services.items() if is_virtual_machine(service)
+        },
         "logs": [topology.stack.log_file] if is_member else [],
         "lines": _log_patterns(topology, node),
-        "membership": {"kind": topology.stack.kind, "self": node, "nodes": list(topology.cluster_nodes),
-                       "instances": list(topology.services)}
-        if is_member and topology.stack.membership is not None else None,
+        "membership": {
+            "kind": topology.stack.kind,
+            "self": node,
+            "nodes": list(topology.cluster_nodes),
+            "instances": list(topology.services),
+        }
+        if is_member and topology.stack.membership is not None
+        else None,
     }
 
 

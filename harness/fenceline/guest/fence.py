@@ -53,8 +53,15 @@ def read_options(arguments, lines):
 
 def run_fence_ipmilan(bmc, action):
     """Run fence_ipmilan for one BMC, and return its exit status."""
-    parameters = {"ip": bmc["address"], "ipport": bmc["port"], "username": bmc["user"], "password": bmc["password"],
-            "lanplus": 1, "power_wait": 0, "action": action}
+    parameters = {
+        "ip": bmc["address"],
+        "ipport": bmc["port"],
+        "username": bmc["user"],
+        "password": bmc["password"],
+        "lanplus": 1,
+        "power_wait": 0,
+        "action": action,
+    }
     text = "".join(f"{name}={value}\n" for name, value in parameters.items())
     return subprocess.run([AGENT], input=text.encode(), check=False).returncode
 
@@ -80,8 +87,10 @@ def main(arguments, lines):
         return 0 if bmcs else 1
     plug = options.get("plug") or options.get("port") or options.get("nodename")
     if action not in FORWARDED_ACTIONS or plug not in bmcs:
-        print(f"fence_fenceline: {action} of {plug!r}: the actions are {', '.join(FORWARDED_ACTIONS)}; the nodes are {', '.join(bmcs)}",
-              file=sys.stderr)
+        print(
+            f"fence_fenceline: {action} of {plug!r}: the actions are {', '.join(FORWARDED_ACTIONS)}; the nodes are {', '.join(bmcs)}",
+            file=sys.stderr,
+        )
         return 1
     return run_fence_ipmilan(bmcs[plug], action)
 

@@ -51,8 +51,10 @@ def unit() -> str:
 def credentials() -> list[str]:
     """Return the SMBIOS type 11 strings that pass the unit to systemd and enable it."""
     files = {f"systemd.extra-unit.{UNIT}": _UNIT, "systemd.unit-dropin.sysinit.target": f"[Unit]\nWants={UNIT}\n"}
-    return [f"io.systemd.credential.binary:{name}={base64.b64encode(text.encode()).decode()}"
-            for name, text in files.items()]
+    return [
+        f"io.systemd.credential.binary:{name}={base64.b64encode(text.encode()).decode()}"
+        for name, text in files.items()
+    ]
 
 
 def seed_foreign(topology: Topology, node: str, seed: Seed) -> None:
@@ -62,15 +64,23 @@ def seed_foreign(topology: Topology, node: str, seed: Seed) -> None:
     """
     cards = {network: mac(topology, node, network) for network in topology.networks_of(node)}
     for network, card in cards.items():
-        seed.add(f"/etc/systemd/network/10-fenceline-{network}.link",
-                 f"[Match]\nPermanentMACAddress={card}\n[Link]\nName={device(topology, node, network)}\n")
-        seed.add(f"/etc/systemd/network/10-fenceline-{network}.network",
-                 f"[Match]\nPermanentMACAddress={card}\n[Link]\nUnmanaged=yes\n")
-    seed.add("/etc/NetworkManager/conf.d/fenceline.conf",
-             f"[keyfile]\nunmanaged-devices={';'.join(f'mac:{card}' for card in cards.values())}\n")
+        seed.add(
+            f"/etc/systemd/network/10-fenceline-{network}.link",
+            f"[Match]\nPermanentMACAddress={card}\n[Link]\nName={device(topology, node, network)}\n",
+        )
+        seed.add(
+            f"/etc/systemd/network/10-fenceline-{network}.network",
+            f"[Match]\nPermanentMACAddress={card}\n[Link]\nUnmanaged=yes\n",
+        )
+    seed.add(
+        "/etc/NetworkManager/conf.d/fenceline.conf",
+        f"[keyfile]\nunmanaged-devices={';'.join(f'mac:{card}' for card in cards.values())}\n",
+    )
     seed.add(_AGENT, (_OVERLAY / _AGENT.lstrip("/")).read_text())
     seed.add("/etc/ssh/sshd_config.d/fenceline.conf", _SSHD)
     seed.add(_PROGRAM, Path(__file__).with_name("foreign.sh").read_text(), 0o755)
-    managed = [*topology.stack.units(topology),
-               *(application.name for service in topology.services.values() for application in service.daemons)]
+    managed = [
+        *topology.stack.units(topology),
+        *(application.name for service in topology.services.values() for application in service.daemons),
+    ]
     seed.add("/etc/fenceline/managed", "\n".join(dict.fromkeys(managed)) + "\n")

@@ -38,8 +38,7 @@ class Ping:
 
 
 def ping_command(address: str, count: int, interval: float) -> list[str]:
-    """Return the command that pings ``address`` ``count`` times, every ``interval`` s. It waits 1 s for the last reply.
-    """
+    """Return the command that pings ``address`` ``count`` times, every ``interval`` s. It waits 1 s for the last reply."""
     return ["ping", "-n", "-c", str(count), "-i", f"{interval:g}", "-W", "1", address]
 
 
@@ -53,12 +52,20 @@ def parse_ping(text: str) -> Ping:
     if not totals:
         raise ValueError(f"not an output of ping: {text[-200:]!r}")
     times = _TIMES.search(text)
-    sequences = [int(match[1]) for line in text.splitlines()
-             if "bytes from" in line and "DUP!" not in line and (match := _SEQUENCE.search(line))]
-    return Ping(int(totals[1]), int(totals[2]), text.count("(DUP!)"),
-                sum(later < earlier for earlier, later in pairwise(sequences)),
-                float(times[1]) if times else None, float(times[2]) if times else None,
-                _gaps(int(totals[1]), set(sequences)))
+    sequences = [
+        int(match[1])
+        for line in text.splitlines()
+        if "bytes from" in line and "DUP!" not in line and (match := _SEQUENCE.search(line))
+    ]
+    return Ping(
+        int(totals[1]),
+        int(totals[2]),
+        text.count("(DUP!)"),
+        sum(later < earlier for earlier, later in pairwise(sequences)),
+        float(times[1]) if times else None,
+        float(times[2]) if times else None,
+        _gaps(int(totals[1]), set(sequences)),
+    )
 
 
 def _gaps(sent: int, received: set[int]) -> int:

@@ -64,7 +64,10 @@ class Seed:
         units = [*self.units, "fenceline-late.service"] if self.late else self.units
         files["/etc/fenceline/units"] = ("\n".join(units) + "\n", 0o644)
         packed = {name: (text.encode(), mode) for name, (text, mode) in files.items()}
-        packed[_FIRST_BOOT_ARCHIVE] = (_tar({name: (text.encode(), mode) for name, (text, mode) in first_boot_files.items()}), 0o600)
+        packed[_FIRST_BOOT_ARCHIVE] = (
+            _tar({name: (text.encode(), mode) for name, (text, mode) in first_boot_files.items()}),
+            0o600,
+        )
         with path.open("wb") as file:
             file.write(_tar(packed))
             file.truncate(-(-file.tell() // _BLOCK) * _BLOCK)

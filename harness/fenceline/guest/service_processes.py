@@ -41,8 +41,9 @@ def _listening_sockets(port: int) -> set[str]:
     for table in filter(os.path.exists, ("/proc/net/tcp", "/proc/net/tcp6")):
         with open(table) as file:
             lines = [line.split() for line in file]
-        sockets |= {f"socket:[{line[9]}]" for line in lines
-                  if line[3] == _LISTENING and line[1].endswith(f":{port:04X}")}
+        sockets |= {
+            f"socket:[{line[9]}]" for line in lines if line[3] == _LISTENING and line[1].endswith(f":{port:04X}")
+        }
     return sockets
 
 
@@ -56,7 +57,9 @@ def _has_socket(pid: int, sockets: set[str]) -> bool:
 
 def _root_pids(name: str, port: int) -> set[int]:
     table, sockets, roots = _process_table(), _listening_sockets(port), set()
-    for pid in [pid for pid, (process_name, _, _) in table.items() if process_name == name and _has_socket(pid, sockets)]:
+    for pid in [
+        pid for pid, (process_name, _, _) in table.items() if process_name == name and _has_socket(pid, sockets)
+    ]:
         while table.get(table[pid][1], ("",))[0] == name:
             pid = table[pid][1]
         roots.add(pid)

@@ -35,8 +35,7 @@ class KeyPair:
 
 
 def make_key(secret: bytes) -> KeyPair:
-    """Return the Ed25519 key for ``secret`` (``KEY_BYTES`` long). Keys are made per run and never stored in the image.
-    """
+    """Return the Ed25519 key for ``secret`` (``KEY_BYTES`` long). Keys are made per run and never stored in the image."""
     key = Ed25519PrivateKey.from_private_bytes(secret)
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
     blob = base64.b64decode(public.split()[1])
@@ -44,8 +43,14 @@ def make_key(secret: bytes) -> KeyPair:
     # Encoded by hand: the library picks a random check number, so the same secret would give a different text.
     private_section = _CHECK_NUMBER * 2 + b"".join(map(_ssh_string, (b"ssh-ed25519", raw, secret + raw, b"")))
     private_section += bytes(range(1, 1 + -len(private_section) % 8))
-    encoded = (b"openssh-key-v1\0" + _ssh_string(b"none") * 2 + _ssh_string(b"") + (1).to_bytes(4, "big") + _ssh_string(blob)
-             + _ssh_string(private_section))
+    encoded = (
+        b"openssh-key-v1\0"
+        + _ssh_string(b"none") * 2
+        + _ssh_string(b"")
+        + (1).to_bytes(4, "big")
+        + _ssh_string(blob)
+        + _ssh_string(private_section)
+    )
     lines = textwrap.wrap(base64.b64encode(encoded).decode(), 70)
     private = "\n".join(["-----BEGIN OPENSSH PRIVATE KEY-----", *lines, "-----END OPENSSH PRIVATE KEY-----", ""])
     return KeyPair(private, public.decode())
@@ -75,8 +80,9 @@ class Result:
     def checked(self, node: str) -> Result:
         """Return this result, or raise CommandFailed, naming ``node``, if the status is not 0."""
         if not self.ok:
-            raise CommandFailed(f"{node}: `{self.command}` gave {self.status}",
-                                (self.err or self.out).strip()[-2000:], self.status)
+            raise CommandFailed(
+                f"{node}: `{self.command}` gave {self.status}", (self.err or self.out).strip()[-2000:], self.status
+            )
         return self
 
 
@@ -86,21 +92,29 @@ class Session:
     ``connect`` takes a timeout in seconds and returns a TCP connection to the guest inside the fabric.
     """
 
-    def __init__(self, node: str, connect: Callable[[float], socket.socket], key: KeyPair, host_key: KeyPair,
-                 clock: Clock = HOST_CLOCK) -> None:
+    def __init__(
+        self,
+        node: str,
+        connect: Callable[[float], socket.socket],
+        key: KeyPair,
+        host_key: KeyPair,
+        clock: Clock = HOST_CLOCK,
+    ) -> None:
         self.node = node
         self._clock = clock
         self._connect = connect
         self._host_key = host_key.public.split()[1]
         import io
+
         self._key = paramiko.Ed25519Key.from_private_key(io.StringIO(key.private))
         self._transport: paramiko.Transport | None = None
         self._close_count = 0  # a connection begun before the latest close may lead to a previous boot
         self._lock = threading.Lock()  # guards the two fields above; never held during a wait
         self._connecting = threading.Lock()
 
-    def run(self, command: str | Sequence[str], within: float = 30.0, check: bool = True,
-            text: str | None = None) -> Result:
+    def run(
+        self, command: str | Sequence[str], within: float = 30.0, check: bool = True, text: str | None = None
+    ) -> Result:
         """Run ``command`` with the input ``text``. A sequence is shell-quoted.
 
         Raises:

@@ -29,8 +29,9 @@ def run_command(arguments: Sequence[str], text: str | None = None, pass_fds: Col
         HostError: If the program is missing, fails or times out.
     """
     try:
-        result = subprocess.run(arguments, input=text, capture_output=True, text=True, timeout=30, check=False,
-                              pass_fds=pass_fds)
+        result = subprocess.run(
+            arguments, input=text, capture_output=True, text=True, timeout=30, check=False, pass_fds=pass_fds
+        )
     except FileNotFoundError as error:
         raise HostError(f"{arguments[0]} is not installed: `fenceline doctor` shows how to install it") from error
     except subprocess.TimeoutExpired as error:
@@ -75,7 +76,10 @@ def create_anonymous_namespace() -> int:
         if _libc.unshare(_CLONE_NEWNET):
             fd_or_error.append(os.strerror(ctypes.get_errno()))
         else:
-            fd_or_error.append(os.open(f"/proc/self/task/{threading.get_native_id()}/ns/net", os.O_RDONLY | os.O_CLOEXEC))
+            fd_or_error.append(
+                os.open(f"/proc/self/task/{threading.get_native_id()}/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+            )
+
     thread = threading.Thread(target=make, name="fenceline-unshare")
     thread.start()
     thread.join()

@@ -50,6 +50,7 @@ def reaping_orphans(program: str) -> Iterator[None]:
                 with contextlib.suppress(OSError):
                     if Path(f"/proc/{pid}/comm").read_text().strip() == program[:15]:  # the kernel keeps 15 characters
                         wait_exit(pid, 0, reap=True)
+
     task = Task(HOST_CLOCK, reap, f"reaping-{program}")
     try:
         yield
@@ -98,7 +99,11 @@ def pin_to_one_cpu() -> set[int]:
 
 def spare_cpus(allowed_cpus: set[int]) -> list[int]:
     """Return the CPUs among ``allowed_cpus`` that have no pinned process and are outside the caller's affinity."""
-    return [cpu for cpu, pinned_count in _pinned_counts(allowed_cpus).items() if not pinned_count and cpu not in os.sched_getaffinity(0)]
+    return [
+        cpu
+        for cpu, pinned_count in _pinned_counts(allowed_cpus).items()
+        if not pinned_count and cpu not in os.sched_getaffinity(0)
+    ]
 
 
 def _pinned_counts(allowed_cpus: set[int]) -> dict[int, int]:
@@ -329,8 +334,7 @@ def kill_all(find: Callable[[], Collection[int]], timeout_s: float = SIGNAL_TIME
 
 
 def wait_exit(pid: int, timeout_s: float, reap: bool = False) -> bool:
-    """Wait up to ``timeout_s`` for ``pid`` to exit, and return whether it did. With ``reap``, reap it if it is a child.
-    """
+    """Wait up to ``timeout_s`` for ``pid`` to exit, and return whether it did. With ``reap``, reap it if it is a child."""
     with _open_pidfd(pid) as fd:
         if fd is None:
             return True

@@ -21,8 +21,10 @@ from fenceline.core.places import search_path
 #: The environment variable that marks the re-executed program.
 INSIDE_VARIABLE = "FENCELINE_ROOTLESS"
 #: The options that an unprivileged Docker or Podman container needs.
-CONTAINER_OPTIONS = ("--device /dev/net/tun --security-opt seccomp=unconfined --security-opt apparmor=unconfined "
-             "--security-opt systempaths=unconfined")
+CONTAINER_OPTIONS = (
+    "--device /dev/net/tun --security-opt seccomp=unconfined --security-opt apparmor=unconfined "
+    "--security-opt systempaths=unconfined"
+)
 #: Bit numbers from linux/capability.h.
 _NEEDED_CAPABILITIES = {"CAP_NET_ADMIN": 12, "CAP_SYS_ADMIN": 21}
 #: Keeps the contents of /run, but with a private /run/netns, where `ip netns` stores its names. $@ is the program.
@@ -90,10 +92,14 @@ def obstacles() -> list[str]:
     """Return the reasons why this host does not support rootless mode, each with its remedy."""
     problems = []
     for path, blocking_value, fix in (
-            ("/proc/sys/user/max_user_namespaces", "0", "sysctl user.max_user_namespaces=10000"),
-            ("/proc/sys/kernel/unprivileged_userns_clone", "0", "sysctl kernel.unprivileged_userns_clone=1"),
-            ("/proc/sys/kernel/apparmor_restrict_unprivileged_userns", "1",
-             "sysctl kernel.apparmor_restrict_unprivileged_userns=0")):
+        ("/proc/sys/user/max_user_namespaces", "0", "sysctl user.max_user_namespaces=10000"),
+        ("/proc/sys/kernel/unprivileged_userns_clone", "0", "sysctl kernel.unprivileged_userns_clone=1"),
+        (
+            "/proc/sys/kernel/apparmor_restrict_unprivileged_userns",
+            "1",
+            "sysctl kernel.apparmor_restrict_unprivileged_userns=0",
+        ),
+    ):
         try:
             with open(path) as file:
                 if file.read().strip() == blocking_value:
@@ -103,7 +109,9 @@ def obstacles() -> list[str]:
     if not os.access("/dev/net/tun", os.R_OK | os.W_OK):
         problems.append("/dev/net/tun can't be opened (chmod 666 /dev/net/tun, which is udev's default)")
     if not problems and subprocess.run(in_user_namespace(["true"]), capture_output=True, check=False).returncode:
-        problems.append(f"the kernel refuses a user namespace with private mounts (in a container: {CONTAINER_OPTIONS})")
+        problems.append(
+            f"the kernel refuses a user namespace with private mounts (in a container: {CONTAINER_OPTIONS})"
+        )
     return problems
 
 
@@ -112,7 +120,8 @@ def has_subordinate_ids() -> bool:
     try:
         with open("/etc/subuid") as file:
             return shutil.which("newuidmap") is not None and any(
-                line.partition(":")[0] in (getpass.getuser(), str(os.getuid())) for line in file)
+                line.partition(":")[0] in (getpass.getuser(), str(os.getuid())) for line in file
+            )
     except OSError:
         return False
 
@@ -124,11 +133,25 @@ def in_user_namespace(program: Sequence[str], network: bool = False) -> list[str
     namespaces and return from them.
     """
     options = [*(["--map-auto"] if has_subordinate_ids() else []), *([] if network else ["--net"])]
-    return ["unshare", "--user", "--map-root-user", *options, "--mount", "--propagation", "private",
-            "sh", "-c", _PRIVATE_NETNS_SCRIPT, "fenceline", *program]
+    return [
+        "unshare",
+        "--user",
+        "--map-root-user",
+        *options,
+        "--mount",
+        "--propagation",
+        "private",
+        "sh",
+        "-c",
+        _PRIVATE_NETNS_SCRIPT,
+        "fenceline",
+        *program,
+    ]
 
 
-def reexec_if_unprivileged(program: Sequence[str], network: bool = False, environment: Mapping[str, str] = os.environ) -> None:
+def reexec_if_unprivileged(
+    program: Sequence[str], network: bool = False, environment: Mapping[str, str] = os.environ
+) -> None:
     """Replace this process with ``program`` in rootless mode, unless it already has root's privileges.
 
     Args:
@@ -142,7 +165,9 @@ def reexec_if_unprivileged(program: Sequence[str], network: bool = False, enviro
     if is_root():
         return
     if problems := obstacles():
-        raise HostError(f"a cluster's network needs root or user namespaces, which this host does not provide: run as root (sudo), or fix: {'; '.join(problems)}")
+        raise HostError(
+            f"a cluster's network needs root or user namespaces, which this host does not provide: run as root (sudo), or fix: {'; '.join(problems)}"
+        )
     sys.stdout.flush()
     sys.stderr.flush()
     arguments = in_user_namespace(program, network)

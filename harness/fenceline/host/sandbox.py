@@ -29,13 +29,31 @@ from fenceline.host import process
 SANDBOX_ID = 65533
 GIB = 2**30
 #: The programs that build the sandbox, and the Debian package of each.
-PROGRAMS = {"bwrap": "bubblewrap", "setpriv": "util-linux", "unshare": "util-linux", "nsenter": "util-linux",
-            "prlimit": "util-linux", "choom": "util-linux"}
+PROGRAMS = {
+    "bwrap": "bubblewrap",
+    "setpriv": "util-linux",
+    "unshare": "util-linux",
+    "nsenter": "util-linux",
+    "prlimit": "util-linux",
+    "choom": "util-linux",
+}
 
 _PATH = "/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin"
 #: Not all of /usr: /usr/src and /usr/local/etc hold people's projects and settings.
-_PROGRAM_FOLDERS = ("bin", "sbin", "lib", "lib64", "usr/bin", "usr/sbin", "usr/lib", "usr/lib64", "usr/libexec",
-                    "usr/share", "usr/local/bin", "usr/local/lib")
+_PROGRAM_FOLDERS = (
+    "bin",
+    "sbin",
+    "lib",
+    "lib64",
+    "usr/bin",
+    "usr/sbin",
+    "usr/lib",
+    "usr/lib64",
+    "usr/libexec",
+    "usr/share",
+    "usr/local/bin",
+    "usr/local/lib",
+)
 _HOST_SETTINGS = ("etc/alternatives", "etc/ld.so.cache")
 _DEVICES = tuple(Path("/dev", name) for name in ("null", "zero", "full", "random", "urandom"))
 _LINKS = {"/dev/fd": "/proc/self/fd", "/dev/stdin": "fd/0", "/dev/stdout": "fd/1", "/dev/stderr": "fd/2"}
@@ -44,7 +62,16 @@ _FOREIGN_IDS_START = 0x7FFE0000
 _IDS_PER_SYSTEM = 65535  # 0 to nobody
 _START_TIMEOUT_S = 60
 #: Without the sandbox, an image build still must not leave mounts or daemons behind.
-_PRIVATE_MOUNTS_AND_PIDS = ("setpriv", "--pdeathsig", "KILL", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc")
+_PRIVATE_MOUNTS_AND_PIDS = (
+    "setpriv",
+    "--pdeathsig",
+    "KILL",
+    "unshare",
+    "--pid",
+    "--fork",
+    "--kill-child",
+    "--mount-proc",
+)
 #: System calls by their numbers on x86-64 (asm/unistd_64.h). Keyrings have no namespace: they would show the user's.
 _KEYRING_CALLS = {"add_key": 248, "request_key": 249, "keyctl": 250}
 _GROUP_CALLS = {"setpgid": 109, "setsid": 112}
@@ -87,8 +114,9 @@ class Sandbox:
     keeps_group: bool = False
     acts_as_root: bool = False
 
-    def start(self, command: Sequence[str], prefix: Sequence[str] = (), dies_with_caller: bool = False,
-              **options: Any) -> subprocess.Popen:
+    def start(
+        self, command: Sequence[str], prefix: Sequence[str] = (), dies_with_caller: bool = False, **options: Any
+    ) -> subprocess.Popen:
         """Start ``command`` in the sandbox, as a new process group.
 
         Args:
@@ -107,8 +135,12 @@ class Sandbox:
         require_sandbox()
         options = {"stdin": subprocess.DEVNULL, "start_new_session": "process_group" not in options, **options}
         if NO_SANDBOX.is_given:
-            return subprocess.Popen([*prefix, *(_PRIVATE_MOUNTS_AND_PIDS if self.acts_as_root else ()), *command],
-                                    cwd=self.workdir, env={"PATH": search_path(), **self.environment}, **options)
+            return subprocess.Popen(
+                [*prefix, *(_PRIVATE_MOUNTS_AND_PIDS if self.acts_as_root else ()), *command],
+                cwd=self.workdir,
+                env={"PATH": search_path(), **self.environment},
+                **options,
+            )
         with contextlib.ExitStack() as descriptors:
             seccomp = descriptors.enter_context(_seccomp_filter(self.keeps_group))
             passed = [*options.pop("pass_fds", ()), seccomp]
@@ -118,8 +150,12 @@ class Sandbox:
             else:
                 as_user = self._drop_privileges()
             bubblewrap = [*self._bubblewrap(), "--seccomp", str(seccomp), *["--die-with-parent"] * dies_with_caller]
-            return subprocess.Popen([*prefix, *bubblewrap, "--", *as_user, *self._limits(), *command],
-                                    env={"PATH": search_path()}, pass_fds=passed, **options)
+            return subprocess.Popen(
+                [*prefix, *bubblewrap, "--", *as_user, *self._limits(), *command],
+                env={"PATH": search_path()},
+                pass_fds=passed,
+                **options,
+            )
 
     @contextlib.contextmanager
     def running(self, command: Sequence[str], **options: Any) -> Iterator[subprocess.Popen]:
@@ -157,11 +193,21 @@ class Sandbox:
     def _bubblewrap(self) -> list[str]:
         # Root needs no user namespace to build the mounts, and with one it could not change to another user.
         is_privileged = _can_change_user() or self.acts_as_root
-        arguments = ["bwrap", *([] if is_privileged else ["--unshare-user", "--cap-drop", "ALL"]),
-                     "--unshare-ipc", "--unshare-uts", "--unshare-cgroup-try", "--hostname", "sandbox",
-                     *([] if self.shares_network else ["--unshare-net"]),
-                     *([] if self.shares_pids else ["--unshare-pid", "--proc", "/proc"]),
-                     *self._mounts(), "--chdir", str(self.workdir), "--clearenv"]
+        arguments = [
+            "bwrap",
+            *([] if is_privileged else ["--unshare-user", "--cap-drop", "ALL"]),
+            "--unshare-ipc",
+            "--unshare-uts",
+            "--unshare-cgroup-try",
+            "--hostname",
+            "sandbox",
+            *([] if self.shares_network else ["--unshare-net"]),
+            *([] if self.shares_pids else ["--unshare-pid", "--proc", "/proc"]),
+            *self._mounts(),
+            "--chdir",
+            str(self.workdir),
+            "--clearenv",
+        ]
         for name, value in {"PATH": _PATH, **self.environment}.items():
             arguments += ["--setenv", name, value]
         return arguments
@@ -170,8 +216,11 @@ class Sandbox:
         arguments = ["--tmpfs", "/dev", "--dir", "/etc", "--dir", "/usr/local"]
         for name in (*_PROGRAM_FOLDERS, *(_HOST_SETTINGS if self.system == Path("/") else ["etc"])):
             source = self.system / name
-            arguments += (["--symlink", os.readlink(source), f"/{name}"] if source.is_symlink()
-                          else ["--ro-bind-try", str(source), f"/{name}"])
+            arguments += (
+                ["--symlink", os.readlink(source), f"/{name}"]
+                if source.is_symlink()
+                else ["--ro-bind-try", str(source), f"/{name}"]
+            )
         for link, target in _LINKS.items():
             arguments += ["--symlink", target, link]
         in_memory = ["--perms", "1777", "--size", str(self.memory_bytes), "--tmpfs"]
@@ -199,16 +248,34 @@ class Sandbox:
         last_step = ["unshare", "--user"]
         if not _can_change_user():
             return last_step
-        copies = [argument for device in self.devices if device.stat().st_mode & 0o006 != 0o006
-                  for argument in _copy_of_device(device)]
+        copies = [
+            argument
+            for device in self.devices
+            if device.stat().st_mode & 0o006 != 0o006
+            for argument in _copy_of_device(device)
+        ]
         # CAP_SYS_ADMIN lasts until the last step, for hosts that deny user namespaces to ordinary users.
-        return [*copies, "setpriv", f"--reuid={SANDBOX_ID}", f"--regid={SANDBOX_ID}", "--clear-groups",
-                "--inh-caps=-all,+sys_admin", "--ambient-caps=+sys_admin", *last_step]
+        return [
+            *copies,
+            "setpriv",
+            f"--reuid={SANDBOX_ID}",
+            f"--regid={SANDBOX_ID}",
+            "--clear-groups",
+            "--inh-caps=-all,+sys_admin",
+            "--ambient-caps=+sys_admin",
+            *last_step,
+        ]
 
     def _limits(self) -> list[str]:
         # When the host runs out of memory, its kernel kills the sandbox's processes first.
-        return [*([] if self.shares_pids else ["choom", "--adjust=1000", "--"]),
-                "prlimit", f"--nproc={self.processes}", f"--as={self.memory_bytes}", "--core=0", "--"]
+        return [
+            *([] if self.shares_pids else ["choom", "--adjust=1000", "--"]),
+            "prlimit",
+            f"--nproc={self.processes}",
+            f"--as={self.memory_bytes}",
+            "--core=0",
+            "--",
+        ]
 
 
 def program_pid(leader: int, depth: int = 2) -> int:
@@ -236,8 +303,10 @@ def require_sandbox() -> None:
         HostError: If this host cannot provide the sandbox and the option was not given.
     """
     if not NO_SANDBOX.is_given and (problem := sandbox_problem()):
-        raise HostError(f"guests and other foreign content run only in a sandbox, which this host cannot provide: "
-                        f"{problem}. If you trust all input, run without it: {NO_SANDBOX.usage}")
+        raise HostError(
+            f"guests and other foreign content run only in a sandbox, which this host cannot provide: "
+            f"{problem}. If you trust all input, run without it: {NO_SANDBOX.usage}"
+        )
 
 
 @functools.cache
@@ -248,14 +317,22 @@ def sandbox_problem() -> str:
         return f"apt-get install {' '.join(sorted(missing))}"
     empty = Sandbox()
     try:
-        trial = subprocess.run([*empty._bubblewrap(), "--", *empty._drop_privileges(), *empty._limits(), "true"],
-                               env={"PATH": search_path()}, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                               timeout=_START_TIMEOUT_S, check=False)
+        trial = subprocess.run(
+            [*empty._bubblewrap(), "--", *empty._drop_privileges(), *empty._limits(), "true"],
+            env={"PATH": search_path()},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=_START_TIMEOUT_S,
+            check=False,
+        )
     except (OSError, subprocess.TimeoutExpired) as error:
         return str(error)
     if trial.returncode:
-        return (f"{trial.stderr.strip() or f'exit status {trial.returncode}'} (it needs user namespaces and bubblewrap "
-                f"0.8 or newer; in a container: --privileged, or {rootless.CONTAINER_OPTIONS})")
+        return (
+            f"{trial.stderr.strip() or f'exit status {trial.returncode}'} (it needs user namespaces and bubblewrap "
+            f"0.8 or newer; in a container: --privileged, or {rootless.CONTAINER_OPTIONS})"
+        )
     return ""
 
 
@@ -288,16 +365,22 @@ def _make_readable(path: Path) -> None:
 def _copy_of_device(device: Path) -> list[str]:
     """Arguments that cover ``device``, which only root may open, with a copy for everyone. Only the sandbox sees it."""
     number = device.stat().st_rdev
-    script = ('mount -t tmpfs copy /tmp && mknod -m 666 /tmp/copy c "$1" "$2" && mount --bind /tmp/copy "$0" && '
-              'umount /tmp && shift 2 && exec "$@"')
+    script = (
+        'mount -t tmpfs copy /tmp && mknod -m 666 /tmp/copy c "$1" "$2" && mount --bind /tmp/copy "$0" && '
+        'umount /tmp && shift 2 && exec "$@"'
+    )
     return ["sh", "-c", script, str(device), str(os.major(number)), str(os.minor(number))]
 
 
 @contextlib.contextmanager
 def _user_namespace() -> Iterator[int]:
     """Yield the descriptor of a new user namespace whose ids are mapped to unprivileged ones."""
-    with subprocess.Popen(["unshare", "--user", "sh", "-c", "echo; read line"], stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE, env={"PATH": search_path()}) as holder:
+    with subprocess.Popen(
+        ["unshare", "--user", "sh", "-c", "echo; read line"],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        env={"PATH": search_path()},
+    ) as holder:
         assert holder.stdout is not None
         holder.stdout.readline()
         try:
@@ -305,8 +388,10 @@ def _user_namespace() -> Iterator[int]:
                 Path(f"/proc/{holder.pid}/{name}").write_text(f"0 {_first_foreign_id()} {_IDS_PER_SYSTEM}\n")
             descriptor = os.open(f"/proc/{holder.pid}/ns/user", os.O_RDONLY | os.O_CLOEXEC)
         except OSError as error:
-            raise HostError(f"the sandbox needs {_IDS_PER_SYSTEM} spare user ids, and cannot map them: "
-                            f"{error.strerror}; see /etc/subuid") from error
+            raise HostError(
+                f"the sandbox needs {_IDS_PER_SYSTEM} spare user ids, and cannot map them: "
+                f"{error.strerror}; see /etc/subuid"
+            ) from error
     try:
         yield descriptor
     finally:
@@ -324,8 +409,14 @@ def _seccomp_filter(keeps_group: bool) -> Iterator[int]:
     x86_64, first_x32_call = 0xC000003E, 0x40000000  # linux/audit.h, asm/unistd.h
     denied = [*_KEYRING_CALLS.values(), *(_GROUP_CALLS.values() if keeps_group else ())]
     # (operation, instructions to skip if true, if false, operand)
-    program = [(load, 0, 0, architecture_offset), (if_equal, 1, 0, x86_64), (answer, 0, 0, deny),
-               (load, 0, 0, number_offset), (if_at_least, 0, 1, first_x32_call), (answer, 0, 0, deny)]
+    program = [
+        (load, 0, 0, architecture_offset),
+        (if_equal, 1, 0, x86_64),
+        (answer, 0, 0, deny),
+        (load, 0, 0, number_offset),
+        (if_at_least, 0, 1, first_x32_call),
+        (answer, 0, 0, deny),
+    ]
     for number in denied:
         program += [(if_equal, 0, 1, number), (answer, 0, 0, deny)]
     program.append((answer, 0, 0, allow))

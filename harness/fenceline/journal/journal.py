@@ -61,7 +61,9 @@ class Journal:
             finally:
                 os.close(folder)
         except OSError as error:
-            raise HostError(f"{path}: can't open the journal: {error.strerror}; free space there or set FENCELINE_STATE to a writable folder") from error
+            raise HostError(
+                f"{path}: can't open the journal: {error.strerror}; free space there or set FENCELINE_STATE to a writable folder"
+            ) from error
 
     @property
     def lock_fd(self) -> int:

@@ -12,5 +12,17 @@ from fenceline.judge.timeline.outages import certain_outages, outages
 from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.verdict import judge, judge_folder, judgement_to_json, load_run
 
-__all__ = ["INVARIANTS", "History", "all_invariants", "build_history", "certain_outages", "check", "is_survivable", "judge",
-           "judge_folder", "judgement_to_json", "load_run", "outages"]
+__all__ = [
+    "INVARIANTS",
+    "History",
+    "all_invariants",
+    "build_history",
+    "certain_outages",
+    "check",
+    "is_survivable",
+    "judge",
+    "judge_folder",
+    "judgement_to_json",
+    "load_run",
+    "outages",
+]

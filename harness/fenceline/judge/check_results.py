@@ -20,8 +20,14 @@ MAX_EVIDENCE = 12
 
 def event_to_dict(event: Event) -> dict[str, Any]:
     """Return ``event`` in the form that ``CheckResult.evidence`` holds."""
-    return {"t_ns": event.t_ns, "late_ns": event.late_ns, "source": event.source, "node": event.node,
-            "kind": event.kind, "data": event.data}
+    return {
+        "t_ns": event.t_ns,
+        "late_ns": event.late_ns,
+        "source": event.source,
+        "node": event.node,
+        "kind": event.kind,
+        "data": event.data,
+    }
 
 
 def to_evidence(events: Iterable[Event | None]) -> tuple[dict[str, Any], ...]:
@@ -57,8 +63,15 @@ def _reported_in_order(first: Event | None, second: Event | None) -> bool:
 
     The agent polls for ports. Before it reports them, it reports all address and mount notifications received so far.
     """
-    return (first is not None and second is not None and first.node == second.node and first.source == second.source == "guest"
-            and first.kind == "listen" and second.kind in ("address", "mount") and first.t_ns < second.t_ns)
+    return (
+        first is not None
+        and second is not None
+        and first.node == second.node
+        and first.source == second.source == "guest"
+        and first.kind == "listen"
+        and second.kind in ("address", "mount")
+        and first.t_ns < second.t_ns
+    )
 
 
 def check_overlap(left: Interval, right: Interval) -> tuple[Verdict, int]:
@@ -108,7 +121,14 @@ class Tally:
         if not self._problems:
             return CheckResult(self.check, Verdict.PASS, pass_reason)
         worst = max(problem[0] for problem in self._problems)
-        worst_problems = sorted((problem for problem in self._problems if problem[0] == worst), key=lambda problem: problem[1])
+        worst_problems = sorted(
+            (problem for problem in self._problems if problem[0] == worst), key=lambda problem: problem[1]
+        )
         more = f" (and {len(worst_problems) - 3} more)" if len(worst_problems) > 3 else ""
-        return CheckResult(self.check, self.SEVERITY[worst], "; ".join(problem[2] for problem in worst_problems[:3]) + more,
-                       worst_problems[0][1], to_evidence(event for problem in worst_problems for event in problem[3]))
+        return CheckResult(
+            self.check,
+            self.SEVERITY[worst],
+            "; ".join(problem[2] for problem in worst_problems[:3]) + more,
+            worst_problems[0][1],
+            to_evidence(event for problem in worst_problems for event in problem[3]),
+        )

@@ -6,7 +6,12 @@ from collections import Counter
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.causes import Causes
-from fenceline.judge.timeline.fault_records import scheduled_end_ns, fault_records, serves_clients, targets_were_powered_off
+from fenceline.judge.timeline.fault_records import (
+    scheduled_end_ns,
+    fault_records,
+    serves_clients,
+    targets_were_powered_off,
+)
 from fenceline.judge.check_results import Tally
 from fenceline.judge.invariants.healthy_cluster import healthy_cluster_fences_nobody
 from fenceline.judge.timeline.history import OFF, ON, History
@@ -42,12 +47,25 @@ def check_evidence(history: History) -> CheckResult:
     for event in history.events_of("broken"):
         if is_fencing_loop and event.data.get("awaited"):
             continue
-        tally.add(Verdict.BROKEN, event.t_ns, f"{event.data.get('reason', 'no reason given')} "
-                  f"(at {history.at(event.t_ns)})", event)
+        tally.add(
+            Verdict.BROKEN,
+            event.t_ns,
+            f"{event.data.get('reason', 'no reason given')} (at {history.at(event.t_ns)})",
+            event,
+        )
     for event in history.events_of("rc.failed"):
-        tally.add(Verdict.INVALID, event.t_ns, f"a command in the rc_local of {event.node} failed: `{event.data['command']}` exited with status {event.data['status']}, so its effect may be missing. If the command is allowed to fail, append `|| true`", event)
+        tally.add(
+            Verdict.INVALID,
+            event.t_ns,
+            f"a command in the rc_local of {event.node} failed: `{event.data['command']}` exited with status {event.data['status']}, so its effect may be missing. If the command is allowed to fail, append `|| true`",
+            event,
+        )
     if not history.by_kind.get("scenario.end"):
-        tally.add(Verdict.BROKEN, history.log_end_ns, "the log is incomplete: the harness was killed or could no longer write to it")
+        tally.add(
+            Verdict.BROKEN,
+            history.log_end_ns,
+            "the log is incomplete: the harness was killed or could no longer write to it",
+        )
     if history.ready_ns() is None and not is_fencing_loop:
         tally.add(Verdict.INVALID, history.start_ns, "the cluster was never ready")
     _judge_faults(history, tally)
@@ -65,7 +83,9 @@ def _is_in_fencing_loop(history: History) -> bool:
     """
     if history.ready_ns() is not None or history.first_fault_ns() is not None:
         return False
-    fencing_counts = Counter(event.node for event in history.fencing_events() if not starvation_remark(history, event.t_ns))
+    fencing_counts = Counter(
+        event.node for event in history.fencing_events() if not starvation_remark(history, event.t_ns)
+    )
     return any(count > 1 for count in fencing_counts.values())
 
 
@@ -74,26 +94,46 @@ def _judge_faults(history: History, tally: Tally) -> None:
     for record in fault_records(history):
         if record.confirmed_ns is not None and record.unconfirmed is None:
             end_ns = scheduled_end_ns(record)
-            if end_ns is not None and record.healed_ns is None and end_ns > history.end_ns and not targets_were_powered_off(
-                    history, record):
-                tally.add(Verdict.UNKNOWN, history.end_ns, f"the log ends while {record.title} is still active; it lasts until {history.at(end_ns)}", record.begin)
+            if (
+                end_ns is not None
+                and record.healed_ns is None
+                and end_ns > history.end_ns
+                and not targets_were_powered_off(history, record)
+            ):
+                tally.add(
+                    Verdict.UNKNOWN,
+                    history.end_ns,
+                    f"the log ends while {record.title} is still active; it lasts until {history.at(end_ns)}",
+                    record.begin,
+                )
             continue
         if record in ignored:
             continue  # it took effect, and "stops when told" reports the result
         if record.begin.data.get("drawn"):
             continue  # a generated fault still grants its exemptions, in case it had some effect
         detail = f": {record.unconfirmed}" if record.unconfirmed else ""
-        tally.add(Verdict.INVALID, record.begin.t_ns, f"the fault {record.title}, begun at "
-                  f"{history.at(record.begin.t_ns)}, was never confirmed{detail}", record.begin)
+        tally.add(
+            Verdict.INVALID,
+            record.begin.t_ns,
+            f"the fault {record.title}, begun at {history.at(record.begin.t_ns)}, was never confirmed{detail}",
+            record.begin,
+        )
 
 
 def _judge_chaos(history: History, tally: Tally) -> None:
     """Require that at least one generated fault took effect, unless the cluster failed before the first fault."""
     for event in history.events_of("chaos"):
         generated = [record for record in fault_records(history) if record.begin.data.get("drawn")]
-        if (not any(record.confirmed_ns is not None for record in generated)
-                and healthy_cluster_fences_nobody(history).verdict is not Verdict.FAIL):
-            tally.add(Verdict.INVALID, event.t_ns, f"none of the {event.data.get('actions', 0)} actions of the chaos episode that began at {history.at(event.t_ns)} was confirmed to take effect", event)
+        if (
+            not any(record.confirmed_ns is not None for record in generated)
+            and healthy_cluster_fences_nobody(history).verdict is not Verdict.FAIL
+        ):
+            tally.add(
+                Verdict.INVALID,
+                event.t_ns,
+                f"none of the {event.data.get('actions', 0)} actions of the chaos episode that began at {history.at(event.t_ns)} was confirmed to take effect",
+                event,
+            )
 
 
 def _judge_clients(history: History, tally: Tally) -> None:
@@ -102,8 +142,12 @@ def _judge_clients(history: History, tally: Tally) -> None:
     for event in history.events_of("observer.stall"):
         length_ns = float(event.data.get("seconds", 0)) * SECOND
         if length_ns > tolerated_ns and event.t_ns <= history.end_ns:
-            tally.add(Verdict.BROKEN, event.t_ns, f"the observer was stalled for {length_ns / SECOND:.1f} s until "
-                      f"{history.at(event.t_ns)}", event)
+            tally.add(
+                Verdict.BROKEN,
+                event.t_ns,
+                f"the observer was stalled for {length_ns / SECOND:.1f} s until {history.at(event.t_ns)}",
+                event,
+            )
     ready_ns = history.ready_ns() or history.start_ns
     for name, service in history.topology.services.items():
         if not serves_clients(service):
@@ -121,16 +165,30 @@ def _judge_clients(history: History, tally: Tally) -> None:
                 continue
             total_ns += length_ns
             if length_ns > tolerated_ns:
-                tally.add(Verdict.BROKEN, begin_ns, f"the observer was stalled for {length_ns / SECOND:.1f} s from {history.at(begin_ns)}: it did not probe {name}")
+                tally.add(
+                    Verdict.BROKEN,
+                    begin_ns,
+                    f"the observer was stalled for {length_ns / SECOND:.1f} s from {history.at(begin_ns)}: it did not probe {name}",
+                )
         if total_ns > service.failover_budget * SECOND:
-            tally.add(Verdict.BROKEN, history.end_ns, f"the observer did not probe {name} for {total_ns / SECOND:.1f} s in total, which is more than the budget of {service.failover_budget:g} s")
+            tally.add(
+                Verdict.BROKEN,
+                history.end_ns,
+                f"the observer did not probe {name} for {total_ns / SECOND:.1f} s in total, which is more than the budget of {service.failover_budget:g} s",
+            )
         last_ns = max(request.t_ns for request in requests)
         if history.end_ns - last_ns > TAIL_NS:
-            tally.add(Verdict.BROKEN, last_ns, f"the observer was stalled for {(history.end_ns - last_ns) / SECOND:.1f} s at the end: it last probed {name} at {history.at(last_ns)}")
+            tally.add(
+                Verdict.BROKEN,
+                last_ns,
+                f"the observer was stalled for {(history.end_ns - last_ns) / SECOND:.1f} s at the end: it last probed {name} at {history.at(last_ns)}",
+            )
         first_ns = min(request.sent_ns for request in requests)
         fault_ns = history.first_fault_ns()
         if fault_ns is not None and first_ns > fault_ns:
-            tally.add(Verdict.INVALID, fault_ns, f"no client probed {name} before the first fault, at {history.at(fault_ns)}")
+            tally.add(
+                Verdict.INVALID, fault_ns, f"no client probed {name} before the first fault, at {history.at(fault_ns)}"
+            )
 
 
 def _judge_guests(history: History, tally: Tally) -> None:
@@ -145,15 +203,29 @@ def _judge_guests(history: History, tally: Tally) -> None:
         _judge_silences(history, tally, causes)
     for node in history.topology.cluster_nodes:
         if node not in heard:
-            tally.add(Verdict.INVALID, history.start_ns, f"nothing was heard from the agent of {node}: its resources are unknown")
+            tally.add(
+                Verdict.INVALID,
+                history.start_ns,
+                f"nothing was heard from the agent of {node}: its resources are unknown",
+            )
             continue
-        running = next((interval for interval in history.power.get(node, ())
-                        if interval.value == ON and interval.covers(history.end_ns)), None)
+        running = next(
+            (
+                interval
+                for interval in history.power.get(node, ())
+                if interval.value == ON and interval.covers(history.end_ns)
+            ),
+            None,
+        )
         # A node that has not reported since power-on is still booting, and holds nothing.
         if running is not None and heard[node] >= running.start.latest_ns:
             silent_ns = history.end_ns - heard[node]
             if silent_ns > SILENCE_NS and history.by_kind.get("tick"):
-                tally.add(Verdict.UNKNOWN, heard[node], f"the agent of {node} was silent for the last {silent_ns / SECOND:.1f} s while its machine was running: its resources are unknown")
+                tally.add(
+                    Verdict.UNKNOWN,
+                    heard[node],
+                    f"the agent of {node} was silent for the last {silent_ns / SECOND:.1f} s while its machine was running: its resources are unknown",
+                )
 
 
 def _judge_silences(history: History, tally: Tally, causes: Causes) -> None:
@@ -170,10 +242,17 @@ def _judge_silences(history: History, tally: Tally, causes: Causes) -> None:
             last_heard_ns.pop(node, None)
         elif event.source == "guest":
             begin_ns = last_heard_ns.get(node, event.t_ns)
-            if (event.t_ns - begin_ns > SILENCE_NS
-                    and event.t_ns - begin_ns - _thinned_ns(history, "nodes", node, begin_ns, event.t_ns) > SILENCE_NS
-                    and not any(causes.explains_stop(node, ns) for ns in (begin_ns + SECOND, event.t_ns))):
-                tally.add(Verdict.UNKNOWN, begin_ns, f"the agent of {node} was silent for {(event.t_ns - begin_ns) / SECOND:.1f} s from {history.at(begin_ns)} while its machine was running: its resources at that time are unknown", event)
+            if (
+                event.t_ns - begin_ns > SILENCE_NS
+                and event.t_ns - begin_ns - _thinned_ns(history, "nodes", node, begin_ns, event.t_ns) > SILENCE_NS
+                and not any(causes.explains_stop(node, ns) for ns in (begin_ns + SECOND, event.t_ns))
+            ):
+                tally.add(
+                    Verdict.UNKNOWN,
+                    begin_ns,
+                    f"the agent of {node} was silent for {(event.t_ns - begin_ns) / SECOND:.1f} s from {history.at(begin_ns)} while its machine was running: its resources at that time are unknown",
+                    event,
+                )
             last_heard_ns[node] = event.t_ns
 
 
@@ -182,8 +261,11 @@ def _thinned_ns(history: History, category: str, name: str, begin_ns: int, end_n
 
     ``category`` is "nodes" or "services", a key of the ``quiet`` events.
     """
-    return sum(max(0, min(end_ns, event.t_ns) - max(begin_ns, event.data["since_ns"]))
-               for event in history.by_kind.get("quiet", ()) if name in event.data[category])
+    return sum(
+        max(0, min(end_ns, event.t_ns) - max(begin_ns, event.data["since_ns"]))
+        for event in history.by_kind.get("quiet", ())
+        if name in event.data[category]
+    )
 
 
 def _judge_power(history: History, tally: Tally, node: str, causes: Causes) -> None:
@@ -198,13 +280,35 @@ def _judge_power(history: History, tally: Tally, node: str, causes: Causes) -> N
             continue
         why = event.data.get("why")
         if (why == "crash" or (is_self_shutdown(event) and (ready_ns is None or event.t_ns < ready_ns))) and (
-                event.t_ns <= history.end_ns and (fault_ns is None or event.t_ns < fault_ns)):
-            tally.add(Verdict.BROKEN, event.t_ns, f"the machine {node} stopped by itself at "
-                      f"{history.at(event.t_ns)}, before any fault", event)
+            event.t_ns <= history.end_ns and (fault_ns is None or event.t_ns < fault_ns)
+        ):
+            tally.add(
+                Verdict.BROKEN,
+                event.t_ns,
+                f"the machine {node} stopped by itself at {history.at(event.t_ns)}, before any fault",
+                event,
+            )
         elif why in ("crash", "panic") and event.t_ns <= history.end_ns and not causes.explains_stop(node, event.t_ns):
-            tally.add(Verdict.BROKEN, event.t_ns, f"the machine {node} stopped by itself at {history.at(event.t_ns)} ({why}), and no fault explains that", event)
+            tally.add(
+                Verdict.BROKEN,
+                event.t_ns,
+                f"the machine {node} stopped by itself at {history.at(event.t_ns)} ({why}), and no fault explains that",
+                event,
+            )
         until_ns = history.log_end_ns if interval.end is None else interval.end.earliest_ns - 1
-        late_event = next((other for other in history.between(event.t_ns + PIPE_DRAIN_NS + 1, until_ns)
-                      if other.node == node and other.source == "guest"), None)
+        late_event = next(
+            (
+                other
+                for other in history.between(event.t_ns + PIPE_DRAIN_NS + 1, until_ns)
+                if other.node == node and other.source == "guest"
+            ),
+            None,
+        )
         if late_event is not None:
-            tally.add(Verdict.BROKEN, late_event.t_ns, f"{node} was reported off since {history.at(event.t_ns)}, but its agent sent an event at {history.at(late_event.t_ns)}", event, late_event)
+            tally.add(
+                Verdict.BROKEN,
+                late_event.t_ns,
+                f"{node} was reported off since {history.at(event.t_ns)}, but its agent sent an event at {history.at(late_event.t_ns)}",
+                event,
+                late_event,
+            )

@@ -40,10 +40,20 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     if result.verdict is Verdict.PASS and any(event.data.get("always", True) for event in expectations):
         for step in history.events_of("step"):
             if step.data.get("status") == "undecided":
-                return replace(result, verdict=Verdict.UNKNOWN, at_ns=step.t_ns, evidence=(event_to_dict(step),),
-                               reason=f"a violation was expected, and had not occurred when a step was left undecided: {result.reason}")
-        return replace(result, verdict=Verdict.FAIL, at_ns=expectations[0].t_ns, evidence=(event_to_dict(expectations[0]),),
-                       reason=f"a violation was expected and did not occur: {result.reason}")
+                return replace(
+                    result,
+                    verdict=Verdict.UNKNOWN,
+                    at_ns=step.t_ns,
+                    evidence=(event_to_dict(step),),
+                    reason=f"a violation was expected, and had not occurred when a step was left undecided: {result.reason}",
+                )
+        return replace(
+            result,
+            verdict=Verdict.FAIL,
+            at_ns=expectations[0].t_ns,
+            evidence=(event_to_dict(expectations[0]),),
+            reason=f"a violation was expected and did not occur: {result.reason}",
+        )
     return result
 
 
@@ -52,9 +62,19 @@ def _validate_expectations(result: CheckResult, history: History) -> CheckResult
     tally = Tally("evidence")
     for event in history.events_of("expect"):
         if "break" in event.data and event.data["break"] not in INVARIANTS:
-            tally.add(Verdict.INVALID, event.t_ns, f"the scenario expects a violation of {event.data['break']!r}; the invariants are {', '.join(invariant.name for invariant in all_invariants())}", event)
+            tally.add(
+                Verdict.INVALID,
+                event.t_ns,
+                f"the scenario expects a violation of {event.data['break']!r}; the invariants are {', '.join(invariant.name for invariant in all_invariants())}",
+                event,
+            )
         if "outage" in event.data and event.data["outage"] not in history.topology.services:
-            tally.add(Verdict.INVALID, event.t_ns, f"the scenario expects an outage of {event.data['outage']!r}; the services are {', '.join(history.topology.services)}", event)
+            tally.add(
+                Verdict.INVALID,
+                event.t_ns,
+                f"the scenario expects an outage of {event.data['outage']!r}; the services are {', '.join(history.topology.services)}",
+                event,
+            )
     validation = tally.result("")
     if validation.verdict is Verdict.PASS or result.verdict in (Verdict.INVALID, Verdict.BROKEN):
         return result

@@ -17,7 +17,13 @@ from fenceline.judge.exemptions.expected_outages import expected_outages, unexpe
 from fenceline.judge.invariants.arp_announcements import pending_announcements
 from fenceline.judge.exemptions.survivability import partition_victims, has_quorum, exemption_reason, unfenceable_nodes
 from fenceline.judge.invariants.failback import missing_failbacks
-from fenceline.judge.timeline.fault_records import FaultRecord, scheduled_end_ns, fault_records, serves_clients, targets_were_powered_off
+from fenceline.judge.timeline.fault_records import (
+    FaultRecord,
+    scheduled_end_ns,
+    fault_records,
+    serves_clients,
+    targets_were_powered_off,
+)
 from fenceline.judge.timeline.history import OFF, ON, History, POWER_CUT_ACTIONS, slowdown, node_of
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.invariants.liveness import ownership_outages, outage_deadline_ns
@@ -40,9 +46,26 @@ _BOOT_S = 20.0
 #: How long a node that starts alone waits before it becomes DC: Pacemaker's dc-deadtime.
 _DC_DEADTIME_S = 20.0
 #: The events that may open or close a pending item, apart from good replies.
-_RELEVANT_KINDS = frozenset({"power.on", "power.off", "power.paused", "power.resumed", "bmc.request", "bmc.done", "quorum",
-                      "mount", "address", "arp.sent", "listen", "agent.start", "fault.healed", "drbd.role",
-                      "drbd.disk", "scsi.key"})
+_RELEVANT_KINDS = frozenset(
+    {
+        "power.on",
+        "power.off",
+        "power.paused",
+        "power.resumed",
+        "bmc.request",
+        "bmc.done",
+        "quorum",
+        "mount",
+        "address",
+        "arp.sent",
+        "listen",
+        "agent.start",
+        "fault.healed",
+        "drbd.role",
+        "drbd.disk",
+        "scsi.key",
+    }
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,13 +81,25 @@ def pending_items(history: History, now_ns: int) -> list[PendingItem]:
     """Return what is pending at ``now_ns``, the end of ``history``. The list is empty if everything has settled."""
     impairment = impairment_timeline(history)[-1][1]
     records = _injected_faults(history)
-    candidates = [*pending_effects(history, now_ns), *_timed_faults(history, records), *_possible_fence_loop(history, records),
-             *_restarted_directors(history),
-             *_unanswered_services(history, records, impairment), *_ongoing_outages(history),
-             *_moving_connections(history, records, impairment.impact), *_missing_connections(history, records, impairment.impact),
-             *_overdue_fencings(history),
-             *(PendingItem(f"the return of {stay.service} to {stay.preferred}", stay.due_ns) for stay in missing_failbacks(history)),
-             *(PendingItem(f"the announcement of {ip} by {node}", due_ns) for ip, node, due_ns in pending_announcements(history))]
+    candidates = [
+        *pending_effects(history, now_ns),
+        *_timed_faults(history, records),
+        *_possible_fence_loop(history, records),
+        *_restarted_directors(history),
+        *_unanswered_services(history, records, impairment),
+        *_ongoing_outages(history),
+        *_moving_connections(history, records, impairment.impact),
+        *_missing_connections(history, records, impairment.impact),
+        *_overdue_fencings(history),
+        *(
+            PendingItem(f"the return of {stay.service} to {stay.preferred}", stay.due_ns)
+            for stay in missing_failbacks(history)
+        ),
+        *(
+            PendingItem(f"the announcement of {ip} by {node}", due_ns)
+            for ip, node, due_ns in pending_announcements(history)
+        ),
+    ]
     return [item for item in candidates if item.due_ns > now_ns]
 
 
@@ -72,7 +107,11 @@ def pending_effects(history: History, now_ns: int) -> list[PendingItem]:
     """Return the effects that the faults so far may still have at ``now_ns``. Until they show, the cluster looks
     healthy.
     """
-    candidates = [*_recent_faults(history, _injected_faults(history)), *_requested_fencings(history, impairment_timeline(history)[-1][1]), *_recent_stops(history)]
+    candidates = [
+        *_recent_faults(history, _injected_faults(history)),
+        *_requested_fencings(history, impairment_timeline(history)[-1][1]),
+        *_recent_stops(history),
+    ]
     return [item for item in candidates if item.due_ns > now_ns]
 
 
@@ -82,8 +121,11 @@ def _injected_faults(history: History) -> list[FaultRecord]:
 
 def may_change_pending(event: Event, items: Collection[PendingItem]) -> bool:
     """Return whether ``event`` may have closed one of ``items`` or opened another."""
-    return event.kind in _RELEVANT_KINDS or (event.kind in ("reply", "reply.routed", "append") and bool(event.data["ok"])
-                                      and any(item.service == event.data["service"] for item in items))
+    return event.kind in _RELEVANT_KINDS or (
+        event.kind in ("reply", "reply.routed", "append")
+        and bool(event.data["ok"])
+        and any(item.service == event.data["service"] for item in items)
+    )
 
 
 def detection_s(topology: Topology) -> float:
@@ -176,11 +218,21 @@ def _possible_fence_loop(history: History, records: Iterable[FaultRecord]) -> It
     cuts = [event for event in history.fencing_events() if event.node in victims]
     if len(cuts) != 1 or not has_quorum(topology, impact, frozenset({str(cuts[0].node)})):
         return
-    booted_ns = next((event.t_ns for event in history.by_kind.get("agent.start", ())
-                  if event.node == cuts[0].node and event.t_ns > cuts[0].t_ns), None)
+    booted_ns = next(
+        (
+            event.t_ns
+            for event in history.by_kind.get("agent.start", ())
+            if event.node == cuts[0].node and event.t_ns > cuts[0].t_ns
+        ),
+        None,
+    )
     since_ns = booted_ns or cuts[0].t_ns + round((topology.boot_time + _BOOT_S) * scale * SECOND)
-    yield PendingItem(f"what {cuts[0].node} does when it is back, alone", since_ns + round(_DC_DEADTIME_S * scale * SECOND)
-                 + max(_fencing_visible_ns(topology, node, scale) for node in topology.cluster_nodes))
+    yield PendingItem(
+        f"what {cuts[0].node} does when it is back, alone",
+        since_ns
+        + round(_DC_DEADTIME_S * scale * SECOND)
+        + max(_fencing_visible_ns(topology, node, scale) for node in topology.cluster_nodes),
+    )
 
 
 def _restarted_directors(history: History) -> Iterable[PendingItem]:
@@ -192,18 +244,24 @@ def _restarted_directors(history: History) -> Iterable[PendingItem]:
         return
     for node, spans in history.quorum.items():
         if len(spans) > 1 and spans[-1].value and (since_ns := spans[-1].start.latest_ns) > first_ns:
-            yield PendingItem(f"what {node} does now that it is back",
-                         since_ns + round(detection_s(topology) * slowdown(history) * SECOND))
+            yield PendingItem(
+                f"what {node} does now that it is back",
+                since_ns + round(detection_s(topology) * slowdown(history) * SECOND),
+            )
 
 
 def _moving_connections(history: History, records: Iterable[FaultRecord], impact: Impact) -> Iterable[PendingItem]:
     """Yield the remote nodes whose connection must move to a member that cannot reach them."""
     since_ns = max((record.injected_ns or 0 for record in records if record.ended_ns is None), default=0)
     for remote in sorted({remote for _, remote in impact.unreached}):
-        unable = impact.lost | impact.left | impact.unfit | {member for member, other in impact.unreached if other == remote}
+        unable = (
+            impact.lost | impact.left | impact.unfit | {member for member, other in impact.unreached if other == remote}
+        )
         if unable.issuperset(history.topology.cluster_nodes) and not _was_fenced(history, remote, since_ns):
-            yield PendingItem(f"the connection to {remote}, which has to move",
-                         since_ns + round(CONNECTION_TIMEOUT_S * slowdown(history) * SECOND))
+            yield PendingItem(
+                f"the connection to {remote}, which has to move",
+                since_ns + round(CONNECTION_TIMEOUT_S * slowdown(history) * SECOND),
+            )
 
 
 def _missing_connections(history: History, records: Iterable[FaultRecord], impact: Impact) -> Iterable[PendingItem]:
@@ -216,26 +274,40 @@ def _missing_connections(history: History, records: Iterable[FaultRecord], impac
     if not since_ns or not statuses or statuses[-1].t_ns <= since_ns:
         return
     for remote in history.topology.nodes_with("remote"):
-        if (any(_is_connected(event, remote) for event in statuses) and not _is_connected(statuses[-1], remote)
-                and remote not in impact.lost | impact.left and history.power_at(remote, history.log_end_ns) == ON
-                and not _was_fenced(history, remote, since_ns)):
-            yield PendingItem(f"the connection to {remote}, which no eligible member holds",
-                         since_ns + round(CONNECTION_TIMEOUT_S * slowdown(history) * SECOND))
+        if (
+            any(_is_connected(event, remote) for event in statuses)
+            and not _is_connected(statuses[-1], remote)
+            and remote not in impact.lost | impact.left
+            and history.power_at(remote, history.log_end_ns) == ON
+            and not _was_fenced(history, remote, since_ns)
+        ):
+            yield PendingItem(
+                f"the connection to {remote}, which no eligible member holds",
+                since_ns + round(CONNECTION_TIMEOUT_S * slowdown(history) * SECOND),
+            )
 
 
 def _is_connected(state: Event, remote: str) -> bool:
     """Return whether a member that is not in standby holds the connection to ``remote``."""
     leaving = {member["name"] for member in state.data.get("members", ()) if member["standby"]}
-    return any(resource["name"] == remote and resource["active"] and not leaving.issuperset(resource["nodes"])
-               for resource in state.data.get("resources", ()))
+    return any(
+        resource["name"] == remote and resource["active"] and not leaving.issuperset(resource["nodes"])
+        for resource in state.data.get("resources", ())
+    )
 
 
-def _unanswered_services(history: History, records: Iterable[FaultRecord], impairment: Impairment) -> Iterable[PendingItem]:
+def _unanswered_services(
+    history: History, records: Iterable[FaultRecord], impairment: Impairment
+) -> Iterable[PendingItem]:
     """Yield the services whose owner was lost to an active fault, and that no eligible node has answered for since."""
     unavailable = impairment.impact.lost | impairment.impact.left | impairment.impact.unfit
     expected = expected_outages(history)
     for name, service in history.topology.services.items():
-        if not serves_clients(service) or name in expected or exemption_reason(history.topology, name, impairment.impact):
+        if (
+            not serves_clients(service)
+            or name in expected
+            or exemption_reason(history.topology, name, impairment.impact)
+        ):
             continue
         requests: list[Request] | None = None
         for record in records:
@@ -247,8 +319,9 @@ def _unanswered_services(history: History, records: Iterable[FaultRecord], impai
                 continue
             if not _is_answered(history, name, requests, record.injected_ns, unavailable):
                 seconds = service.failover_budget + impairment.impact.slower_s
-                yield PendingItem(f"an answer of {name}, which {owner} had", record.injected_ns + round(seconds * SECOND),
-                             name)
+                yield PendingItem(
+                    f"an answer of {name}, which {owner} had", record.injected_ns + round(seconds * SECOND), name
+                )
 
 
 def _recent_stops(history: History) -> Iterable[PendingItem]:
@@ -262,8 +335,9 @@ def _recent_stops(history: History) -> Iterable[PendingItem]:
             if not serves_clients(service) or name in expected:
                 continue
             requests, unavailable = availability_requests(history, name), frozenset({node_of(event)})
-            if (_owner(history, name, requests, event.t_ns) == event.node
-                    and not _is_answered(history, name, requests, event.t_ns, unavailable)):
+            if _owner(history, name, requests, event.t_ns) == event.node and not _is_answered(
+                history, name, requests, event.t_ns, unavailable
+            ):
                 yield PendingItem(f"the stop of {event.node}, which may not have shown yet", due_ns, name)
 
 
@@ -272,25 +346,35 @@ def _owner(history: History, name: str, requests: list[Request], ns: int) -> str
     service = history.topology.services[name]
     if service.real_servers and service.vip is not None:
         return history.holder(("address", str(service.vip.address)), ns)
-    return next((request.event.data.get("from") for request in reversed(requests)
-                 if request.ok and request.t_ns <= ns), None)
+    return next(
+        (request.event.data.get("from") for request in reversed(requests) if request.ok and request.t_ns <= ns), None
+    )
 
 
-def _is_answered(history: History, name: str, requests: list[Request], since_ns: int, unavailable: frozenset[str]) -> bool:
+def _is_answered(
+    history: History, name: str, requests: list[Request], since_ns: int, unavailable: frozenset[str]
+) -> bool:
     """Return whether an eligible node has answered a request that was sent after ``since_ns``."""
     service = history.topology.services[name]
     if service.real_servers and service.vip is not None:
         director = history.holder(("address", str(service.vip.address)), history.log_end_ns)
         if director is None or director in unavailable:
             return False
-    return any(request.ok and not request.slow and request.sent_ns > since_ns
-               and request.event.data.get("from") not in unavailable for request in reversed(requests))
+    return any(
+        request.ok
+        and not request.slow
+        and request.sent_ns > since_ns
+        and request.event.data.get("from") not in unavailable
+        for request in reversed(requests)
+    )
 
 
 def _ongoing_outages(history: History) -> Iterable[PendingItem]:
     """Yield the ongoing outages, each until its budget is used up."""
     timeline = impairment_timeline(history)
-    for outage in unexpected_outages(history, (*outages(history), *write_outages(history), *ownership_outages(history))):
+    for outage in unexpected_outages(
+        history, (*outages(history), *write_outages(history), *ownership_outages(history))
+    ):
         if outage.end_ns is None:
             due = outage_deadline_ns(history, outage, timeline)
             if due is not None:

@@ -52,8 +52,17 @@ class Invariant:
 INVARIANTS: Registry[Invariant] = Registry("promise")
 
 
-def invariant(name: str, *, order: float, violated_when: str, safety: bool = False, step_text: str = "",
-            needs: tuple[str, ...] = (), needs_status: bool = False, needs_healing: bool = False) -> Callable[[Check], Check]:
+def invariant(
+    name: str,
+    *,
+    order: float,
+    violated_when: str,
+    safety: bool = False,
+    step_text: str = "",
+    needs: tuple[str, ...] = (),
+    needs_status: bool = False,
+    needs_healing: bool = False,
+) -> Callable[[Check], Check]:
     """Return a decorator that registers a check function as the invariant ``name``.
 
     The arguments are the attributes of ``Invariant``.
@@ -61,9 +70,13 @@ def invariant(name: str, *, order: float, violated_when: str, safety: bool = Fal
     Raises:
         TypeError: If an invariant with that name is already registered.
     """
+
     def register(check: Check) -> Check:
-        INVARIANTS.register(name, Invariant(name, check, order, violated_when, safety, step_text, needs, needs_status, needs_healing))
+        INVARIANTS.register(
+            name, Invariant(name, check, order, violated_when, safety, step_text, needs, needs_status, needs_healing)
+        )
         return check
+
     return register
 
 

@@ -45,8 +45,10 @@ def judge(events: Iterable[Event], topology: Topology) -> Judgement:
     results = [apply_expectations(result, history) for result in raw_results] + [_check_steps(history)]
     # The result must be FAIL both before and after expectations are applied. An expected violation that did not occur
     # is also FAIL, but it is no safety violation.
-    violated = any(_is_safety(result) and result.verdict is final.verdict is Verdict.FAIL
-                   for result, final in zip(raw_results, results, strict=False))
+    violated = any(
+        _is_safety(result) and result.verdict is final.verdict is Verdict.FAIL
+        for result, final in zip(raw_results, results, strict=False)
+    )
     verdict = Verdict.FAIL if violated else _worst_verdict(results)
     # The first result with the run's verdict gives the reason, so put safety violations before their consequences.
     results.sort(key=lambda result: not _is_safety(result))
@@ -70,20 +72,31 @@ def _check_steps(history: History) -> CheckResult:
     passed = 0
     for event in history.events_of("step"):
         if event.data.get("status") == "failed":
-            tally.add(Verdict.FAIL, event.t_ns, f"\"{event.data.get('text')}\" failed at {history.at(event.t_ns)}: "
-                      f"{event.data.get('error') or 'no error given'}", event)
+            tally.add(
+                Verdict.FAIL,
+                event.t_ns,
+                f'"{event.data.get("text")}" failed at {history.at(event.t_ns)}: '
+                f"{event.data.get('error') or 'no error given'}",
+                event,
+            )
         if event.data.get("status") == "undecided":
-            tally.add(Verdict.UNKNOWN, event.t_ns, f"\"{event.data.get('text')}\": {event.data.get('error')}", event)
+            tally.add(Verdict.UNKNOWN, event.t_ns, f'"{event.data.get("text")}": {event.data.get("error")}', event)
         passed += event.data.get("status") == "passed"
     return tally.result(f"{passed} steps passed")
 
 
 def _figures(history: History, reported_outages: tuple[Outage, ...]) -> dict[str, Any]:
     ready_ns = history.ready_ns() or history.start_ns  # failures while the cluster formed do not count
-    requests = [request for name in history.topology.services for request in requests_of(history, name)
-                if request.sent_ns >= ready_ns]
+    requests = [
+        request
+        for name in history.topology.services
+        for request in requests_of(history, name)
+        if request.sent_ns >= ready_ns
+    ]
     # An outage during the final healing is not a failover time.
-    longest = max((outage for outage in reported_outages if not outage.healing), key=lambda outage: outage.seconds, default=None)
+    longest = max(
+        (outage for outage in reported_outages if not outage.healing), key=lambda outage: outage.seconds, default=None
+    )
     return {
         "seconds": (history.end_ns - history.start_ns) / SECOND,
         "events": len(history.events),
@@ -95,16 +108,28 @@ def _figures(history: History, reported_outages: tuple[Outage, ...]) -> dict[str
         "longest_outage_plus_minus_s": longest.plus_minus if longest else 0.0,
         "total_outage_s": round(sum((outage.seconds for outage in reported_outages if not outage.healing), 0.0), 9),
         "healing_outage_s": max((outage.seconds for outage in reported_outages if outage.healing), default=0.0),
-        "settled_s": _reported_seconds(event for event in history.events_of("settled") if event.data.get("after") != "healing"),
+        "settled_s": _reported_seconds(
+            event for event in history.events_of("settled") if event.data.get("after") != "healing"
+        ),
         "whole_again_s": _reported_seconds(history.events_of("whole")),
         "redundancy": redundancy(history),
-        "routed_outages": [{"service": outage.service, "start_s": (outage.start_ns - history.start_ns) / SECOND,
-                            "seconds": outage.seconds, "plus_minus": outage.plus_minus,
-                            "is_over": outage.end_ns is not None} for outage in routed_outages(history)],
-        "fenced": [{"node": event.node, "at_s": (event.t_ns - history.start_ns) / SECOND}
-                   for event in history.fencing_events()],
-        "acknowledged_lost": {name: len(lost_records(history, name)) for name in sorted(
-            {str(event.data.get("service")) for event in history.events_of("append")})},
+        "routed_outages": [
+            {
+                "service": outage.service,
+                "start_s": (outage.start_ns - history.start_ns) / SECOND,
+                "seconds": outage.seconds,
+                "plus_minus": outage.plus_minus,
+                "is_over": outage.end_ns is not None,
+            }
+            for outage in routed_outages(history)
+        ],
+        "fenced": [
+            {"node": event.node, "at_s": (event.t_ns - history.start_ns) / SECOND} for event in history.fencing_events()
+        ],
+        "acknowledged_lost": {
+            name: len(lost_records(history, name))
+            for name in sorted({str(event.data.get("service")) for event in history.events_of("append")})
+        },
         "faults": [_fault_figures(history, record) for record in fault_records(history)],
     }
 
@@ -119,16 +144,25 @@ def _fault_figures(history: History, record: FaultRecord) -> dict[str, Any]:
     def seconds(ns: int | None) -> float | None:
         return None if ns is None else (ns - history.start_ns) / SECOND
 
-    return {"id": record.id, "fault": record.name, "targets": list(record.targets),
-            "begin_s": seconds(record.begin.t_ns), "confirmed_s": seconds(record.confirmed_ns),
-            "healed_s": seconds(record.healed_ns)}
+    return {
+        "id": record.id,
+        "fault": record.name,
+        "targets": list(record.targets),
+        "begin_s": seconds(record.begin.t_ns),
+        "confirmed_s": seconds(record.confirmed_ns),
+        "healed_s": seconds(record.healed_ns),
+    }
 
 
 def judgement_to_json(judgement: Judgement) -> str:
     """Return ``judgement`` as JSON text. Equal judgements give identical text."""
-    raw = {"verdict": judgement.verdict, "reason": judgement.reason,
-           "findings": [asdict(result) for result in judgement.results],
-           "outages": [asdict(outage) for outage in judgement.outages], "figures": judgement.figures}
+    raw = {
+        "verdict": judgement.verdict,
+        "reason": judgement.reason,
+        "findings": [asdict(result) for result in judgement.results],
+        "outages": [asdict(outage) for outage in judgement.outages],
+        "figures": judgement.figures,
+    }
     return json.dumps(raw, indent=2, sort_keys=True, ensure_ascii=False) + "\n"
 
 
@@ -157,16 +191,20 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
                 break
             raise ValueError(f"{folder / 'events.jsonl'}:{number}: {error}") from error
     if _lacks_impact(events):
-        raise ValueError(f"{folder / 'events.jsonl'}: this log does not record the impact of its faults, so it can't be "
-                         "judged. It is from an older version of Fenceline: run the scenario again")
+        raise ValueError(
+            f"{folder / 'events.jsonl'}: this log does not record the impact of its faults, so it can't be "
+            "judged. It is from an older version of Fenceline: run the scenario again"
+        )
     return events, topology
 
 
 def _lacks_impact(events: list[Event]) -> bool:
     """Return whether a fault was injected whose ``fault.begin`` event does not record its impact."""
     injected = {str(event.data.get("id")) for event in events if event.kind == "fault.injected"}
-    return any(event.kind == "fault.begin" and "cost" not in event.data and str(event.data.get("id")) in injected
-               for event in events)
+    return any(
+        event.kind == "fault.begin" and "cost" not in event.data and str(event.data.get("id")) in injected
+        for event in events
+    )
 
 
 def judge_folder(folder: Path | str) -> Judgement:

@@ -196,9 +196,11 @@ def running_clusters() -> list[ClusterInfo]:
 
 def stop_starting_cluster(info: ClusterInfo) -> None:
     """Send SIGTERM to the cluster's supervisor, provided that it still holds the name."""
+
     def is_alive() -> bool:
         with _if_dead(info.name) as dead:
             return not dead
+
     send(info.pid, signal.SIGTERM, is_alive)
 
 
@@ -303,8 +305,7 @@ def request(info: ClusterInfo, op: str, timeout_s: float = 120.0, **arguments: A
         ) from error
     if not line:
         raise ControlError(
-            f"{info.name}: its supervisor (pid {info.pid}) ended without an answer; "
-            "if it was killed: fenceline reap"
+            f"{info.name}: its supervisor (pid {info.pid}) ended without an answer; if it was killed: fenceline reap"
         )
     reply = json.loads(line)
     if not reply["ok"]:

@@ -44,9 +44,15 @@ class ManualRebootWatcher:
             if self._cluster.faults.active or event.node in self._down_nodes:
                 return
             fault_id = self._down_nodes[event.node] = f"by hand {next(self._numbers)}"
-        self._record(event.t_ns - 1, "fault.begin", fault_id, fault="by-hand", targets=[event.node],
-                   params={"node": event.node, "what": event.data["why"]},
-                   cost=machine_lost(self._cluster.topology, event.node).as_dict())
+        self._record(
+            event.t_ns - 1,
+            "fault.begin",
+            fault_id,
+            fault="by-hand",
+            targets=[event.node],
+            params={"node": event.node, "what": event.data["why"]},
+            cost=machine_lost(self._cluster.topology, event.node).as_dict(),
+        )
         self._record(event.t_ns, "fault.injected", fault_id)
         self._record(event.t_ns, "fault.confirmed", fault_id, evidence={"power": "its guest ended by itself"})
 

@@ -43,8 +43,15 @@ class Notes:
                 raise ClusterError(f"{name!r} has begun already; end it first: fenceline note end {name!r}")
             self._count += 1
             fault_id = self._open[name] = f"note {self._count}"
-            self._record("fault.begin", fault_id, fault=name, targets=[], params={}, outsider=True,
-                       cost=manual_changes(self._cluster.topology).as_dict())
+            self._record(
+                "fault.begin",
+                fault_id,
+                fault=name,
+                targets=[],
+                params={},
+                outsider=True,
+                cost=manual_changes(self._cluster.topology).as_dict(),
+            )
             self._record("fault.injected", fault_id)
             self._record("fault.confirmed", fault_id, evidence={"note": "somebody said so"})
 

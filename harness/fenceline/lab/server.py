@@ -32,9 +32,7 @@ class Server(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
 
     def process_request(self, request: Any, client_address: Any) -> None:
         """Start a thread as the mix-in does, and keep it so that ``finish`` can wait for it with a deadline."""
-        thread = threading.Thread(
-            target=self.process_request_thread, args=(request, client_address), daemon=True
-        )
+        thread = threading.Thread(target=self.process_request_thread, args=(request, client_address), daemon=True)
         self._handlers = [*filter(threading.Thread.is_alive, self._handlers), thread]
         thread.start()
 

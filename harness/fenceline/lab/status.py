@@ -18,8 +18,7 @@ from fenceline.stacks.state import ClusterState
 
 
 def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, Any]:
-    """Return the current status. If the cluster software does not answer, its fields are None and ``problem`` says why.
-    """
+    """Return the current status. If the cluster software does not answer, its fields are None and ``problem`` says why."""
     state: ClusterState | None = None
     problem = None
     try:
@@ -61,7 +60,11 @@ def _best_view(cluster: Any) -> ClusterState:
 def _free_addresses(topology: Topology) -> dict[str, dict[str, str]]:
     """Return {network: {"first", "last"}}: the addresses that other tools may use."""
     ranges = {network: free_addresses(topology, network) for network in topology.networks}
-    return {network: {"first": str(bounds[0]), "last": str(bounds[1])} for network, bounds in ranges.items() if bounds is not None}
+    return {
+        network: {"first": str(bounds[0]), "last": str(bounds[1])}
+        for network, bounds in ranges.items()
+        if bounds is not None
+    }
 
 
 def _node(cluster: Any, node: str, state: ClusterState | None) -> dict[str, Any]:

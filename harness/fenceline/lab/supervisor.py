@@ -53,7 +53,9 @@ class Stopped(BaseException):
 class Supervisor:
     """Runs one cluster in the background. ``make_cluster`` takes (topology, log, consoles, spec, log_progress)."""
 
-    def __init__(self, spec: ClusterSpec, name_lock: NameLock, pipe: StartupPipe, make_cluster: Callable[..., Any]) -> None:
+    def __init__(
+        self, spec: ClusterSpec, name_lock: NameLock, pipe: StartupPipe, make_cluster: Callable[..., Any]
+    ) -> None:
         self.spec = spec
         self.topology: Topology = parse_topology(spec.topology, f"topology of {spec.name}")
         self.log = ThinLog()
@@ -140,8 +142,12 @@ class Supervisor:
                 self._remove()  # The signal may have come just after ``up`` finished.
             raise
         started_services = self.topology.services if self.topology.stack.start == "boot" else ()
-        self.log.record("scenario", None, "ready", {"service": next(iter(started_services), None),
-                                                    "slowdown": self._cluster.driver.slowdown})
+        self.log.record(
+            "scenario",
+            None,
+            "ready",
+            {"service": next(iter(started_services), None), "slowdown": self._cluster.driver.slowdown},
+        )
         ManualRebootWatcher(self._cluster, self.log)
         self._notes = Notes(self._cluster, self.log)
 
@@ -220,8 +226,15 @@ class Supervisor:
 
     def answer(self, request: dict[str, Any], has_left: Callable[[], bool] = lambda: False) -> dict[str, Any]:
         """Return the reply to one request. A long operation is cancelled once ``has_left`` returns True."""
-        operations: dict[str, Callable[..., Any]] = {"status": self._status, "inject": self._inject, "heal": self._heal, "note": self._note,
-                      "step": self._step, "run": self._run, "down": self._down}
+        operations: dict[str, Callable[..., Any]] = {
+            "status": self._status,
+            "inject": self._inject,
+            "heal": self._heal,
+            "note": self._note,
+            "step": self._step,
+            "run": self._run,
+            "down": self._down,
+        }
         arguments = dict(request)
         operation = operations.get(arguments.pop("op", None))
         if operation is None:
@@ -266,9 +279,7 @@ class Supervisor:
                 except FencelineError as error:
                     problems.append(f"{candidate.fault.name} (fault {candidate.id}): {error.message}")
             if problems:
-                raise ClusterError(
-                    f"could not be healed: {'; '.join(problems)}; try again, or take the cluster down"
-                )
+                raise ClusterError(f"could not be healed: {'; '.join(problems)}; try again, or take the cluster down")
             return [fault_status(candidate, self._cluster.clock.now_ns()) for candidate in chosen]
 
     def _note(self, what: str, name: str) -> None:
@@ -288,7 +299,9 @@ class Supervisor:
 
     def _run(self, node: str, command: str, is_cancelled: Callable[[], bool]) -> dict[str, Any]:
         try:
-            result = self._cluster.session(node).run(command, within=_COMMAND_TIMEOUT_S, check=False, is_cancelled=is_cancelled)
+            result = self._cluster.session(node).run(
+                command, within=_COMMAND_TIMEOUT_S, check=False, is_cancelled=is_cancelled
+            )
         except MachineError:
             self._refuse_if_stopping()  # Report the shutdown if that was the cause.
             raise
@@ -321,13 +334,13 @@ def _cluster(
     from fenceline.cluster.cluster import Cluster, ClusterOptions
     from fenceline.core.progress import Progress
 
-    return Cluster(topology, log, consoles, ClusterOptions(spec.driver, spec.uri, debs=tuple(spec.debs)),
-                      Progress(log_progress))
+    return Cluster(
+        topology, log, consoles, ClusterOptions(spec.driver, spec.uri, debs=tuple(spec.debs)), Progress(log_progress)
+    )
 
 
 def main(make_cluster: Callable[..., Any] = _cluster) -> int:
-    """Run as a supervisor. The ClusterSpec is JSON on standard input, and the only argument is the pipe's descriptor.
-    """
+    """Run as a supervisor. The ClusterSpec is JSON on standard input, and the only argument is the pipe's descriptor."""
     pipe = StartupPipe(int(sys.argv[1]))
     for number in _SIGNALS:
         signal.signal(number, _stop)

@@ -172,7 +172,9 @@ class MachineBase:
         raise self._unsupported("its disks")
 
     def _unsupported(self, hardware: str) -> MachineError:
-        return MachineError(f"{self.name} does not run in virtual time, so the harness cannot control {hardware}; try another --driver")
+        return MachineError(
+            f"{self.name} does not run in virtual time, so the harness cannot control {hardware}; try another --driver"
+        )
 
     def _require_power(self) -> None:
         if not self._has_power():

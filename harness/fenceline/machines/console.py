@@ -7,8 +7,12 @@ from pathlib import Path
 #: The kernel's message when its software watchdog resets it (Linux, drivers/watchdog/softdog.c).
 SOFTDOG_MESSAGE = b"softdog: Initiating system reboot"
 #: The last message of a kernel that stops by itself, and the reason that it implies (Linux, kernel/reboot.c).
-_SHUTDOWN_MESSAGES = ((SOFTDOG_MESSAGE, "watchdog"), (b"reboot: Restarting system", "reboot"),
-               (b"reboot: Power down", "poweroff"), (b"reboot: System halted", "poweroff"))
+_SHUTDOWN_MESSAGES = (
+    (SOFTDOG_MESSAGE, "watchdog"),
+    (b"reboot: Restarting system", "reboot"),
+    (b"reboot: Power down", "poweroff"),
+    (b"reboot: System halted", "poweroff"),
+)
 
 
 class FileTail:

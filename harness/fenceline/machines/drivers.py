@@ -88,8 +88,9 @@ def resolve_driver_name(name: str, uri: str | None = None) -> str:
     preferences = {driver_name: kind.preference(uri) for driver_name, kind in DRIVERS.items()}
     best = max(preferences, key=preferences.__getitem__, default="")
     if preferences.get(best, 0) <= 0:
-        raise HostError("no driver can be selected automatically on this host",
-                        f"name one of {', '.join(DRIVERS) or 'none'}")
+        raise HostError(
+            "no driver can be selected automatically on this host", f"name one of {', '.join(DRIVERS) or 'none'}"
+        )
     return best
 
 
@@ -152,8 +153,9 @@ def repeatable_driver() -> str:
     raise HostError("no installed driver can reproduce a run from its seed")
 
 
-def make_fabric(name: str, uri: str | None, identity: str, topology: Topology, journal: Journal,
-                clock: Clock) -> Networks:
+def make_fabric(
+    name: str, uri: str | None, identity: str, topology: Topology, journal: Journal, clock: Clock
+) -> Networks:
     """Return the networks for a cluster of the driver ``name``; see ``DriverKind.fabric``.
 
     Raises:

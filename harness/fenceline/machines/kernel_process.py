@@ -33,8 +33,9 @@ def write_reset_script(folder: Path) -> Path:
     return folder / "reset"
 
 
-def start_kernel(command: Sequence[str], reset_script: Path, memory_bytes: int, access: Sandbox,
-                 **options: Any) -> subprocess.Popen:
+def start_kernel(
+    command: Sequence[str], reset_script: Path, memory_bytes: int, access: Sandbox, **options: Any
+) -> subprocess.Popen:
     """Start a kernel.
 
     Args:
@@ -51,11 +52,15 @@ def start_kernel(command: Sequence[str], reset_script: Path, memory_bytes: int, 
     binary = Path(command[0])
     libraries = [folder for folder in [binary.with_name("lib")] if folder.is_dir()]
     sandbox = replace(
-        access, cached=[*access.cached, binary, *libraries], readable=[*access.readable, reset_script],
+        access,
+        cached=[*access.cached, binary, *libraries],
+        readable=[*access.readable, reset_script],
         environment={"TMPDIR": "/dev/shm", **access.environment},
         # The kernel maps the guest's memory a second time for vmalloc, and a guest process may map pages repeatedly.
-        memory_bytes=2 * memory_bytes + 2 * GIB, processes=_PROCESSES,
+        memory_bytes=2 * memory_bytes + 2 * GIB,
+        processes=_PROCESSES,
         # The kernel first calls setsid. A pause would then miss it, and the host would schedule it as a separate
         # session.
-        keeps_group=True)
+        keeps_group=True,
+    )
     return sandbox.start(["bash", "-c", 'exec -a "$0" "$@"', str(reset_script), *command], **options)

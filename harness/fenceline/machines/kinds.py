@@ -40,9 +40,12 @@ class RealTimeKind:
             HostError: If a network sets ``line``, because a bridge has no configurable latency or bandwidth.
         """
         from fenceline.machines.network.fabric import Fabric
+
         for name, network in topology.networks.items():
             if network.line is not None:
-                raise HostError(f"networks.{name}.line: only a network in virtual time has a configurable latency and bandwidth: try another --driver, or the faults packet-delay and rate-limit")
+                raise HostError(
+                    f"networks.{name}.line: only a network in virtual time has a configurable latency and bandwidth: try another --driver, or the faults packet-delay and rate-limit"
+                )
         return Fabric(identity, topology, journal)
 
 

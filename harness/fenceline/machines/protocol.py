@@ -69,8 +69,9 @@ class Session(Protocol):
 
     node: str
 
-    def run(self, command: str | Sequence[str], within: float = 30.0, check: bool = True,
-            text: str | None = None) -> Result: ...
+    def run(
+        self, command: str | Sequence[str], within: float = 30.0, check: bool = True, text: str | None = None
+    ) -> Result: ...
     def wait(self, within: float) -> float: ...
     def close(self) -> None: ...
 
@@ -84,6 +85,7 @@ class AgentStream(Protocol):
 
     def read(self, size: int) -> bytes:
         """Return up to ``size`` bytes, or b"" at the end. Raise BlockingIOError if no data has arrived."""
+
     def close(self) -> None: ...
 
 
@@ -134,34 +136,43 @@ class Machine(Protocol):
         """Cut the power, and return the time (ns) by which execution had stopped. If already off, return the earlier
         time.
         """
+
     def reset(self, why: str = "reset") -> None:
         """Cut the power and start again."""
+
     def reinstall(self, image: GuestImage) -> None:
         """Replace the system of a powered-off machine with ``image``. Its seed and other disks are kept."""
+
     def pause(self, watchdog: float = 0.0) -> None:
         """Stop the CPUs. Unless ``watchdog`` is 0, a hardware watchdog resets the machine after that many seconds."""
+
     def resume(self) -> None: ...
     def panic(self) -> None:
         """Make the guest's kernel panic. It stays down until ``reset``, or ``power_off`` and ``start``."""
+
     def slow_down(self, slowness: float) -> None:
         """Make all CPU work take ``slowness`` times as long from now on. Virtual time only."""
+
     def fail_sectors(self, disk: int, sectors: range) -> None:
-        """Make all reads and writes of ``sectors`` fail on ``disk``, an index into ``spec.disks``. Virtual time only.
-        """
+        """Make all reads and writes of ``sectors`` fail on ``disk``, an index into ``spec.disks``. Virtual time only."""
+
     def tear_writes(self, survival_probability: float) -> None:
         """Cut the power so that each cached sector reaches its disk with ``survival_probability``. Virtual time only.
 
         The driver's listener gets a disk.torn event with the numbers of written and lost sectors.
         """
+
     def power(self) -> Power: ...
     def link(self, network: str) -> Link: ...
     def processes(self) -> tuple[int, ...]:
         """Return the host pids that execute the machine, without their children. Empty while it is off."""
+
     def agent_stream(self) -> AgentStream | None:
         """Return the guest agent's JSON lines since the last ``start``, or None if the machine never started.
 
         The stream has one reader, which must close it.
         """
+
     def close(self) -> None:
         """Power off, and remove everything that the machine left on the host except the console file."""
 
@@ -180,8 +191,10 @@ class Driver(Protocol):
 
     def seed(self, seed: Seed) -> None:
         """Add the files and commands that this driver's machines need to ``seed``."""
+
     def session(self, node: str) -> Session | None:
         """Return the driver's own session for ``node``, or None to use SSH over the management network."""
+
     def create(self, spec: MachineSpec) -> Machine: ...
     def close(self) -> None: ...
 

@@ -79,8 +79,7 @@ def _undo_process(entry: Entry) -> str:
     if not entry.undo.get("group"):
         return f"process {pid}" if process.kill(pid, started) else ""
     # The group may outlive its leader. If another process now has the leader's pid, the group is not ours.
-    killed = process.kill_all(lambda: process.group_members(pid)
-                              if process.start_time(pid) in (None, started) else [])
+    killed = process.kill_all(lambda: process.group_members(pid) if process.start_time(pid) in (None, started) else [])
     return f"process {pid}" if pid in killed else ""
 
 
@@ -113,7 +112,10 @@ def _undo_fault(entry: Entry) -> str:
 
 
 _UNDO: dict[str, Callable[[Entry], str]] = {
-    "process": _undo_process, "netns": _undo_netns, "folder": _undo_folder, "fault": _undo_fault,
+    "process": _undo_process,
+    "netns": _undo_netns,
+    "folder": _undo_folder,
+    "fault": _undo_fault,
 }
 
 

@@ -30,8 +30,14 @@ MAX_HELPERS = 10
 _OVERFLOW_BLOCK = {"cluster": 1, "remote": 2}
 _OVERFLOW_FIRST = 11
 #: The largest supported number of machines of each role.
-MAX_OF_ROLE: dict[NodeRole, int] = {"cluster": 100, "remote": 100, "storage": MAX_HELPERS, "quorum-device": MAX_HELPERS,
-               "real-server": MAX_HELPERS, "client": MAX_HELPERS}
+MAX_OF_ROLE: dict[NodeRole, int] = {
+    "cluster": 100,
+    "remote": 100,
+    "storage": MAX_HELPERS,
+    "quorum-device": MAX_HELPERS,
+    "real-server": MAX_HELPERS,
+    "client": MAX_HELPERS,
+}
 VIP_FIRST = 128
 _FREE_LAST = 239  # higher addresses may be Fenceline's: see ``_free_address``
 _FIRST = {"cluster": 11, "remote": 31, "storage": 41, "quorum-device": 51, "real-server": 61, "client": 71}
@@ -48,19 +54,29 @@ def host_number(topology: TopologyFields, node: str) -> int:
     role = topology.nodes[node].role
     number = topology.nodes_with(role).index(node)
     overflow = number - _CAPACITY.get(role, MAX_HELPERS)
-    return _FIRST[role] + number if overflow < 0 or role not in _OVERFLOW_BLOCK else 256 * _OVERFLOW_BLOCK[role] + _OVERFLOW_FIRST + overflow
+    return (
+        _FIRST[role] + number
+        if overflow < 0 or role not in _OVERFLOW_BLOCK
+        else 256 * _OVERFLOW_BLOCK[role] + _OVERFLOW_FIRST + overflow
+    )
 
 
 def longest_prefix(roles: Iterable[str]) -> int:
     """Return the longest subnet prefix that fits all machines. ``roles`` has one entry per machine."""
     count = Counter(roles)
-    return min([24] + [24 - block for role, block in _OVERFLOW_BLOCK.items() if count[role] > _CAPACITY.get(role, MAX_HELPERS)])
+    return min(
+        [24] + [24 - block for role, block in _OVERFLOW_BLOCK.items() if count[role] > _CAPACITY.get(role, MAX_HELPERS)]
+    )
 
 
 def address(topology: TopologyFields, node: str, network: str) -> IPv4Address:
     """Return the fixed address of ``node`` in ``network``."""
     configured = topology.nodes[node].addresses.get(network)
-    return configured if configured is not None else topology.networks[network].subnet.network_address + host_number(topology, node)
+    return (
+        configured
+        if configured is not None
+        else topology.networks[network].subnet.network_address + host_number(topology, node)
+    )
 
 
 def management_address(topology: TopologyFields, node: str) -> IPv4Address:
@@ -108,11 +124,19 @@ def _free_address(topology: TopologyFields, network: str, number: int) -> IPv4Ad
 
 def taken_addresses(topology: TopologyFields, network: str) -> dict[IPv4Address, str]:
     """Return {address: owner} for the addresses that the topology sets explicitly: of machines, BMCs and VIPs."""
-    owners = {configured: name for name, node in topology.nodes.items() for network_name, configured in node.addresses.items()
-             if network_name == network}
+    owners = {
+        configured: name
+        for name, node in topology.nodes.items()
+        for network_name, configured in node.addresses.items()
+        if network_name == network
+    }
     owners |= {node.bmc: f"the BMC of {name}" for name, node in topology.nodes.items() if node.bmc is not None}
-    owners |= {resource.address: name for name, service in topology.services.items() for resource in service.group
-              if resource.kind == "vip"}
+    owners |= {
+        resource.address: name
+        for name, service in topology.services.items()
+        for resource in service.group
+        if resource.kind == "vip"
+    }
     return owners
 
 
@@ -123,8 +147,9 @@ def free_addresses(topology: TopologyFields, network: str) -> tuple[IPv4Address,
     """
     subnet = topology.networks[network].subnet
     first = subnet.network_address
-    taken = set(taken_addresses(topology, network)) | {address(topology, node, network) for node in topology.nodes
-                                                       if network in topology.networks_of(node)}
+    taken = set(taken_addresses(topology, network)) | {
+        address(topology, node, network) for node in topology.nodes if network in topology.networks_of(node)
+    }
     longest: list[int] = []
     current: list[int] = []
     for number in range(VIP_FIRST, _FREE_LAST + 1):
@@ -152,7 +177,7 @@ def mac(topology: TopologyFields, node: str, network: str) -> str:
     """Return the MAC address of ``node`` in ``network``. It is locally administered, with QEMU's prefix 52:54:00."""
     number = list(topology.networks).index(network)
     block, last = divmod(host_number(topology, node), 256)
-    return f"52:54:00:{0xfe - block:02x}:{number:02x}:{last:02x}"
+    return f"52:54:00:{0xFE - block:02x}:{number:02x}:{last:02x}"
 
 
 def node_of_mac(topology: TopologyFields, address: str) -> str | None:

@@ -12,8 +12,18 @@ from typing import Annotated
 from pydantic import AfterValidator, Field
 
 _LINE = re.compile(r"deb(?: \[(?P<options>[^\[\]]+)\])? (?P<uri>\S+) (?P<suite_and_components>.+)")
-_OPTIONS = ("allow-insecure", "allow-weak", "arch", "by-hash", "check-date", "check-valid-until", "lang", "pdiffs",
-            "signed-by", "trusted")
+_OPTIONS = (
+    "allow-insecure",
+    "allow-weak",
+    "arch",
+    "by-hash",
+    "check-date",
+    "check-valid-until",
+    "lang",
+    "pdiffs",
+    "signed-by",
+    "trusted",
+)
 _TOKEN = re.compile(r"[\w./+~@,!-]+")
 _REMOTE_URI = re.compile(r"https?://[\w.:/+~@%=&?,-]+")
 _LOCAL_URI = re.compile(r"(?:file|copy):(?://)?(?P<path>/(?!/)[\w./+~@,-]*)")

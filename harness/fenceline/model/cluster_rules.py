@@ -17,8 +17,11 @@ def cluster_problems(topology: TopologyFields) -> list[str]:
     problems = []
     for name, service in topology.services.items():
         problems += _service_problems(topology, f"services.{name}", service)
-        problems += [f"services.{name}.apart_from: {other!r} is on every node" for other in service.apart_from
-                  if other in topology.services and topology.services[other].active == "all"]
+        problems += [
+            f"services.{name}.apart_from: {other!r} is on every node"
+            for other in service.apart_from
+            if other in topology.services and topology.services[other].active == "all"
+        ]
     if topology.cluster_mountpoints:
         problems += _lock_manager_problems(topology)
     return problems
@@ -31,34 +34,49 @@ def _service_problems(topology: TopologyFields, path: str, service: Service) -> 
         if resource.kind == "filesystem":
             fstype = topology.filesystem_type(resource)
             if fstype in CLUSTER_FILESYSTEMS and resource.monitor_depth:
-                problems.append(f"{resource_path}.monitor_depth: set it to 0: a monitor that reads or writes would mistake a frozen file system for a failed one")
+                problems.append(
+                    f"{resource_path}.monitor_depth: set it to 0: a monitor that reads or writes would mistake a frozen file system for a failed one"
+                )
             if service.active == "all" and fstype not in {None, *CLUSTER_FILESYSTEMS}:
-                problems.append(f"{resource_path}: {fstype} on all nodes at once would be corrupted; use {' or '.join(sorted(CLUSTER_FILESYSTEMS))}")
+                problems.append(
+                    f"{resource_path}: {fstype} on all nodes at once would be corrupted; use {' or '.join(sorted(CLUSTER_FILESYSTEMS))}"
+                )
             if service.active == "all" and service.supports_appends and "localflocks" in resource.options.split(","):
                 problems.append(f"{resource_path}.options: localflocks: the ledger's locks would hold on one node only")
         if resource.kind == "vip" and service.active == "all":
-            problems.append(f"{resource_path}: a service that is active on all nodes has no VIP: each node answers on its own "
-                         "address")
+            problems.append(
+                f"{resource_path}: a service that is active on all nodes has no VIP: each node answers on its own "
+                "address"
+            )
     if service.active == "all":
         if not topology.stack.manages_resources:
-            problems.append(f"{path}.active: all is for the stack {stacks_with('manages_resources')}, not "
-                         f"{topology.stack.kind}")
+            problems.append(
+                f"{path}.active: all is for the stack {stacks_with('manages_resources')}, not {topology.stack.kind}"
+            )
         if service.after or service.colocated_with or service.apart_from:
-            problems.append(f"{path}: a service that is active on all nodes cannot have after, colocated_with or apart_from; other services may depend on it")
+            problems.append(
+                f"{path}: a service that is active on all nodes cannot have after, colocated_with or apart_from; other services may depend on it"
+            )
         if service.domain.restricted or service.domain.failback:
-            problems.append(f"{path}.domain: nothing to restrict or to fail back where the service is active on all nodes")
+            problems.append(
+                f"{path}.domain: nothing to restrict or to fail back where the service is active on all nodes"
+            )
     return problems
 
 
 def _lock_manager_problems(topology: TopologyFields) -> list[str]:
     stack = topology.stack
     if not stack.on_corosync:
-        return [f"stack.kind: a cluster file system needs Corosync's membership for its locks, which {stack.kind} does not provide"]
+        return [
+            f"stack.kind: a cluster file system needs Corosync's membership for its locks, which {stack.kind} does not provide"
+        ]
     problems: list[str] = []
     if stack.runs_own_configuration:
         return problems
     if stack.quorum.without_quorum != "freeze":
-        problems.append(f"stack.quorum.without_quorum: use freeze, not {stack.quorum.without_quorum}: a cluster file system cannot be stopped without quorum, because its locks wait for it")
+        problems.append(
+            f"stack.quorum.without_quorum: use freeze, not {stack.quorum.without_quorum}: a cluster file system cannot be stopped without quorum, because its locks wait for it"
+        )
     if len(topology.networks_with("heartbeat")) > 1:
         problems.append("networks: the lock manager supports only one heartbeat network here (SCTP is not set up)")
     return problems

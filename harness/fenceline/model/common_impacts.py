@@ -55,8 +55,11 @@ def _kinds_on(topology: Topology, host: str) -> list[StorageKind]:
 def services_on(topology: Topology, disk: str) -> frozenset[str]:
     """Return the services whose file system is on the shared block device ``disk``."""
     disk_fields = [kind.disk_field for kind in storage_kinds() if kind.is_block]
-    return frozenset(name for name, service in topology.services.items()
-                     if any(disk == filesystem.disks.get(field) for filesystem in service.filesystems for field in disk_fields))
+    return frozenset(
+        name
+        for name, service in topology.services.items()
+        if any(disk == filesystem.disks.get(field) for filesystem in service.filesystems for field in disk_fields)
+    )
 
 
 def eligible_nodes(topology: Topology, services: Iterable[str]) -> frozenset[str]:
@@ -74,13 +77,17 @@ def machine_lost(topology: Topology, node: str) -> Impact:
     """
     if node not in topology.nodes:
         return Impact()
-    impact = Impact(lost=frozenset({node}), quorum_device=node == topology.stack.quorum.device,
-                victims=eligible_nodes(topology, services_of(topology, node)))
+    impact = Impact(
+        lost=frozenset({node}),
+        quorum_device=node == topology.stack.quorum.device,
+        victims=eligible_nodes(topology, services_of(topology, node)),
+    )
     if any(kind.is_scsi for kind in _kinds_on(topology, node)) and topology.fencing.is_in_every_level(SCSI):
         # a key cannot be preempted on a disk that is gone
         impact |= Impact(unfenceable=frozenset(topology.service_nodes))
-    return impact | sbd_disks_lost(topology, [disk.name for kind in _kinds_on(topology, node) if kind.is_scsi
-                                        for disk in kind.disks(topology)])
+    return impact | sbd_disks_lost(
+        topology, [disk.name for kind in _kinds_on(topology, node) if kind.is_scsi for disk in kind.disks(topology)]
+    )
 
 
 def machine_left(topology: Topology, node: str) -> Impact:
@@ -114,8 +121,9 @@ def may_be_fenced(topology: Topology, node: str) -> Impact:
 
 def node_exhausted(topology: Topology, node: str) -> Impact:
     """Return the impact of ``node`` running out of a basic resource: it may be fenced, and is ineligible meanwhile."""
-    return may_be_fenced(topology, node) | Impact(unfit_for=frozenset(
-        (name, node) for name in topology.services if node in topology.preferred_nodes(name)))
+    return may_be_fenced(topology, node) | Impact(
+        unfit_for=frozenset((name, node) for name in topology.services if node in topology.preferred_nodes(name))
+    )
 
 
 def daemon_failed(topology: Topology, node: str, daemon: str) -> Impact:
@@ -136,12 +144,13 @@ def node_paused(topology: Topology, node: str, seconds: float) -> Impact:
     The machine's own events show when it is paused. It may be fenced only if the pause comes close to the member
     timeout.
     """
-    return may_be_fenced(topology, node) if seconds >= MEMBER_TIMEOUT_FRACTION * member_timeout_s(topology) else Impact()
+    return (
+        may_be_fenced(topology, node) if seconds >= MEMBER_TIMEOUT_FRACTION * member_timeout_s(topology) else Impact()
+    )
 
 
 def manual_changes(topology: Topology) -> Impact:
-    """Return the impact of changes from outside Fenceline, which may repeatedly stop or move services and fence nodes.
-    """
+    """Return the impact of changes from outside Fenceline, which may repeatedly stop or move services and fence nodes."""
     services, nodes = frozenset(topology.services), frozenset(topology.service_nodes)
     return Impact(stopped=services, disturbed=services, unmanaged=services, victims=nodes, restless=True)
 
@@ -152,8 +161,12 @@ def manual_changes(topology: Topology) -> Impact:
 def links_of(topology: Topology, network: str, node: str | None = None) -> frozenset[Link]:
     """Return all links of ``network`` in both directions, or only those of ``node``."""
     connected = [name for name in topology.nodes if network in topology.networks_of(name)]
-    return frozenset((network, sender, receiver) for sender in connected for receiver in connected
-                     if sender != receiver and node in (None, sender, receiver))
+    return frozenset(
+        (network, sender, receiver)
+        for sender in connected
+        for receiver in connected
+        if sender != receiver and node in (None, sender, receiver)
+    )
 
 
 def links_lost(topology: Topology, links: Collection[Link]) -> Impact:
@@ -161,31 +174,49 @@ def links_lost(topology: Topology, links: Collection[Link]) -> Impact:
     members = set(topology.cluster_nodes)
     device = topology.stack.quorum.device
     heartbeats, management = heartbeat_networks(topology), topology.networks_with("management")
-    impact = Impact(unheard=frozenset(
-        (network, sender, receiver) for network, sender, receiver in links
-        if (network in heartbeats and {sender, receiver} <= members)
-        or (network in management and device in (sender, receiver) and {sender, receiver} & members)))
+    impact = Impact(
+        unheard=frozenset(
+            (network, sender, receiver)
+            for network, sender, receiver in links
+            if (network in heartbeats and {sender, receiver} <= members)
+            or (network in management and device in (sender, receiver) and {sender, receiver} & members)
+        )
+    )
     for kind in storage_kinds_in(topology):
         impact |= kind.links_lost(topology, frozenset(links))
     for host in topology.nodes_with("storage"):
-        impact |= _storage_host_unreachable(topology, host, _unreachable_peers(host, topology.networks_with("storage")[:1], links))
+        impact |= _storage_host_unreachable(
+            topology, host, _unreachable_peers(host, topology.networks_with("storage")[:1], links)
+        )
     for node in topology.nodes_with("remote"):
         # a member holds the connection to a remote node, over the first heartbeat network
         lost = _unreachable_peers(node, topology.networks_with("heartbeat")[:1], links) & members
-        impact |= (Impact(victims=frozenset({node}), unfit=frozenset({node})) if lost == members else
-                 Impact(victims=frozenset({node} if lost else ()), unreached=frozenset((member, node) for member in lost)))
+        impact |= (
+            Impact(victims=frozenset({node}), unfit=frozenset({node}))
+            if lost == members
+            else Impact(
+                victims=frozenset({node} if lost else ()), unreached=frozenset((member, node) for member in lost)
+            )
+        )
     for name, service in topology.services.items():
         real_servers = set(service.real_servers)
-        impact |= Impact(unfit_for=frozenset(
-            (name, node) for node in topology.service_nodes
-            if real_servers and real_servers <= _unreachable_peers(node, topology.networks_with("service"), links)))
+        impact |= Impact(
+            unfit_for=frozenset(
+                (name, node)
+                for node in topology.service_nodes
+                if real_servers and real_servers <= _unreachable_peers(node, topology.networks_with("service"), links)
+            )
+        )
     return impact
 
 
 def _unreachable_peers(node: str, networks: Collection[str], links: Collection[Link]) -> frozenset[str]:
     """Return the machines that ``node`` cannot talk to over ``networks``. Loss in one direction is enough."""
-    return frozenset(sender if receiver == node else receiver for network, sender, receiver in links
-                     if network in networks and node in (sender, receiver))
+    return frozenset(
+        sender if receiver == node else receiver
+        for network, sender, receiver in links
+        if network in networks and node in (sender, receiver)
+    )
 
 
 def fence_device_failed(topology: Topology, node: str, device: str) -> Impact:
@@ -213,8 +244,10 @@ def _storage_host_unreachable(topology: Topology, host: str, machines: frozenset
 def path_lost(topology: Topology, host: str, nodes: frozenset[str]) -> Impact:
     """Return the impact of ``nodes``, but not all nodes, losing their path to the storage host ``host``."""
     services = services_of(topology, host)
-    impact = Impact(unfit_for=frozenset((service, node) for service in services for node in nodes),
-                victims=nodes & eligible_nodes(topology, services))
+    impact = Impact(
+        unfit_for=frozenset((service, node) for service in services for node in nodes),
+        victims=nodes & eligible_nodes(topology, services),
+    )
     if not any(kind.is_scsi for kind in _kinds_on(topology, host)):
         return impact
     if topology.fencing.is_in_every_level(SCSI):
@@ -230,16 +263,19 @@ def cables_cut(topology: Topology, node: str, networks: Iterable[str]) -> Impact
     if node not in topology.nodes:
         return Impact()
     cut = [name for name in networks if name in topology.networks_of(node)]
-    return (links_lost(topology, frozenset().union(*(links_of(topology, name, node) for name in cut)))
-            | external_access_lost(topology, node, cut))
+    return links_lost(
+        topology, frozenset().union(*(links_of(topology, name, node) for name in cut))
+    ) | external_access_lost(topology, node, cut)
 
 
 def external_access_lost(topology: Topology, node: str, cut: Collection[str]) -> Impact:
     """Return the impact of ``node`` losing its clients and fence devices in the networks ``cut``."""
     roles = {topology.networks[name].role for name in cut}
     if node in topology.service_nodes:
-        return Impact(unfit=frozenset({node} if "service" in roles else ()),
-                    disarmed=frozenset({node} if "management" in roles and topology.fencing.needs_network else ()))
+        return Impact(
+            unfit=frozenset({node} if "service" in roles else ()),
+            disarmed=frozenset({node} if "management" in roles and topology.fencing.needs_network else ()),
+        )
     if topology.nodes[node].role in ("real-server", "client") and "service" in roles:
         return Impact(unfit=frozenset({node}))
     return Impact()
@@ -271,9 +307,11 @@ def disk_delayed(topology: Topology, services: frozenset[str], seconds: float) -
     If a monitor then times out, the service counts as failed, and its node may be fenced for failing to stop it.
     """
     monitors_fail = MONITOR_TRIPS * seconds >= MONITOR_TIMEOUT_S
-    return Impact(slower_s=round(TAKEOVER_TRIPS * seconds, 3) if services else 0.0,
-                disturbed=services if monitors_fail else frozenset(),
-                victims=eligible_nodes(topology, services) if monitors_fail else frozenset())
+    return Impact(
+        slower_s=round(TAKEOVER_TRIPS * seconds, 3) if services else 0.0,
+        disturbed=services if monitors_fail else frozenset(),
+        victims=eligible_nodes(topology, services) if monitors_fail else frozenset(),
+    )
 
 
 def storage_lost(topology: Topology, services: frozenset[str]) -> Impact:

@@ -30,17 +30,28 @@ if TYPE_CHECKING:
 #: The network roles that every topology needs, each with the reason.
 _REQUIRED_NETWORKS: dict[NetworkRole, str] = {
     "heartbeat": "it carries the members' heartbeats",
-    "management": "Fenceline needs it to reach the machines, even without fence devices"}
+    "management": "Fenceline needs it to reach the machines, even without fence devices",
+}
 #: The roles that at most one network may have.
 _SINGLE_NETWORKS: tuple[NetworkRole, ...] = ("management", "storage", "service")
 
 
 def topology_problems(topology: TopologyFields) -> list[str]:
     """Return all inconsistencies in ``topology``, one line each."""
-    return [*_network_problems(topology), *_node_problems(topology), *_address_problems(topology), *_storage_problems(topology),
-            *fencing_problems(topology),
-            *_service_problems(topology), *_daemon_problems(topology), *declared_problems(topology), *placement_problems(topology),
-            *cluster_problems(topology), *virtual_machine_problems(topology), *stack_problems(topology)]
+    return [
+        *_network_problems(topology),
+        *_node_problems(topology),
+        *_address_problems(topology),
+        *_storage_problems(topology),
+        *fencing_problems(topology),
+        *_service_problems(topology),
+        *_daemon_problems(topology),
+        *declared_problems(topology),
+        *placement_problems(topology),
+        *cluster_problems(topology),
+        *virtual_machine_problems(topology),
+        *stack_problems(topology),
+    ]
 
 
 def _network_problems(topology: TopologyFields) -> list[str]:
@@ -63,7 +74,9 @@ def _network_problems(topology: TopologyFields) -> list[str]:
             problems.append(f"networks.{name}.subnet: {network.subnet} is the loopback range")
     for (first_name, first), (second_name, second) in combinations(topology.networks.items(), 2):
         if first.subnet.overlaps(second.subnet):
-            problems.append(f"networks.{second_name}.subnet: {second.subnet} overlaps with networks.{first_name}.subnet {first.subnet}")
+            problems.append(
+                f"networks.{second_name}.subnet: {second.subnet} overlaps with networks.{first_name}.subnet {first.subnet}"
+            )
     return problems
 
 
@@ -92,7 +105,9 @@ def _address_problems(topology: TopologyFields) -> list[str]:
             if network in topology.networks_of(name):
                 node_address = address(topology, name, network)
                 if owners.setdefault(node_address, name) != name:
-                    problems.append(f"nodes.{name}.addresses.{network}: {node_address} is already used by {owners[node_address]}")
+                    problems.append(
+                        f"nodes.{name}.addresses.{network}: {node_address} is already used by {owners[node_address]}"
+                    )
         for name in topology.service_nodes if topology.networks[network].role == "management" else ():
             node_address = bmc_address(topology, name)
             if owners.setdefault(node_address, f"the BMC of {name}") != f"the BMC of {name}":
@@ -113,13 +128,16 @@ def _node_problems(topology: TopologyFields) -> list[str]:
     for name, node in topology.nodes.items():
         for network in node.networks or ():
             if network not in topology.networks:
-                problems.append(f"nodes.{name}.networks: there is no network {network!r}; "
-                             f"there are {', '.join(topology.networks)}")
+                problems.append(
+                    f"nodes.{name}.networks: there is no network {network!r}; there are {', '.join(topology.networks)}"
+                )
         if node.networks is not None:
             for management in topology.networks_with("management"):
                 if management not in node.networks:
-                    problems.append(f"nodes.{name}.networks: {management!r} (management) is missing; "
-                                 "the harness reaches the node through it")
+                    problems.append(
+                        f"nodes.{name}.networks: {management!r} (management) is missing; "
+                        "the harness reaches the node through it"
+                    )
         if node.memory < 192 * 2**20:
             problems.append(f"nodes.{name}.memory: {node.memory // 2**20}M is too little to boot, use at least 256M")
     return problems
@@ -131,7 +149,9 @@ def _storage_problems(topology: TopologyFields) -> list[str]:
     for kind in storage_kinds_in(topology):
         host = kind.host(topology)
         if host in served:
-            problems.append(f"storage.{kind.name}.{kind.host_field}: {host!r} is already {served[host].host_title}; a host can serve only one kind of storage")
+            problems.append(
+                f"storage.{kind.name}.{kind.host_field}: {host!r} is already {served[host].host_title}; a host can serve only one kind of storage"
+            )
         elif host is not None:
             served[host] = kind
     return problems
@@ -140,9 +160,12 @@ def _storage_problems(topology: TopologyFields) -> list[str]:
 def _real_server_problems(topology: TopologyFields, path: str, names: tuple[str, ...]) -> list[str]:
     if not names:
         return [f"{path}.real_servers: needs at least one machine with the role real-server"]
-    return [f"{path}.real_servers: there is no machine {name!r} with the role real-server; there are "
-            f"{', '.join(topology.nodes_with('real-server')) or 'none'}"
-            for name in names if name not in topology.nodes_with("real-server")]
+    return [
+        f"{path}.real_servers: there is no machine {name!r} with the role real-server; there are "
+        f"{', '.join(topology.nodes_with('real-server')) or 'none'}"
+        for name in names
+        if name not in topology.nodes_with("real-server")
+    ]
 
 
 def _daemon_problems(topology: TopologyFields) -> list[str]:
@@ -153,12 +176,16 @@ def _disk_problems(topology: TopologyFields, path: str, filesystem: Filesystem) 
     disk_fields = [kind.disk_field for kind in storage_kinds()]
     if len(filesystem.disks) != 1:
         return [f"{path}: set exactly one of {', '.join(disk_fields[:-1])} and {disk_fields[-1]}"]
-    (field, name), = filesystem.disks.items()
+    ((field, name),) = filesystem.disks.items()
     kind = next(kind for kind in storage_kinds() if kind.disk_field == field)
     kind_and_disk = topology.disk_of(filesystem)
     if kind_and_disk is None:
         return [f"{path}.{field}: there is no {kind.disk_noun} {name!r} in {kind.disks_path}"]
-    return [f"{path}.{field}: the {kind.disk_noun} {name!r} has no file system"] if kind_and_disk[1].filesystem is None else []
+    return (
+        [f"{path}.{field}: the {kind.disk_noun} {name!r} has no file system"]
+        if kind_and_disk[1].filesystem is None
+        else []
+    )
 
 
 def _vip_problems(topology: TopologyFields, path: str, vip: Vip, network: str) -> list[str]:
@@ -167,7 +194,9 @@ def _vip_problems(topology: TopologyFields, path: str, vip: Vip, network: str) -
     if vip.address not in subnet:
         problems.append(f"{path}.address: {vip.address} is not in the service network {subnet}")
     elif vip.address in (fixed := _fixed_addresses(topology, network)):
-        problems.append(f"{path}.address: {vip.address} is the fixed address of {fixed[vip.address]}; addresses from .{VIP_FIRST} up are free")
+        problems.append(
+            f"{path}.address: {vip.address} is the fixed address of {fixed[vip.address]}; addresses from .{VIP_FIRST} up are free"
+        )
     elif vip.address == subnet.broadcast_address:
         problems.append(f"{path}.address: {vip.address} is the broadcast address of the service network")
     return problems
@@ -182,8 +211,10 @@ def _application_problems(topology: TopologyFields, path: str, service: Service,
     elif resource.kind == "daemon" and resource.real_servers:
         problems.append(f"{path}.real_servers: {resource.name} is not a proxy and has no real servers")
     elif resource.kind == "daemon" and resource.daemon_kind.stored_data and service.filesystem is None:
-        problems.append(f"{path}: {resource.name} keeps {resource.daemon_kind.stored_data} on the group's file system, and there is "
-                     "none")
+        problems.append(
+            f"{path}: {resource.name} keeps {resource.daemon_kind.stored_data} on the group's file system, and there is "
+            "none"
+        )
     elif resource.kind == "daemon" and resource.document_root is None and service.filesystem is None:
         problems.append(f"{path}.document_root: required, because the group has no file system")
     return problems
@@ -201,12 +232,16 @@ def _service_problems(topology: TopologyFields) -> list[str]:
             if resource.kind == "vip" and service_networks:
                 problems += _vip_problems(topology, path, resource, service_networks[0])
                 if resource.address in seen_vips:
-                    problems.append(f"{path}.address: {resource.address} is already used by {seen_vips[resource.address]}")
+                    problems.append(
+                        f"{path}.address: {resource.address} is already used by {seen_vips[resource.address]}"
+                    )
                 seen_vips[resource.address] = name
             if resource.kind == "filesystem":
                 # observers identify a mount by its mountpoint
                 if resource.mountpoint in seen_mounts:
-                    problems.append(f"{path}.mountpoint: {resource.mountpoint} is already used by {seen_mounts[resource.mountpoint]}")
+                    problems.append(
+                        f"{path}.mountpoint: {resource.mountpoint} is already used by {seen_mounts[resource.mountpoint]}"
+                    )
                 seen_mounts[resource.mountpoint] = name
                 for disk in resource.disks.items():
                     if seen_disks.setdefault(disk, name) != name:

@@ -14,8 +14,13 @@ if TYPE_CHECKING:
 #: For each kind of resource, the agent parameters that a topology field already sets.
 _PARAMETERS = {
     "vip": {"ip": "address", "cidr_netmask": "the service network's subnet"},
-    "filesystem": {"device": "lun, export or drbd", "directory": "mountpoint", "fstype": "its disk's filesystem",
-                   "options": "options"}}
+    "filesystem": {
+        "device": "lun, export or drbd",
+        "directory": "mountpoint",
+        "fstype": "its disk's filesystem",
+        "options": "options",
+    },
+}
 #: The kinds of resource that may occur more than once in a group.
 REPEATABLE_KINDS = ("vip", "filesystem", "resource")
 
@@ -34,8 +39,11 @@ def declared_problems(topology: TopologyFields) -> list[str]:
         problems += _duplicate_problems(topology, name, service)
     if topology.stack.manages_resources:
         options = {field: getattr(topology.stack, field) for field in ("properties", "resource_defaults")}
-        problems += [f"stack.properties.{key}: is already set by {field}" for key, field in FIELD_BY_PROPERTY.items()
-                  if key in options["properties"]]
+        problems += [
+            f"stack.properties.{key}: is already set by {field}"
+            for key, field in FIELD_BY_PROPERTY.items()
+            if key in options["properties"]
+        ]
         for field, values in options.items():
             problems += misspelt_options(f"stack.{field}", values)
         for name, service in topology.services.items():
@@ -50,7 +58,9 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
     if not topology.stack.manages_resources and resource.prepare is not None:
         problems.append(f"{path}.prepare: is for the stack pacemaker")
     if topology.stack.moves_by_preferred_node and (resource.port is None or len(service.daemons) > 1):
-        problems.append(f"{path}.port: with heartbeat a group can have only one application, and it needs a port to be observed")
+        problems.append(
+            f"{path}.port: with heartbeat a group can have only one application, and it needs a port to be observed"
+        )
     if resource.ask and resource.port is None:
         problems.append(f"{path}.port: required, because clients probe it (ask)")
     if resource.ask and service.client is not None:
@@ -58,13 +68,18 @@ def _agent_problems(topology: TopologyFields, path: str, service: Service, resou
     if resource.parameters and not resource.agent.startswith("ocf:"):
         problems.append(f"{path}.parameters: only OCF agents take parameters; configure {resource.agent} with files")
     if resource.unknown_markers:
-        problems.append(f"{path}: there is no @{resource.unknown_markers[0]}@; there are @address@, @mountpoint@, @port@ and "
-                     "@service@")
+        problems.append(
+            f"{path}: there is no @{resource.unknown_markers[0]}@; there are @address@, @mountpoint@, @port@ and "
+            "@service@"
+        )
     for marker, value in (("mountpoint", service.filesystem), ("address", service.vip), ("port", resource.port)):
         if value is None and _mentions(resource, marker):
             problems.append(f"{path}: uses @{marker}@, but the group has none")
-    if service.filesystem is not None and _mentions(resource, "mountpoint") and (
-            service.group.index(resource) < service.group.index(service.filesystem)):
+    if (
+        service.filesystem is not None
+        and _mentions(resource, "mountpoint")
+        and (service.group.index(resource) < service.group.index(service.filesystem))
+    ):
         problems.append(f"{path}: uses @mountpoint@, so it must come after the file system in the group")
     return problems
 
@@ -83,8 +98,11 @@ def _extra_problems(topology: TopologyFields, path: str, resource: Resource) -> 
     if not topology.stack.manages_resources:
         return [f"{path}.extra: holds Pacemaker settings, but the stack is {topology.stack.kind}"]
     agent = getattr(resource, "agent", "ocf:")
-    problems = [f"{path}.extra.parameters.{key}: is already set by {field}"
-             for key, field in _PARAMETERS.get(resource.kind, {}).items() if key in extra.parameters]
+    problems = [
+        f"{path}.extra.parameters.{key}: is already set by {field}"
+        for key, field in _PARAMETERS.get(resource.kind, {}).items()
+        if key in extra.parameters
+    ]
     if extra.parameters and not agent.startswith("ocf:"):
         problems.append(f"{path}.extra.parameters: only OCF agents take parameters, not {agent}")
     problems += misspelt_options(f"{path}.extra.meta", extra.meta)
@@ -101,7 +119,9 @@ def _duplicate_problems(topology: TopologyFields, name: str, service: Service) -
             problems.append(f"{path}: more than one {kind}")
     for kind in REPEATABLE_KINDS:
         if sum(resource.kind == kind for resource in service.group) > 1 and not topology.stack.manages_resources:
-            problems.append(f"{path}: more than one {kind}: this is supported with pacemaker, not with {topology.stack.kind}")
+            problems.append(
+                f"{path}: more than one {kind}: this is supported with pacemaker, not with {topology.stack.kind}"
+            )
     disks = [resource for resource in service.group if resource.kind == "filesystem"]
     if len(disks) > 1 and any(topology.filesystem_type(resource) == "nfs" for resource in disks):
         problems.append(f"{path}: more than one filesystem: all of them must be on disks (lun, drbd), not on an export")

@@ -43,10 +43,13 @@ class Extra(Strict):
     """Further Pacemaker settings of a resource, passed through unchanged."""
 
     parameters: Options = Field(default_factory=dict, description="parameters of the resource agent")
-    meta: Options = Field(default_factory=dict, description="meta attributes: priority, migration-threshold, "
-                                                          "failure-timeout, resource-stickiness, ...")
+    meta: Options = Field(
+        default_factory=dict,
+        description="meta attributes: priority, migration-threshold, failure-timeout, resource-stickiness, ...",
+    )
     operations: dict[Literal["start", "stop", "monitor", "promote", "demote", "notify", "reload"], Options] = Field(
-        default_factory=dict, description="attributes by operation: timeout, interval, on-fail, ...")
+        default_factory=dict, description="attributes by operation: timeout, interval, on-fail, ..."
+    )
 
 
 class Prepare(Strict):
@@ -56,8 +59,13 @@ class Prepare(Strict):
     run: str = Field(description="a shell command")
 
 
-ProbeInterval = Annotated[Duration | None, Field(
-    ge=0.008, description="time between two probes, for an application whose probes are expensive; outages may appear longer by this much; default: the protocol's usual interval")]
+ProbeInterval = Annotated[
+    Duration | None,
+    Field(
+        ge=0.008,
+        description="time between two probes, for an application whose probes are expensive; outages may appear longer by this much; default: the protocol's usual interval",
+    ),
+]
 
 
 class AgentResource(Strict):
@@ -68,17 +76,26 @@ class AgentResource(Strict):
     kind: Literal["resource"]
     daemon: Name | None = Field(None, description="the name of a declared application, which supplies the defaults")
     agent: Annotated[str, Field(pattern=r"^(ocf:[A-Za-z0-9_.-]+|systemd|lsb):[A-Za-z0-9_.@-]+$")]
-    parameters: Options = Field(default_factory=dict, description="parameters of the resource agent; @mountpoint@, @address@, @port@ and @service@ are replaced with the group's values, here, in files and in shell commands")
-    port: int | None = Field(None, ge=1, le=65535, description="the TCP port that it listens on, which shows observers where it runs")
+    parameters: Options = Field(
+        default_factory=dict,
+        description="parameters of the resource agent; @mountpoint@, @address@, @port@ and @service@ are replaced with the group's values, here, in files and in shell commands",
+    )
+    port: int | None = Field(
+        None, ge=1, le=65535, description="the TCP port that it listens on, which shows observers where it runs"
+    )
     process: Annotated[str, Field(pattern=r"^[^\s/]{1,15}$")] | None = Field(
-        None, description="the process name for pgrep -x; default: the last part of the agent's name")
+        None, description="the process name for pgrep -x; default: the last part of the agent's name"
+    )
     ask: dict[Literal["http", "tcp", "mysql", "pgsql", "redis", "command"], str] = Field(
-        default_factory=dict, max_length=1, description="the clients' probe: a path (http), only a connection (tcp), a statement whose first column may name the answering node (mysql, pgsql), a command (redis), or a shell command that the host runs inside the fabric with $ADDRESS and $PORT (command: exit status 0 is success, and the first word of its output names the node)")
+        default_factory=dict,
+        max_length=1,
+        description="the clients' probe: a path (http), only a connection (tcp), a statement whose first column may name the answering node (mysql, pgsql), a command (redis), or a shell command that the host runs inside the fabric with $ADDRESS and $PORT (command: exit status 0 is success, and the first word of its output names the node)",
+    )
     every: ProbeInterval = None
     packages: tuple[Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")], ...] = Field(
-        (), description="additional Debian packages for the guest image")
-    files: dict[AbsoluteGuestPath, str] = Field(
-        default_factory=dict, description="files that every node gets")
+        (), description="additional Debian packages for the guest image"
+    )
+    files: dict[AbsoluteGuestPath, str] = Field(default_factory=dict, description="files that every node gets")
     setup: tuple[str, ...] = Field((), description="shell commands that every node runs at boot, before any service")
     prepare: Prepare | None = None
     monitor: Duration = 5.0
@@ -95,8 +112,11 @@ class AgentResource(Strict):
             if "agent" in raw:  # a saved run has all fields and needs no declaration
                 return raw
             raise ValueError(f"daemon: {error.args[0]}; or set agent, port, ask and so on here") from None
-        merged = {key: {**declared[key], **raw[key]} for key in ("parameters", "files")
-                  if isinstance(raw.get(key), dict) and isinstance(declared.get(key), dict)}
+        merged = {
+            key: {**declared[key], **raw[key]}
+            for key in ("parameters", "files")
+            if isinstance(raw.get(key), dict) and isinstance(declared.get(key), dict)
+        }
         return declared | raw | merged
 
     @property

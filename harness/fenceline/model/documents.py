@@ -25,8 +25,10 @@ def _with_strict_booleans(loader: type[yaml.SafeLoader]) -> type[yaml.SafeLoader
     ``action: off`` and ``pcmk_reboot_action: off`` then stay strings. pydantic still accepts yes, no, on and off in
     boolean fields.
     """
-    resolvers = {first: [resolver for resolver in candidates if resolver[0] != _BOOLEAN]
-                 for first, candidates in loader.yaml_implicit_resolvers.items()}
+    resolvers = {
+        first: [resolver for resolver in candidates if resolver[0] != _BOOLEAN]
+        for first, candidates in loader.yaml_implicit_resolvers.items()
+    }
     subclass: type[yaml.SafeLoader] = type(loader.__name__, (loader,), {"yaml_implicit_resolvers": resolvers})
     add_resolver: Callable[..., None] = subclass.add_implicit_resolver  # the stubs leave it untyped
     add_resolver(_BOOLEAN, re.compile("(?:true|True|TRUE|false|False|FALSE)$"), list("tTfF"))
@@ -34,7 +36,10 @@ def _with_strict_booleans(loader: type[yaml.SafeLoader]) -> type[yaml.SafeLoader
 
 
 #: libyaml's loader, if PyYAML has it, is eight times as fast. The Python loader gives better error messages.
-_LOADER, _VERBOSE_LOADER = _with_strict_booleans(getattr(yaml, "CSafeLoader", yaml.SafeLoader)), _with_strict_booleans(yaml.SafeLoader)
+_LOADER, _VERBOSE_LOADER = (
+    _with_strict_booleans(getattr(yaml, "CSafeLoader", yaml.SafeLoader)),
+    _with_strict_booleans(yaml.SafeLoader),
+)
 
 
 @dataclass
@@ -70,11 +75,13 @@ def _check_extent(text: str, loader: type) -> None:
         extent = unfinished[-1][1]
         mark = cast("yaml.Mark | None", event.start_mark)  # libyaml's marks have the same attributes
         if len(unfinished) + extent.depth > MAX_DEPTH:
-            raise _LimitError(problem=f"nested more than {MAX_DEPTH} levels deep: flatten it",
-                              problem_mark=mark)
+            raise _LimitError(problem=f"nested more than {MAX_DEPTH} levels deep: flatten it", problem_mark=mark)
         if extent.values > MAX_VALUES or extent.characters > MAX_DOCUMENT_BYTES:
-            raise _LimitError(problem=f"more than {MAX_VALUES} values or {MAX_DOCUMENT_BYTES >> 20} MiB with its "
-                                      "aliases expanded: shorten it", problem_mark=mark)
+            raise _LimitError(
+                problem=f"more than {MAX_VALUES} values or {MAX_DOCUMENT_BYTES >> 20} MiB with its "
+                "aliases expanded: shorten it",
+                problem_mark=mark,
+            )
 
 
 class _LimitError(yaml.MarkedYAMLError):
@@ -160,8 +167,9 @@ def read_mapping(path: Path, error: type[Exception], expected_keys: str) -> dict
     return raw
 
 
-def errors_text(origin: str, error: ValidationError,
-                reword: Callable[[Mapping[str, Any]], str | None] = lambda item: None) -> str:
+def errors_text(
+    origin: str, error: ValidationError, reword: Callable[[Mapping[str, Any]], str | None] = lambda item: None
+) -> str:
     """Format a validation ``error`` of the input ``origin``, with one line and one field path per problem.
 
     ``reword`` returns a better message than pydantic's for an item of the error, or None.

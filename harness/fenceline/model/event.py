@@ -119,9 +119,17 @@ class Event:
     def to_json(self) -> str:
         """Return the event as one JSON line, without the newline."""
         return json.dumps(
-            {"t_ns": self.t_ns, "late_ns": self.late_ns, "source": self.source, "node": self.node,
-             "kind": self.kind, "data": self.data},
-            separators=(",", ":"), sort_keys=False)
+            {
+                "t_ns": self.t_ns,
+                "late_ns": self.late_ns,
+                "source": self.source,
+                "node": self.node,
+                "kind": self.kind,
+                "data": self.data,
+            },
+            separators=(",", ":"),
+            sort_keys=False,
+        )
 
     @staticmethod
     def from_json(line: str) -> Event:
@@ -132,8 +140,9 @@ class Event:
         """
         try:
             raw = parse_json(line)
-            event = Event(int(raw["t_ns"]), raw["source"], raw["node"], raw["kind"], raw["data"],
-                          int(raw.get("late_ns", 0)))
+            event = Event(
+                int(raw["t_ns"]), raw["source"], raw["node"], raw["kind"], raw["data"], int(raw.get("late_ns", 0))
+            )
         except (KeyError, TypeError, OverflowError) as error:
             raise ValueError(f"not an event: {line[:120]!r} ({error!r})") from error
         has_names = isinstance(event.source, str) and isinstance(event.kind, str) and isinstance(event.node, str | None)
@@ -152,8 +161,11 @@ def trace_hash(events: Iterable[Event]) -> str:
 
 def is_event(kind: str, node: str | None = None, **data: Any) -> Callable[[Event], bool]:
     """Return a predicate for events of ``kind`` that have the values in ``data``, and belong to ``node`` if given."""
-    return lambda event: (event.kind == kind and node in (None, event.node)
-                          and all(event.data.get(key) == value for key, value in data.items()))
+    return lambda event: (
+        event.kind == kind
+        and node in (None, event.node)
+        and all(event.data.get(key) == value for key, value in data.items())
+    )
 
 
 def good_reply(service: str, since_ns: int, node: str | None = None, kind: str = "reply") -> Callable[[Event], bool]:
@@ -161,8 +173,13 @@ def good_reply(service: str, since_ns: int, node: str | None = None, kind: str =
 
     ``kind`` is the event kind. If ``node`` is given, the reply must come from that node.
     """
-    return lambda event: (event.kind == kind and event.data["service"] == service and event.data["ok"]
-                          and event.data["sent_ns"] > since_ns and (node is None or event.data["from"] == node))
+    return lambda event: (
+        event.kind == kind
+        and event.data["service"] == service
+        and event.data["ok"]
+        and event.data["sent_ns"] > since_ns
+        and (node is None or event.data["from"] == node)
+    )
 
 
 def is_fencing(event: Event) -> bool:

@@ -20,11 +20,22 @@ BMC_USER = "fenceline"
 class Sbd(Strict):
     """SBD: poison pills on shared disks, and a watchdog that resets a node which cannot read them."""
 
-    luns: tuple[Name, ...] = Field((), description="one or three LUNs of storage.iscsi, without a file system, for the poison pills; none: watchdog-only SBD, which needs real quorum and does not work with two_node")
-    watchdog_timeout: Duration = Field(5.0, ge=1, le=60, description="time after which the watchdog resets an unhealthy node; whole seconds")
-    msgwait: Duration | None = Field(None, description="time after which a poison pill counts as delivered; default: 2 x watchdog_timeout")
+    luns: tuple[Name, ...] = Field(
+        (),
+        description="one or three LUNs of storage.iscsi, without a file system, for the poison pills; none: watchdog-only SBD, which needs real quorum and does not work with two_node",
+    )
+    watchdog_timeout: Duration = Field(
+        5.0, ge=1, le=60, description="time after which the watchdog resets an unhealthy node; whole seconds"
+    )
+    msgwait: Duration | None = Field(
+        None, description="time after which a poison pill counts as delivered; default: 2 x watchdog_timeout"
+    )
 
-    delay_start: Duration = Field(0.0, le=60, description="SBD_DELAY_START: time that a node waits at boot; a node that boots faster than msgwait needs it, or it learns of its own fencing and stops; whole seconds")
+    delay_start: Duration = Field(
+        0.0,
+        le=60,
+        description="SBD_DELAY_START: time that a node waits at boot; a node that boots faster than msgwait needs it, or it learns of its own fencing and stops; whole seconds",
+    )
 
     @property
     def message_wait(self) -> float:
@@ -36,7 +47,9 @@ class Pdu(Strict):
     """A power distribution unit with switched outlets. It has its own address in the management network."""
 
     outlets: dict[Annotated[int, Field(ge=1, le=48)], Name] = Field(
-        min_length=1, description="the node on each outlet; a node with two power supplies is listed twice, here or on another unit, and is off when all its outlets are")
+        min_length=1,
+        description="the node on each outlet; a node with two power supplies is listed twice, here or on another unit, and is off when all its outlets are",
+    )
 
 
 class Fencing(Strict):
@@ -44,20 +57,37 @@ class Fencing(Strict):
 
     method: Literal["ipmi", "sbd", "scsi", "levels", "none"] = "ipmi"
     levels: tuple[tuple[Name, ...], ...] = Field(
-        (), description="for the method levels: the fencing levels, tried in order; all devices of a level must succeed. A device is ipmi, sbd, scsi, or a name from pdus")
-    pdus: dict[Name, Pdu] = Field(default_factory=dict, description="power distribution units, controlled with fence_apc_snmp")
+        (),
+        description="for the method levels: the fencing levels, tried in order; all devices of a level must succeed. A device is ipmi, sbd, scsi, or a name from pdus",
+    )
+    pdus: dict[Name, Pdu] = Field(
+        default_factory=dict, description="power distribution units, controlled with fence_apc_snmp"
+    )
     bmc_supply: Literal["own", "node"] = Field("own", description="node: a BMC loses power together with its node")
-    cut_time: Duration = Field(0.0, le=60, description="time that a server keeps running after its BMC has acknowledged a power-off; real servers take a second or more")
+    cut_time: Duration = Field(
+        0.0,
+        le=60,
+        description="time that a server keeps running after its BMC has acknowledged a power-off; real servers take a second or more",
+    )
     sbd: Sbd | None = Field(None, description="settings of the device sbd")
     action: Literal["reboot", "off"] = "reboot"
     delay: dict[Name, Duration] = Field(
         default_factory=dict,
-        description="pcmk_delay_base per node: the delay before this node is fenced; in a two-node split, the node with the longer delay survives")
-    delay_max: Duration = Field(0.0, description="pcmk_delay_max: the upper limit of a random delay before each fencing; 0: no delay")
-    priority_delay: Duration = Field(0.0, description="priority-fencing-delay: the delay before the node with the higher resource priority is fenced; 0: no delay")
+        description="pcmk_delay_base per node: the delay before this node is fenced; in a two-node split, the node with the longer delay survives",
+    )
+    delay_max: Duration = Field(
+        0.0, description="pcmk_delay_max: the upper limit of a random delay before each fencing; 0: no delay"
+    )
+    priority_delay: Duration = Field(
+        0.0,
+        description="priority-fencing-delay: the delay before the node with the higher resource priority is fenced; 0: no delay",
+    )
     timeout: Duration = Field(60.0, description="Pacemaker's stonith-timeout")
     watch: Duration = Field(0.0, description="monitor interval of the fence devices; 0: no monitor")
-    extra: dict[Name, Options] = Field(default_factory=dict, description="parameters of the fence agents by device (ipmi, sbd, scsi, or a PDU), passed through unchanged")
+    extra: dict[Name, Options] = Field(
+        default_factory=dict,
+        description="parameters of the fence agents by device (ipmi, sbd, scsi, or a PDU), passed through unchanged",
+    )
 
     @property
     def effective_levels(self) -> tuple[tuple[str, ...], ...]:
@@ -86,8 +116,12 @@ class Fencing(Strict):
 
     def outlets_of(self, node: str) -> tuple[tuple[str, int], ...]:
         """Return (PDU, outlet) for each power supply of ``node``. Empty if no PDU feeds it."""
-        return tuple((name, outlet) for name, pdu in self.pdus.items() for outlet, plugged in pdu.outlets.items()
-                     if plugged == node)
+        return tuple(
+            (name, outlet)
+            for name, pdu in self.pdus.items()
+            for outlet, plugged in pdu.outlets.items()
+            if plugged == node
+        )
 
     def levels_of(self, node: str) -> tuple[tuple[str, ...], ...]:
         """Return the fencing levels of ``node``, without the PDUs that do not feed it and without empty levels."""

@@ -25,16 +25,33 @@ _PARAMETERS = {"pcmk_delay_base": "fencing.delay", "pcmk_delay_max": "fencing.de
 def fencing_problems(topology: TopologyFields) -> list[str]:
     """Return one line per problem, each starting with the path to the field."""
     fencing = topology.fencing
-    problems = [f"fencing.delay.{name}: there is no cluster node {name!r}" for name in fencing.delay
-             if name not in topology.service_nodes]
-    problems += [f"fencing.extra.{name}: no such device is used; there are {', '.join(sorted(fencing.devices)) or 'none'}"
-              for name in fencing.extra if name not in fencing.devices]
-    problems += [f"fencing.extra.{name}.{key}: is already set by {field}" for name, options in fencing.extra.items()
-              for key, field in _PARAMETERS.items() if key in options]
+    problems = [
+        f"fencing.delay.{name}: there is no cluster node {name!r}"
+        for name in fencing.delay
+        if name not in topology.service_nodes
+    ]
+    problems += [
+        f"fencing.extra.{name}: no such device is used; there are {', '.join(sorted(fencing.devices)) or 'none'}"
+        for name in fencing.extra
+        if name not in fencing.devices
+    ]
+    problems += [
+        f"fencing.extra.{name}.{key}: is already set by {field}"
+        for name, options in fencing.extra.items()
+        for key, field in _PARAMETERS.items()
+        if key in options
+    ]
     if fencing.priority_delay and not any("priority" in service.meta for service in topology.services.values()):
-        problems.append("fencing.priority_delay: delays nothing without a priority: set services.NAME.meta: {priority: 10}")
-    problems += [*_level_problems(topology), *_pdu_problems(topology), *_bmc_supply_problems(topology), *_sbd_problems(topology),
-              *_reservation_problems(topology)]
+        problems.append(
+            "fencing.priority_delay: delays nothing without a priority: set services.NAME.meta: {priority: 10}"
+        )
+    problems += [
+        *_level_problems(topology),
+        *_pdu_problems(topology),
+        *_bmc_supply_problems(topology),
+        *_sbd_problems(topology),
+        *_reservation_problems(topology),
+    ]
     return problems
 
 
@@ -53,19 +70,33 @@ def _level_problems(topology: TopologyFields) -> Iterable[str]:
         yield f"fencing.levels: {len(fencing.levels)} levels; Pacemaker supports nine"
     for index, level in enumerate(fencing.levels):
         path = f"fencing.levels.{index}"
-        yield from (f"{path}: {device!r} is there twice" for device in sorted({name for name in level
-                                                                               if level.count(name) > 1}))
-        yield from (f"{path}: there is no device {device!r}; there are {', '.join((*_STANDALONE_DEVICES, *fencing.pdus))}"
-                    for device in level if device not in (*_STANDALONE_DEVICES, *fencing.pdus))
+        yield from (
+            f"{path}: {device!r} is there twice" for device in sorted({name for name in level if level.count(name) > 1})
+        )
+        yield from (
+            f"{path}: there is no device {device!r}; there are {', '.join((*_STANDALONE_DEVICES, *fencing.pdus))}"
+            for device in level
+            if device not in (*_STANDALONE_DEVICES, *fencing.pdus)
+        )
         pdus_by_node = {node: {unit for unit, _ in fencing.outlets_of(node)} for node in topology.service_nodes}
-        yield from (f"{path}: no device of this level can fence {node}" for node, units in pdus_by_node.items()
-                    if not set(level) & {*_STANDALONE_DEVICES, *units})
+        yield from (
+            f"{path}: no device of this level can fence {node}"
+            for node, units in pdus_by_node.items()
+            if not set(level) & {*_STANDALONE_DEVICES, *units}
+        )
         # an incomplete set of PDUs is harmless next to a standalone device
-        still_powered = {node: units - set(level) for node, units in pdus_by_node.items()
-                if units & set(level) and not set(level).intersection(_STANDALONE_DEVICES) and units - set(level)}
+        still_powered = {
+            node: units - set(level)
+            for node, units in pdus_by_node.items()
+            if units & set(level) and not set(level).intersection(_STANDALONE_DEVICES) and units - set(level)
+        }
         if still_powered:
-            details = ", ".join(f"{node} has power from {' and '.join(sorted(units))}" for node, units in still_powered.items())
-            yield Mistake("one-outlet-of-two", f"{path}: when this level is done, {details}: name all units that feed it")
+            details = ", ".join(
+                f"{node} has power from {' and '.join(sorted(units))}" for node, units in still_powered.items()
+            )
+            yield Mistake(
+                "one-outlet-of-two", f"{path}: when this level is done, {details}: name all units that feed it"
+            )
 
 
 def _pdu_problems(topology: TopologyFields) -> Iterable[str]:
@@ -77,8 +108,11 @@ def _pdu_problems(topology: TopologyFields) -> Iterable[str]:
             yield f"fencing.pdus.{name}: the name is reserved for a built-in device: choose another one"
         elif name not in fencing.devices:
             yield f"fencing.pdus.{name}: no level uses it: set method: levels, and list it in levels"
-        yield from (f"fencing.pdus.{name}.outlets.{outlet}: there is no cluster node {node!r}"
-                    for outlet, node in pdu.outlets.items() if node not in topology.service_nodes)
+        yield from (
+            f"fencing.pdus.{name}.outlets.{outlet}: there is no cluster node {node!r}"
+            for outlet, node in pdu.outlets.items()
+            if node not in topology.service_nodes
+        )
 
 
 def _bmc_supply_problems(topology: TopologyFields) -> Iterable[str]:
@@ -88,7 +122,10 @@ def _bmc_supply_problems(topology: TopologyFields) -> Iterable[str]:
     if IPMI not in fencing.devices:
         yield f"fencing.bmc_supply: no BMC is used with the method {fencing.method}"
     elif fencing.is_in_every_level(IPMI):
-        yield Mistake("bmc-on-node-supply", "fencing.bmc_supply: a node that lost its power cannot be fenced, so its services never fail over: add a level without ipmi")
+        yield Mistake(
+            "bmc-on-node-supply",
+            "fencing.bmc_supply: a node that lost its power cannot be fenced, so its services never fail over: add a level without ipmi",
+        )
 
 
 def _reservation_problems(topology: TopologyFields) -> Iterable[str]:
@@ -97,7 +134,9 @@ def _reservation_problems(topology: TopologyFields) -> Iterable[str]:
     if not topology.stack.on_corosync:
         yield f"fencing.method: scsi is for the stack {stacks_with('on_corosync')}, not {topology.stack.kind}"
     if not reserved_disks(topology):
-        yield (f"fencing.method: scsi cuts a lost node off from its disks, but there is no {scsi_storage_kind().disk_noun} with a file system in {scsi_storage_kind().disks_path}")
+        yield (
+            f"fencing.method: scsi cuts a lost node off from its disks, but there is no {scsi_storage_kind().disk_noun} with a file system in {scsi_storage_kind().disks_path}"
+        )
 
 
 def _sbd_problems(topology: TopologyFields) -> list[str]:
@@ -115,10 +154,13 @@ def _sbd_problems(topology: TopologyFields) -> list[str]:
     disks = {disk.name: disk for disk in storage_kind.disks(topology)}
     for name in sbd.luns:
         if name not in disks:
-            problems.append(f"fencing.sbd.luns: there is no {storage_kind.disk_noun} {name!r} in {storage_kind.disks_path}")
+            problems.append(
+                f"fencing.sbd.luns: there is no {storage_kind.disk_noun} {name!r} in {storage_kind.disks_path}"
+            )
         elif disks[name].filesystem is not None:
-            problems.append(f"fencing.sbd.luns: the {storage_kind.disk_noun} {name!r} has a file system: give it "
-                         "`filesystem: null`")
+            problems.append(
+                f"fencing.sbd.luns: the {storage_kind.disk_noun} {name!r} has a file system: give it `filesystem: null`"
+            )
     problems += duplicate_problems("fencing.sbd.luns", list(sbd.luns))
     if len(sbd.luns) not in (0, 1, 3):
         problems.append(f"fencing.sbd.luns: use one, three or none: {len(sbd.luns)} have no majority when one is lost")
@@ -131,7 +173,9 @@ def _watchdog_only_problems(topology: TopologyFields) -> Iterable[str]:
     if topology.fencing.method == "levels":
         yield "fencing.sbd.luns: required: as a fencing level, sbd needs disks for its poison pills"
     if topology.stack.quorum.policy == "two_node":
-        yield ("fencing.sbd: without luns a node must detect the loss of quorum, which two_node prevents; use a qdevice")
+        yield (
+            "fencing.sbd: without luns a node must detect the loss of quorum, which two_node prevents; use a qdevice"
+        )
     if topology.fencing.delay:
         yield "fencing.delay: has no effect without luns, because nodes then only fence themselves"
 
@@ -140,16 +184,27 @@ def _sbd_timeout_problems(topology: TopologyFields) -> list[str]:
     fencing, sbd, stack = topology.fencing, topology.fencing.required_sbd, topology.stack
     problems: list[str] = []
     if stack.quorum.policy == "qdevice" and sbd.watchdog_timeout < stack.quorum_device_s:
-        problems.append(Mistake("watchdog-below-quorum-device",
-                             f"fencing.sbd.watchdog_timeout: {sbd.watchdog_timeout:g} s is less than the quorum device may take to decide, {stack.quorum_device_s:g} s: sbd would not trust it; use {math.ceil(stack.quorum_device_s):g}s or more"))
+        problems.append(
+            Mistake(
+                "watchdog-below-quorum-device",
+                f"fencing.sbd.watchdog_timeout: {sbd.watchdog_timeout:g} s is less than the quorum device may take to decide, {stack.quorum_device_s:g} s: sbd would not trust it; use {math.ceil(stack.quorum_device_s):g}s or more",
+            )
+        )
     for field in ("watchdog_timeout", "message_wait", "delay_start"):
         if getattr(sbd, field) % 1:
             problems.append(f"fencing.sbd.{field.replace('message_wait', 'msgwait')}: must be whole seconds")
     if sbd.message_wait <= sbd.watchdog_timeout:
-        problems.append(Mistake("msgwait-below-watchdog",
-                             f"fencing.sbd.msgwait: {sbd.message_wait:g} s is not longer than watchdog_timeout, {sbd.watchdog_timeout:g} s: the node would count as fenced before its watchdog fired"))
+        problems.append(
+            Mistake(
+                "msgwait-below-watchdog",
+                f"fencing.sbd.msgwait: {sbd.message_wait:g} s is not longer than watchdog_timeout, {sbd.watchdog_timeout:g} s: the node would count as fenced before its watchdog fired",
+            )
+        )
     if fencing.timeout < 1.2 * sbd.message_wait:
-        problems.append(Mistake("stonith-timeout-below-msgwait",
-                             f"fencing.timeout: {fencing.timeout:g} s is less than 1.2 x msgwait, "
-                             f"{1.2 * sbd.message_wait:g} s"))
+        problems.append(
+            Mistake(
+                "stonith-timeout-below-msgwait",
+                f"fencing.timeout: {fencing.timeout:g} s is less than 1.2 x msgwait, {1.2 * sbd.message_wait:g} s",
+            )
+        )
     return problems

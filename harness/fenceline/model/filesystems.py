@@ -14,4 +14,8 @@ MIN_JOURNAL_BYTES = 8 * 2**20
 def journal_problems(path: str, size: int, journals: int) -> list[str]:
     """Return a message if ``size`` bytes are too small for a cluster file system with this many ``journals``."""
     minimum = MIN_JOURNAL_BYTES * (journals + 4)
-    return [] if size >= minimum else [f"{path}.size: {size // 2**20}M is too little for {journals} journals, use at least {minimum // 2**20}M"]
+    return (
+        []
+        if size >= minimum
+        else [f"{path}.size: {size // 2**20}M is too little for {journals} journals, use at least {minimum // 2**20}M"]
+    )

@@ -23,21 +23,31 @@ class Guest(Strict):
 
     release: Release = Field("bookworm", description="the Debian release, independent of the host's")
     packages: tuple[Package, ...] = Field((), description="additional Debian packages")
-    debs: Annotated[tuple[SingleLine, ...],
-                    BeforeValidator(_as_sequence, json_schema_input_type=str | tuple[str, ...])] = Field(
-        (), description=".deb files that override the release's packages: a file, a folder, or a list of them, relative to the topology file")
+    debs: Annotated[
+        tuple[SingleLine, ...], BeforeValidator(_as_sequence, json_schema_input_type=str | tuple[str, ...])
+    ] = Field(
+        (),
+        description=".deb files that override the release's packages: a file, a folder, or a list of them, relative to the topology file",
+    )
     sources: tuple[AptSourceLine, ...] = Field(
-        (), description="additional repositories, as lines of apt's sources.list: deb [trusted=yes] URI SUITE COMPONENT")
-    files: dict[AbsoluteGuestPath, str] = Field(
-        default_factory=dict, description="files in the image, by their path")
-    run: tuple[str, ...] = Field((), description="shell commands that run last in the image build; no daemon that they start survives the build")
-    image: SingleLine | None = Field(None, description="your own bootable disk image, qcow2 or raw, instead of all the other fields: see how-to/own-image.md in the documentation")
+        (), description="additional repositories, as lines of apt's sources.list: deb [trusted=yes] URI SUITE COMPONENT"
+    )
+    files: dict[AbsoluteGuestPath, str] = Field(default_factory=dict, description="files in the image, by their path")
+    run: tuple[str, ...] = Field(
+        (), description="shell commands that run last in the image build; no daemon that they start survives the build"
+    )
+    image: SingleLine | None = Field(
+        None,
+        description="your own bootable disk image, qcow2 or raw, instead of all the other fields: see how-to/own-image.md in the documentation",
+    )
 
     @model_validator(mode="after")
     def _check_image_stands_alone(self) -> Self:
         other_fields = sorted(self.model_fields_set - {"image", "debs"})
         if self.image and other_fields:
-            raise ValueError(f"{', '.join(other_fields)}: cannot be combined with your own disk image: make these changes in the image")
+            raise ValueError(
+                f"{', '.join(other_fields)}: cannot be combined with your own disk image: make these changes in the image"
+            )
         return self
 
     @model_serializer(mode="wrap")
@@ -53,10 +63,14 @@ class Guest(Strict):
         """
         if self.image or (base.image and not self.model_fields_set - {"debs"}):
             return Guest(image=self.image or base.image, debs=self.debs)
-        return Guest(release=self.release if "release" in self.model_fields_set else base.release,
-                     files=base.files | self.files,
-                     **{name: tuple(dict.fromkeys(getattr(base, name) + getattr(self, name)))
-                        for name in ("packages", "debs", "sources", "run")})
+        return Guest(
+            release=self.release if "release" in self.model_fields_set else base.release,
+            files=base.files | self.files,
+            **{
+                name: tuple(dict.fromkeys(getattr(base, name) + getattr(self, name)))
+                for name in ("packages", "debs", "sources", "run")
+            },
+        )
 
     def with_packages(self, names: Collection[str]) -> Guest:
         """Return this guest with the packages ``names`` added."""
@@ -72,5 +86,8 @@ def resolve_guest_paths(raw: Any, resolve: Any) -> Any:
     if "debs" not in raw:
         return raw
     debs = _as_sequence(raw["debs"])
-    return {**raw, "debs": [resolve(path) if isinstance(path, str) else path for path in debs]} \
-        if isinstance(debs, (list, tuple)) else raw
+    return (
+        {**raw, "debs": [resolve(path) if isinstance(path, str) else path for path in debs]}
+        if isinstance(debs, (list, tuple))
+        else raw
+    )

@@ -20,8 +20,11 @@ from fenceline.model.topology_fields import TopologyFields
 
 
 def _guests(topology: TopologyFields) -> Iterator[tuple[str, Guest]]:
-    guests = {"guest": topology.guest, "upgrade": topology.upgrade,
-              **{f"nodes.{name}.guest": node.guest for name, node in topology.nodes.items()}}
+    guests = {
+        "guest": topology.guest,
+        "upgrade": topology.upgrade,
+        **{f"nodes.{name}.guest": node.guest for name, node in topology.nodes.items()},
+    }
     return ((field, guest) for field, guest in guests.items() if guest is not None)
 
 
@@ -32,8 +35,11 @@ def executable_fields(topology: TopologyFields) -> dict[str, tuple[str, object]]
         For each field, such as ``nodes.rs-01.guest.run``, its kind (``run``) and its value. Empty fields are left out.
     """
     fields: dict[str, tuple[str, object]] = {
-        f"{field}.{kind}": (kind, value) for field, guest in _guests(topology)
-        for kind in ("run", "debs", "sources") if (value := getattr(guest, kind))}
+        f"{field}.{kind}": (kind, value)
+        for field, guest in _guests(topology)
+        for kind in ("run", "debs", "sources")
+        if (value := getattr(guest, kind))
+    }
     for name, service in topology.services.items():
         for index, resource in enumerate(service.group):
             if isinstance(resource, AgentResource) and "command" in resource.ask:
@@ -103,8 +109,10 @@ def path_problem(path: str | Path, folders: Sequence[Path]) -> str | None:
         real = _real(entry)
         if not is_inside(real, allowed):
             subject = f"{entry} is" if real == entry else f"{entry} leads to {real}, which is"
-            return (f"{subject} outside the folders that you named ({', '.join(map(str, folders)) or 'none'}): "
-                    f"copy it into your project, or allow it with {ALLOW_PATH.usage}")
+            return (
+                f"{subject} outside the folders that you named ({', '.join(map(str, folders)) or 'none'}): "
+                f"copy it into your project, or allow it with {ALLOW_PATH.usage}"
+            )
         if os.path.isdir(real) and real not in visited:
             visited.add(real)
             try:

@@ -85,20 +85,33 @@ class Impact:
     @property
     def is_transient(self) -> bool:
         """Whether the impact ends with the injection: at most, a node is fenced or a service is interrupted."""
-        return self == Impact(victims=self.victims, said_off=self.said_off, unreached=self.unreached,
-                            disturbed=self.disturbed, slower_s=self.slower_s,
-                            fencing_slower=self.fencing_slower)
+        return self == Impact(
+            victims=self.victims,
+            said_off=self.said_off,
+            unreached=self.unreached,
+            disturbed=self.disturbed,
+            slower_s=self.slower_s,
+            fencing_slower=self.fencing_slower,
+        )
 
     @property
     def affects_only_fencing(self) -> bool:
         """Whether the impact is not empty and only hinders fencing, so that running services do not notice it."""
-        return self != Impact() and self == Impact(unfenceable=self.unfenceable, devices_out=self.devices_out,
-                                               disarmed=self.disarmed, fencing_slower=self.fencing_slower)
+        return self != Impact() and self == Impact(
+            unfenceable=self.unfenceable,
+            devices_out=self.devices_out,
+            disarmed=self.disarmed,
+            fencing_slower=self.fencing_slower,
+        )
 
     def __or__(self, other: Impact) -> Impact:
         """Combine two impacts. Sets are united, numbers add up, and the larger ``votes`` wins."""
-        return Impact(**{field.name: _combine(field.name, getattr(self, field.name), getattr(other, field.name))
-                       for field in fields(Impact)})
+        return Impact(
+            **{
+                field.name: _combine(field.name, getattr(self, field.name), getattr(other, field.name))
+                for field in fields(Impact)
+            }
+        )
 
     def as_dict(self) -> dict[str, Any]:
         """Return the impact as ``fault.begin`` carries it: sets become sorted lists, and empty fields are omitted."""
@@ -106,8 +119,11 @@ class Impact:
         for field in fields(self):
             value = getattr(self, field.name)
             if value:
-                data[field.name] = ([list(item) if isinstance(item, tuple) else item for item in sorted(value)]
-                                  if isinstance(value, frozenset) else value)
+                data[field.name] = (
+                    [list(item) if isinstance(item, tuple) else item for item in sorted(value)]
+                    if isinstance(value, frozenset)
+                    else value
+                )
         return data
 
     @staticmethod
@@ -120,7 +136,9 @@ class Impact:
         unknown = sorted(set(data) - {field.name for field in fields(Impact)})
         if unknown:
             raise ValueError(f"an impact has no field {', '.join(unknown)}")
-        values: dict[str, Any] = {name: _frozen(value) if isinstance(value, Iterable) else value for name, value in data.items()}
+        values: dict[str, Any] = {
+            name: _frozen(value) if isinstance(value, Iterable) else value for name, value in data.items()
+        }
         return Impact(**values)
 
 

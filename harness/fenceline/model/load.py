@@ -49,8 +49,11 @@ def find_topology(name: str, project_folders: Sequence[Path] = ()) -> Path:
             return path
     if os.path.isfile(name):
         raise TopologyError(f"{name}: the name of a topology file must end in .yaml or .yml")
-    known = [f"in {'the shipped ' if folder == TOPOLOGY_DIR else ''}{folder} "
-             f"(there: {', '.join(path.stem for path in _files(folder)) or 'none'})" for folder in folders]
+    known = [
+        f"in {'the shipped ' if folder == TOPOLOGY_DIR else ''}{folder} "
+        f"(there: {', '.join(path.stem for path in _files(folder)) or 'none'})"
+        for folder in folders
+    ]
     raise TopologyError(f"no topology {name!r}: neither a file nor {', nor '.join(known)}")
 
 
@@ -158,20 +161,30 @@ def check_executable(topology: Topology, source: Path, project_folders: Sequence
     fields = executable_fields(topology)
     if not fields or ALLOW_EXECUTABLE.is_given:
         return
-    files = [source] if is_own_topology(source, project_folders) else [
-        path for path in known_topologies(project_folders) if path.stem == topology.name]
+    files = (
+        [source]
+        if is_own_topology(source, project_folders)
+        else [path for path in known_topologies(project_folders) if path.stem == topology.name]
+    )
     trusted = [value for path in files for value in _executable_values(path, project_folders)]
-    _refuse(origin, [f"{field}: this runs code on the host and is not from a topology of yours: read it, and if you "
-                     f"trust it, give {ALLOW_EXECUTABLE.usage}" for field, value in fields.items()
-                     if value not in trusted])
+    _refuse(
+        origin,
+        [
+            f"{field}: this runs code on the host and is not from a topology of yours: read it, and if you "
+            f"trust it, give {ALLOW_EXECUTABLE.usage}"
+            for field, value in fields.items()
+            if value not in trusted
+        ],
+    )
 
 
 def is_own_topology(path: Path, project_folders: Sequence[Path]) -> bool:
-    """Return whether the file is shipped, is directly in one of the ``project_folders``, or was named to this command.
-    """
+    """Return whether the file is shipped, is directly in one of the ``project_folders``, or was named to this command."""
     folder = path.absolute().parent.resolve()
-    return (folder in [known.resolve() for known in (*project_folders, TOPOLOGY_DIR)]
-            or path.absolute() in NAMED_TOPOLOGIES.paths)
+    return (
+        folder in [known.resolve() for known in (*project_folders, TOPOLOGY_DIR)]
+        or path.absolute() in NAMED_TOPOLOGIES.paths
+    )
 
 
 def _executable_values(path: Path, project_folders: Sequence[Path]) -> Iterable[tuple[str, object]]:
@@ -190,6 +203,7 @@ def _refuse(origin: str, problems: Sequence[str]) -> None:
 
 def _resolve_paths(raw: dict[str, Any], folder: Path) -> dict[str, Any]:
     """Return ``raw`` with all host paths made absolute. Relative paths start at ``folder``."""
+
     def resolve(name: str) -> str:
         # validation reports a name with control characters
         return os.path.realpath(folder / os.path.expanduser(name)) if name.isprintable() else name
@@ -199,9 +213,15 @@ def _resolve_paths(raw: dict[str, Any], folder: Path) -> dict[str, Any]:
         raw = {**raw, "stack": {**stack, "config": resolve(stack["config"])}}
     raw = {**raw, **{key: resolve_guest_paths(raw[key], resolve) for key in ("guest", "upgrade") if key in raw}}
     if isinstance(nodes, dict):
-        raw = {**raw, "nodes": {name: {**node, "guest": resolve_guest_paths(node["guest"], resolve)}
-                                if isinstance(node, dict) and "guest" in node else node
-                                for name, node in nodes.items()}}
+        raw = {
+            **raw,
+            "nodes": {
+                name: {**node, "guest": resolve_guest_paths(node["guest"], resolve)}
+                if isinstance(node, dict) and "guest" in node
+                else node
+                for name, node in nodes.items()
+            },
+        }
     return raw
 
 
@@ -231,8 +251,9 @@ def _friendly_message(item: Mapping[str, Any]) -> str | None:
             return f"there is no such field{hint}"
         case {"type": "dict_type", "loc": ("fencing", "delay")}:
             return "must be set per node: {NODE: 5s}; delay_max applies to all nodes"
-        case {"type": "string_pattern_mismatch", "loc": (*_, "ping" | "hosts", int()), "input": str(given)} \
-                if given.replace(".", "").isdigit():
+        case {"type": "string_pattern_mismatch", "loc": (*_, "ping" | "hosts", int()), "input": str(given)} if (
+            given.replace(".", "").isdigit()
+        ):
             return f"{given} is an address: use the machine's name, or client for Fenceline's own client address"
     return None
 
@@ -246,8 +267,13 @@ def merged(base: dict[str, Any], patch: dict[str, Any]) -> dict[str, Any]:
     return result
 
 
-def load_with_overrides(name: str, project_folders: Sequence[Path], changes: dict[str, Any] | None, changed_by: str,
-                 release: str | None = None) -> Topology:
+def load_with_overrides(
+    name: str,
+    project_folders: Sequence[Path],
+    changes: dict[str, Any] | None,
+    changed_by: str,
+    release: str | None = None,
+) -> Topology:
     """Return the topology ``name`` with ``changes`` merged over it.
 
     The file alone need not be valid: the changes may fix a value, or list a wrong one under ``mistakes``.

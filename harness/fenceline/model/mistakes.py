@@ -32,4 +32,6 @@ def remaining_problems(problems: Iterable[str], seeded: Collection[str]) -> list
             seen.add(problem.name)
         else:
             remaining.append(f"{problem}; to seed this defect on purpose, set mistakes: [{problem.name}]")
-    return remaining + [f"mistakes: {name}: this topology does not have that mistake" for name in seeded if name not in seen]
+    return remaining + [
+        f"mistakes: {name}: this topology does not have that mistake" for name in seeded if name not in seen
+    ]

@@ -10,35 +10,94 @@ from collections.abc import Iterable, Iterator, Sequence
 
 #: Cluster properties that the judge relies on, and the topology field that sets each.
 FIELD_BY_PROPERTY = {
-    "stonith-enabled": "fencing.method", "stonith-action": "fencing.action", "stonith-timeout": "fencing.timeout",
-    "stonith-watchdog-timeout": "fencing.sbd.msgwait", "no-quorum-policy": "stack.quorum.without_quorum",
-    "start-failure-is-fatal": "stack.start_failure_is_fatal", "dc-deadtime": "stack.dc_deadtime",
-    "priority-fencing-delay": "fencing.priority_delay", "cluster-name": "name", "cluster-infrastructure": "stack.kind"}
+    "stonith-enabled": "fencing.method",
+    "stonith-action": "fencing.action",
+    "stonith-timeout": "fencing.timeout",
+    "stonith-watchdog-timeout": "fencing.sbd.msgwait",
+    "no-quorum-policy": "stack.quorum.without_quorum",
+    "start-failure-is-fatal": "stack.start_failure_is_fatal",
+    "dc-deadtime": "stack.dc_deadtime",
+    "priority-fencing-delay": "fencing.priority_delay",
+    "cluster-name": "name",
+    "cluster-infrastructure": "stack.kind",
+}
 #: Meta attributes of a resource, a group or a clone.
-META_ATTRIBUTES = frozenset({
-    "allow-migrate", "allow-unhealthy-nodes", "clone-max", "clone-min", "clone-node-max", "critical", "failure-timeout",
-    "globally-unique", "interleave", "is-managed", "maintenance", "migration-threshold", "multiple-active", "notify",
-    "ordered", "priority", "promotable", "promoted-max", "promoted-node-max", "requires", "resource-stickiness",
-    "target-role"})
+META_ATTRIBUTES = frozenset(
+    {
+        "allow-migrate",
+        "allow-unhealthy-nodes",
+        "clone-max",
+        "clone-min",
+        "clone-node-max",
+        "critical",
+        "failure-timeout",
+        "globally-unique",
+        "interleave",
+        "is-managed",
+        "maintenance",
+        "migration-threshold",
+        "multiple-active",
+        "notify",
+        "ordered",
+        "priority",
+        "promotable",
+        "promoted-max",
+        "promoted-node-max",
+        "requires",
+        "resource-stickiness",
+        "target-role",
+    }
+)
 #: Cluster properties that are passed through.
-PROPERTIES = frozenset({
-    "batch-limit", "cluster-delay", "cluster-recheck-interval", "concurrent-fencing", "enable-startup-probes",
-    "fence-reaction", "load-threshold", "maintenance-mode", "migration-limit", "node-action-limit",
-    "node-health-strategy", "placement-strategy", "shutdown-escalation", "shutdown-lock", "shutdown-lock-limit",
-    "startup-fencing", "stonith-max-attempts", "stop-all-resources", "stop-orphan-actions", "stop-orphan-resources",
-    "symmetric-cluster", "transition-delay"})
+PROPERTIES = frozenset(
+    {
+        "batch-limit",
+        "cluster-delay",
+        "cluster-recheck-interval",
+        "concurrent-fencing",
+        "enable-startup-probes",
+        "fence-reaction",
+        "load-threshold",
+        "maintenance-mode",
+        "migration-limit",
+        "node-action-limit",
+        "node-health-strategy",
+        "placement-strategy",
+        "shutdown-escalation",
+        "shutdown-lock",
+        "shutdown-lock-limit",
+        "startup-fencing",
+        "stonith-max-attempts",
+        "stop-all-resources",
+        "stop-orphan-actions",
+        "stop-orphan-resources",
+        "symmetric-cluster",
+        "transition-delay",
+    }
+)
 #: Options of other stacks and common informal names, and the topology field for each.
-_FIELD_BY_ALIAS = {"nopreempt": "services.*.domain.failback", "auto-failback": "services.*.domain.failback",
-           "failback": "services.*.domain.failback", "stickiness": "services.*.meta: {resource-stickiness: ...}",
-           "virtual-router-id": "stack.router_id_first", "router-id": "stack.router_id_first",
-           "vrrp-script": "stack.track_scripts", "vrrp-scripts": "stack.track_scripts"}
+_FIELD_BY_ALIAS = {
+    "nopreempt": "services.*.domain.failback",
+    "auto-failback": "services.*.domain.failback",
+    "failback": "services.*.domain.failback",
+    "stickiness": "services.*.meta: {resource-stickiness: ...}",
+    "virtual-router-id": "stack.router_id_first",
+    "router-id": "stack.router_id_first",
+    "vrrp-script": "stack.track_scripts",
+    "vrrp-scripts": "stack.track_scripts",
+}
 
 #: Settings of a resource's operations, and their form under ``extra.operations``.
 _OPERATION_SETTINGS = {
-    "operations": "{stop: {timeout: ...}}", "op": "{stop: {timeout: ...}}", "timeout": "{stop: {timeout: ...}}",
-    "start-timeout": "{start: {timeout: ...}}", "stop-timeout": "{stop: {timeout: ...}}",
-    "monitor-timeout": "{monitor: {timeout: ...}}", "on-fail": "{monitor: {on-fail: ...}}",
-    "enabled": "{monitor: {enabled: ...}}"}
+    "operations": "{stop: {timeout: ...}}",
+    "op": "{stop: {timeout: ...}}",
+    "timeout": "{stop: {timeout: ...}}",
+    "start-timeout": "{start: {timeout: ...}}",
+    "stop-timeout": "{stop: {timeout: ...}}",
+    "monitor-timeout": "{monitor: {timeout: ...}}",
+    "on-fail": "{monitor: {on-fail: ...}}",
+    "enabled": "{monitor: {enabled: ...}}",
+}
 
 
 def field_for_option(path: Sequence[str | int]) -> str | None:
@@ -67,7 +126,11 @@ def misspelt_options(path: str, keys: Iterable[str]) -> Iterator[str]:
 
 def cib_header(schema: str) -> dict[str, str]:
     """Return the attributes of the ``cib`` element that a generated or adopted cluster starts with."""
-    return {"crm_feature_set": "3.16.1",  # Pacemaker 2.1.5; it restarts in a loop if the feature set is newer
-            "validate-with": schema, "epoch": "1", "num_updates": "0",
-            "admin_epoch": "1",  # with 0, an empty CIB becomes the newer one as soon as a DC writes to it
-            "have-quorum": "0"}
+    return {
+        "crm_feature_set": "3.16.1",  # Pacemaker 2.1.5; it restarts in a loop if the feature set is newer
+        "validate-with": schema,
+        "epoch": "1",
+        "num_updates": "0",
+        "admin_epoch": "1",  # with 0, an empty CIB becomes the newer one as soon as a DC writes to it
+        "have-quorum": "0",
+    }

@@ -48,7 +48,9 @@ HTTP_PORT = 80
 IPMI_PACKETS, IPMI_RETRY_S = 14, 2.0
 
 
-def packets_lost(topology: Topology, network: str, percent: float, node: str | None = None, burst_length: float = 1.0) -> Impact:
+def packets_lost(
+    topology: Topology, network: str, percent: float, node: str | None = None, burst_length: float = 1.0
+) -> Impact:
     """Return the impact of losing ``percent`` of the packets in ``network``, or only of those of ``node``.
 
     ``burst_length`` is the average number of consecutive packets that are lost.
@@ -57,16 +59,22 @@ def packets_lost(topology: Topology, network: str, percent: float, node: str | N
         return Impact()
     links = links_of(topology, network, node)
     if percent >= CUT_PERCENT:
-        impact = links_lost(topology, links) | Impact(restless=network in heartbeat_networks(topology) and percent < 100)
+        impact = links_lost(topology, links) | Impact(
+            restless=network in heartbeat_networks(topology) and percent < 100
+        )
         if node is not None:
             return impact | external_access_lost(topology, node, [network])
         role = topology.networks[network].role
-        return impact | Impact(stopped=frozenset(topology.services if role == "service" else ()),
-                           unfenceable=nodes_fenced_over(topology, network))
+        return impact | Impact(
+            stopped=frozenset(topology.services if role == "service" else ()),
+            unfenceable=nodes_fenced_over(topology, network),
+        )
     # one burst can hit a token and all its retransmissions
     if percent <= TOLERATED_PERCENT and burst_length < 2:
         return Impact()
-    return links_unreliable(topology, links, percent if burst_length < 2 else 0) | Impact(slower_s=_retransmission_delay_s(topology, network, percent))
+    return links_unreliable(topology, links, percent if burst_length < 2 else 0) | Impact(
+        slower_s=_retransmission_delay_s(topology, network, percent)
+    )
 
 
 def nodes_fenced_over(topology: Topology, network: str) -> frozenset[str]:
@@ -79,7 +87,8 @@ def _retransmission_delay_s(topology: Topology, network: str, percent: float) ->
     """Return the seconds that retransmissions by TCP or ipmitool add to a failover."""
     trips = {"storage": TAKEOVER_TRIPS, "service": CLIENT_TRIPS}.get(topology.networks[network].role, 0)
     return round(trips * TCP_RETRANSMIT_S * percent / 100, 3) + (
-        ipmi_retry_delay_s(topology, percent) if nodes_fenced_over(topology, network) else 0.0)
+        ipmi_retry_delay_s(topology, percent) if nodes_fenced_over(topology, network) else 0.0
+    )
 
 
 def ipmi_retry_delay_s(topology: Topology, percent: float) -> float:
@@ -95,11 +104,19 @@ def links_unreliable(topology: Topology, links: Iterable[Link], percent: float =
     """
     members, remotes = set(topology.cluster_nodes), set(topology.nodes_with("remote"))
     heartbeat_links = frozenset(link for link in links if link[0] in heartbeat_networks(topology))
-    splits_per_minute = Totem.of(topology).expected_splits(percent / 100, 60) if heartbeat_links and topology.stack.on_corosync else 0.0
-    return Impact(unsteady=frozenset(link for link in heartbeat_links if set(link[1:]) <= members), apart_a_minute=round(splits_per_minute, 3),
-                victims=frozenset(node for network, *pair in heartbeat_links if network == heartbeat_networks(topology)[0]
-                                  and remotes & set(pair) and set(pair) - remotes <= members
-                                  for node in remotes & set(pair)))
+    splits_per_minute = (
+        Totem.of(topology).expected_splits(percent / 100, 60) if heartbeat_links and topology.stack.on_corosync else 0.0
+    )
+    return Impact(
+        unsteady=frozenset(link for link in heartbeat_links if set(link[1:]) <= members),
+        apart_a_minute=round(splits_per_minute, 3),
+        victims=frozenset(
+            node
+            for network, *pair in heartbeat_links
+            if network == heartbeat_networks(topology)[0] and remotes & set(pair) and set(pair) - remotes <= members
+            for node in remotes & set(pair)
+        ),
+    )
 
 
 def packets_delayed(topology: Topology, network: str, node: str, seconds: float) -> Impact:
@@ -118,16 +135,20 @@ def packets_delayed(topology: Topology, network: str, node: str, seconds: float)
         impact |= links_unreliable(topology, heartbeat_links)
     role = topology.networks[network].role
     if role == "service" and node in topology.service_nodes:
-        impact |= Impact(unfit=frozenset({node} if 2 * seconds >= CLIENT_TIMEOUT_S else ()),
-                     slower_s=round(CLIENT_TRIPS * seconds, 3))
+        impact |= Impact(
+            unfit=frozenset({node} if 2 * seconds >= CLIENT_TIMEOUT_S else ()),
+            slower_s=round(CLIENT_TRIPS * seconds, 3),
+        )
     elif role == "storage":
         services = services_of(topology, node) or frozenset(
-            name for name, service in topology.services.items() if service.filesystem)
+            name for name, service in topology.services.items() if service.filesystem
+        )
         impact |= disk_delayed(topology, services, seconds)
     elif role == "management" and topology.fencing.needs_network and node in topology.service_nodes:
         # each packet of a command waits for the reply to the previous packet
-        impact |= fencing_slower(topology.service_nodes,
-                               FENCING_COMMANDS[topology.fencing.action] * IPMI_PACKETS / 2 * seconds)
+        impact |= fencing_slower(
+            topology.service_nodes, FENCING_COMMANDS[topology.fencing.action] * IPMI_PACKETS / 2 * seconds
+        )
     return impact
 
 
@@ -146,8 +167,7 @@ def rate_limited(topology: Topology, network: str, node: str, kbit: float) -> Im
 
 
 def traffic_lost(topology: Topology, network: str, kind: str, percent: float) -> Impact:
-    """Return the impact of losing ``percent`` of one ``kind`` of traffic (``fenceline.faults.network.traffic``) in ``network``.
-    """
+    """Return the impact of losing ``percent`` of one ``kind`` of traffic (``fenceline.faults.network.traffic``) in ``network``."""
     if network not in topology.networks:
         return Impact()
     if kind == "arp":
@@ -162,13 +182,22 @@ def traffic_lost(topology: Topology, network: str, kind: str, percent: float) ->
         affected_nodes = nodes_fenced_over(topology, network)
         if percent >= CUT_PERCENT:
             return Impact(unfenceable=affected_nodes)
-        return fencing_slower(affected_nodes, ipmi_retry_delay_s(topology, percent)) if percent > TOLERATED_PERCENT else Impact()
+        return (
+            fencing_slower(affected_nodes, ipmi_retry_delay_s(topology, percent))
+            if percent > TOLERATED_PERCENT
+            else Impact()
+        )
     if kind == "http":
         is_cut = network in topology.networks_with("service") and percent >= CUT_PERCENT
         is_delayed = topology.networks[network].role == "service" and TOLERATED_PERCENT < percent < CUT_PERCENT
-        return Impact(stopped=frozenset(name for name, service in topology.services.items() if is_cut
-                                      and service.protocol == "http" and service.port == HTTP_PORT),
-                    slower_s=_retransmission_delay_s(topology, network, percent) if is_delayed else 0.0)
+        return Impact(
+            stopped=frozenset(
+                name
+                for name, service in topology.services.items()
+                if is_cut and service.protocol == "http" and service.port == HTTP_PORT
+            ),
+            slower_s=_retransmission_delay_s(topology, network, percent) if is_delayed else 0.0,
+        )
     if network not in topology.networks_with("storage"):
         return Impact()
     return _disk_packets_lost(topology, network, kind, percent)
@@ -176,5 +205,9 @@ def traffic_lost(topology: Topology, network: str, kind: str, percent: float) ->
 
 def _disk_packets_lost(topology: Topology, network: str, packets: str, percent: float) -> Impact:
     if percent < CUT_PERCENT:
-        return Impact(slower_s=_retransmission_delay_s(topology, network, percent) if percent > TOLERATED_PERCENT else 0.0)
-    return reduce(or_, (kind.packets_lost(topology) for kind in storage_kinds_in(topology) if kind.packets == packets), Impact())
+        return Impact(
+            slower_s=_retransmission_delay_s(topology, network, percent) if percent > TOLERATED_PERCENT else 0.0
+        )
+    return reduce(
+        or_, (kind.packets_lost(topology) for kind in storage_kinds_in(topology) if kind.packets == packets), Impact()
+    )

@@ -25,14 +25,21 @@ def placement_problems(topology: TopologyFields) -> list[str]:
         for constraint in _CONSTRAINTS:
             for other in getattr(service, constraint):
                 if other not in services:
-                    problems.append(f"{path}.{constraint}: there is no service {other!r}; there are {', '.join(services)}")
+                    problems.append(
+                        f"{path}.{constraint}: there is no service {other!r}; there are {', '.join(services)}"
+                    )
                 elif other == name:
                     problems.append(f"{path}.{constraint}: a service cannot refer to itself")
             if getattr(service, constraint) and not topology.stack.manages_resources:
-                problems.append(f"{path}.{constraint}: services that depend on each other are for the stack "
-                             f"{stacks_with('manages_resources')}")
-        problems += [f"{path}.apart_from: {other!r} is also in colocated_with"
-                  for other in service.apart_from if other in service.colocated_with]
+                problems.append(
+                    f"{path}.{constraint}: services that depend on each other are for the stack "
+                    f"{stacks_with('manages_resources')}"
+                )
+        problems += [
+            f"{path}.apart_from: {other!r} is also in colocated_with"
+            for other in service.apart_from
+            if other in service.colocated_with
+        ]
         if service.recovery != "restart" and not topology.stack.manages_resources:
             problems.append(f"{path}.recovery: {service.recovery} is for the stack {stacks_with('manages_resources')}")
     for constraint in ("after", "colocated_with"):
@@ -44,6 +51,7 @@ def placement_problems(topology: TopologyFields) -> list[str]:
 
 def find_cycle(edges: Mapping[str, Sequence[str]]) -> list[str]:
     """Return a cycle in the graph ``edges`` as a list that ends with its first name, or [] if there is none."""
+
     def walk(path: list[str]) -> list[str]:
         for other in edges.get(path[-1], ()):
             if other == path[0]:
@@ -51,6 +59,7 @@ def find_cycle(edges: Mapping[str, Sequence[str]]) -> list[str]:
             if other not in path and (cycle := walk([*path, other])):
                 return cycle
         return []
+
     return next((cycle for name in edges if (cycle := walk([name])) and len(cycle) > 2), [])
 
 
@@ -60,11 +69,18 @@ def _conflict_problems(topology: TopologyFields) -> list[str]:
     for (first_name, first), (second_name, second) in combinations(topology.services.items(), 2):
         if _may_share_node(topology, first_name, second_name):
             for first_daemon, second_daemon in product(first.daemons, second.daemons):
-                problems += _daemon_conflicts(f"services.{second_name}.group.{second.group.index(second_daemon)}", first_name, first_daemon, second_daemon)
+                problems += _daemon_conflicts(
+                    f"services.{second_name}.group.{second.group.index(second_daemon)}",
+                    first_name,
+                    first_daemon,
+                    second_daemon,
+                )
     return problems
 
 
-def _daemon_conflicts(path: str, first_service: str, first: Daemon | AgentResource, second: Daemon | AgentResource) -> list[str]:
+def _daemon_conflicts(
+    path: str, first_service: str, first: Daemon | AgentResource, second: Daemon | AgentResource
+) -> list[str]:
     if any(daemon.kind == "daemon" and daemon.daemon_kind.is_proxy for daemon in (first, second)):
         return []  # a proxy runs on every node anyway
     problems = []
@@ -72,7 +88,9 @@ def _daemon_conflicts(path: str, first_service: str, first: Daemon | AgentResour
         problems.append(f"{path}.port: {second.port} is already used by {first_service}, and both may run on one node")
     if first.name == second.name and not (first.agent.startswith("ocf:") or second.agent.startswith("ocf:")):
         # an init script or a unit has only one configuration and one process
-        problems.append(f"{path}.agent: {second.agent} and {first_service}'s {first.agent} would be the same {first.name} on a node that runs both")
+        problems.append(
+            f"{path}.agent: {second.agent} and {first_service}'s {first.agent} would be the same {first.name} on a node that runs both"
+        )
     return problems
 
 

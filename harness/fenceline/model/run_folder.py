@@ -59,8 +59,9 @@ def run_file(folder: Path, name: str) -> Path:
     try:
         return confined(folder, name)
     except UnsafePathError as error:
-        raise OSError(errno.ELOOP, "a symbolic link that leads out of the run folder: replace it with a copy",
-                      str(folder / name)) from error
+        raise OSError(
+            errno.ELOOP, "a symbolic link that leads out of the run folder: replace it with a copy", str(folder / name)
+        ) from error
 
 
 def read_run_file(folder: Path, name: str, max_bytes: int = MAX_DOCUMENT_BYTES) -> bytes:
@@ -82,9 +83,11 @@ def reporting_bad_events(folder: Path | str) -> Iterator[None]:
     try:
         yield
     except (LookupError, TypeError, ValueError, AttributeError, ArithmeticError) as error:
-        raise BadEventError(f"{Path(folder) / 'events.jsonl'}: an event's data does not fit its kind "
-                            f"({repr(error)[:200]}): the log is damaged, or is from another version of Fenceline. "
-                            "If it is neither, report this with FENCELINE_DEBUG=1") from error
+        raise BadEventError(
+            f"{Path(folder) / 'events.jsonl'}: an event's data does not fit its kind "
+            f"({repr(error)[:200]}): the log is damaged, or is from another version of Fenceline. "
+            "If it is neither, report this with FENCELINE_DEBUG=1"
+        ) from error
 
 
 def read_run_facts(folder: Path) -> dict[str, Any]:

@@ -29,6 +29,7 @@ class _Mounted(Strict):
 
 # The disk fields come from the installed kinds of storage, so a type checker cannot know their names.
 if TYPE_CHECKING:
+
     class _OnADisk(_Mounted):
         def __getattr__(self, disk_field: str) -> str | None: ...
 else:
@@ -41,15 +42,17 @@ class Filesystem(_OnADisk):
     mountpoint: Mountpoint = "/srv/www"
     options: str = "noatime"
     monitor: Duration = 5.0
-    monitor_depth: Literal[0, 10, 20] = Field(20, description="OCF_CHECK_LEVEL: 10 reads the device, 20 writes a "
-                                                              "file; 0 for a cluster file system")
+    monitor_depth: Literal[0, 10, 20] = Field(
+        20, description="OCF_CHECK_LEVEL: 10 reads the device, 20 writes a file; 0 for a cluster file system"
+    )
     extra: Extra = Extra()
 
     @property
     def disks(self) -> dict[str, str]:
         """{field: disk name} for each disk field that is set. A valid file system has exactly one."""
-        return {kind.disk_field: name for kind in storage_kinds()
-                if (name := getattr(self, kind.disk_field)) is not None}
+        return {
+            kind.disk_field: name for kind in storage_kinds() if (name := getattr(self, kind.disk_field)) is not None
+        }
 
 
 def _check_daemon_name(name: str) -> str:
@@ -64,15 +67,30 @@ class Daemon(Strict):
     kind: Literal["daemon"]
     name: Annotated[str, AfterValidator(_check_daemon_name)] = Field(
         default_factory=default_daemon,
-        json_schema_extra=lambda schema: schema.update(enum=list(DAEMON_KINDS), default=default_daemon()))
-    agent: Annotated[str, Field(pattern=r"^(ocf:[a-z0-9]+|systemd|lsb):[A-Za-z0-9_.@-]+$",
-                                description="default: the application's usual agent; for ledger also ocf:fenceline:container (a container in document_root) or ocf:heartbeat:VirtualDomain (a virtual machine whose disk image is there)")] = ""
+        json_schema_extra=lambda schema: schema.update(enum=list(DAEMON_KINDS), default=default_daemon()),
+    )
+    agent: Annotated[
+        str,
+        Field(
+            pattern=r"^(ocf:[a-z0-9]+|systemd|lsb):[A-Za-z0-9_.@-]+$",
+            description="default: the application's usual agent; for ledger also ocf:fenceline:container (a container in document_root) or ocf:heartbeat:VirtualDomain (a virtual machine whose disk image is there)",
+        ),
+    ] = ""
     port: int = Field(80, ge=1, le=65535, description="default: the application's usual port")
     document_root: GuestPath | None = Field(None, description="default: the mountpoint of the group's file system")
-    sync: bool = Field(True, description="ledger, mariadb: writes are on disk before they are acknowledged; false sets mariadb's innodb_flush_log_at_trx_commit=0")
+    sync: bool = Field(
+        True,
+        description="ledger, mariadb: writes are on disk before they are acknowledged; false sets mariadb's innodb_flush_log_at_trx_commit=0",
+    )
     real_servers: tuple[Name, ...] = Field((), description="haproxy: the machines that it forwards requests to")
-    grace: Duration = Field(10.0, ge=10, description="nfs-server: the grace period after a start, in which only former clients are admitted; also the lease time")
-    monitor: Duration = Field(2.0, description="the monitor interval; haproxy also checks its real servers at this interval")
+    grace: Duration = Field(
+        10.0,
+        ge=10,
+        description="nfs-server: the grace period after a start, in which only former clients are admitted; also the lease time",
+    )
+    monitor: Duration = Field(
+        2.0, description="the monitor interval; haproxy also checks its real servers at this interval"
+    )
     every: ProbeInterval = None
     extra: Extra = Extra()
 
@@ -116,7 +134,9 @@ class VirtualServer(Strict):
     port: int = Field(80, ge=1, le=65535)
     real_servers: tuple[Name, ...] = Field(min_length=1)
     algorithm: Literal["rr", "wrr", "lc", "wlc", "sh", "dh"] = "rr"
-    forwarding: Literal["dr", "nat", "tun"] = Field("dr", description="dr: direct routing; nat: replies return through the director; tun: IP in IP")
+    forwarding: Literal["dr", "nat", "tun"] = Field(
+        "dr", description="dr: direct routing; nat: replies return through the director; tun: IP in IP"
+    )
     check: Literal["http", "tcp"] = "http"
     interval: Duration = Field(1.0, ge=1.0, description="time between two checks of a real server")
     timeout: Duration = Field(1.0, ge=1.0, description="the connection timeout of a check")
@@ -156,19 +176,30 @@ class Service(Strict):
     """A group of resources that start in order and stop in reverse order."""
 
     group: tuple[Resource, ...] = Field(min_length=1)
-    active: Literal["one", "all"] = Field("one", description="all: on every cluster node at once (a Pacemaker clone); "
-                                                             "each node answers on its own address")
+    active: Literal["one", "all"] = Field(
+        "one",
+        description="all: on every cluster node at once (a Pacemaker clone); each node answers on its own address",
+    )
     domain: FailoverDomain = FailoverDomain()
     failover_budget: Duration = Field(45.0, description="the longest downtime that a survivable fault may cause")
-    client: NfsClient | None = Field(None, description="for an nfs-server: the client machine through which it is probed")
+    client: NfsClient | None = Field(
+        None, description="for an nfs-server: the client machine through which it is probed"
+    )
     mistakes: tuple[Literal["vip-first", "not-together", "not-sticky", "sticky", "not-announced"], ...] = Field(
-        (), description="defects seeded into the cluster's configuration, while the invariants stay the same. vip-first: the VIP starts before the rest; not-together: no colocation; not-sticky: no stickiness; sticky: no failback although the domain has it; not-announced: no gratuitous ARP")
+        (),
+        description="defects seeded into the cluster's configuration, while the invariants stay the same. vip-first: the VIP starts before the rest; not-together: no colocation; not-sticky: no stickiness; sticky: no failback although the domain has it; not-announced: no gratuitous ARP",
+    )
     recovery: Literal["restart", "relocate", "restart-disable", "disable"] = Field(
-        "restart", description="the RHCS recovery policy when a resource fails. restart: in place, then relocate; relocate; restart-disable: in place, then stop; disable: stop. The services of a lost node are relocated under every policy")
+        "restart",
+        description="the RHCS recovery policy when a resource fails. restart: in place, then relocate; relocate; restart-disable: in place, then stop; disable: stop. The services of a lost node are relocated under every policy",
+    )
     after: tuple[Name, ...] = Field((), description="services that must run before this one starts; it stops first")
     colocated_with: tuple[Name, ...] = Field((), description="services that this one must share a node with")
     apart_from: tuple[Name, ...] = Field((), description="services that this one must not share a node with")
-    meta: Options = Field(default_factory=dict, description="Pacemaker: meta attributes of the group, such as priority, migration-threshold, failure-timeout")
+    meta: Options = Field(
+        default_factory=dict,
+        description="Pacemaker: meta attributes of the group, such as priority, migration-threshold, failure-timeout",
+    )
 
     @property
     def vip(self) -> Vip | None:
@@ -192,16 +223,20 @@ class Service(Strict):
 
     @property
     def daemon(self) -> Daemon | AgentResource | None:
-        """The application that clients probe: the first that has a probe, otherwise the first. None if there is none.
-        """
-        return next((resource for resource in self.daemons if isinstance(resource, Daemon) or resource.ask),
-                    next(iter(self.daemons), None))
+        """The application that clients probe: the first that has a probe, otherwise the first. None if there is none."""
+        return next(
+            (resource for resource in self.daemons if isinstance(resource, Daemon) or resource.ask),
+            next(iter(self.daemons), None),
+        )
 
     @property
     def daemons(self) -> tuple[Daemon | AgentResource, ...]:
         """All resources of the group that listen on a port."""
-        return tuple(resource for resource in self.group if isinstance(resource, Daemon)
-                     or (isinstance(resource, AgentResource) and resource.port is not None))
+        return tuple(
+            resource
+            for resource in self.group
+            if isinstance(resource, Daemon) or (isinstance(resource, AgentResource) and resource.port is not None)
+        )
 
     @property
     def virtual_server(self) -> VirtualServer | None:
@@ -245,7 +280,7 @@ class Service(Strict):
     @property
     def is_probed_at_vip(self) -> bool:
         """Whether clients probe its VIP. Routed clients then depend on the announcements of the VIP."""
-        return (self.vip is not None and self.port is not None and self.active == "one" and self.client is None)
+        return self.vip is not None and self.port is not None and self.active == "one" and self.client is None
 
     @property
     def protocol(self) -> str:

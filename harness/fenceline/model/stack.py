@@ -25,12 +25,15 @@ from fenceline.model.units import Duration
 class Heuristics(Strict):
     """Commands with which a member tests its own health. See corosync-qdevice(8)."""
 
-    mode: Literal["on", "sync", "off"] = Field("sync", description="on: run at an interval and on membership changes; sync: only on membership changes")
+    mode: Literal["on", "sync", "off"] = Field(
+        "sync", description="on: run at an interval and on membership changes; sync: only on membership changes"
+    )
     interval: Duration = Field(30.0, ge=1, description="time between two runs, in the mode on")
     timeout: Duration = Field(5.0, ge=0.1, description="timeout for all commands together")
     sync_timeout: Duration = Field(15.0, ge=0.1, description="the same timeout during a membership change")
     commands: dict[Name, Annotated[str, Field(pattern=r"^/\S")]] = Field(
-        min_length=1, description="command lines by name; exit status 0 means healthy")
+        min_length=1, description="command lines by name; exit status 0 means healthy"
+    )
 
 
 class Quorum(Strict):
@@ -39,18 +42,42 @@ class Quorum(Strict):
     policy: Literal["majority", "two_node", "qdevice"] = "majority"
     device: Name | None = Field(None, description="the machine that runs corosync-qnetd, for the policy qdevice")
     algorithm: Literal["ffsplit", "lms"] = "ffsplit"
-    tie_breaker: Name = Field("lowest", description="the partition that the quorum device prefers in a tie: the one with the lowest or highest node id (lowest, highest), or with the node of this name")
-    device_timeout: Duration = Field(3.0, ge=0.1, description="time after which the quorum device's vote counts as lost")
-    sync_timeout: Duration = Field(6.0, ge=0.1, description="the same timeout during a membership change; SBD requires it to be shorter than its watchdog timeout")
+    tie_breaker: Name = Field(
+        "lowest",
+        description="the partition that the quorum device prefers in a tie: the one with the lowest or highest node id (lowest, highest), or with the node of this name",
+    )
+    device_timeout: Duration = Field(
+        3.0, ge=0.1, description="time after which the quorum device's vote counts as lost"
+    )
+    sync_timeout: Duration = Field(
+        6.0,
+        ge=0.1,
+        description="the same timeout during a membership change; SBD requires it to be shorter than its watchdog timeout",
+    )
     connect_timeout: Duration = Field(2.0, ge=0.1, description="timeout for connecting to the quorum device")
-    heuristics: Heuristics | None = Field(None, description="health checks on each member; the quorum device prefers the partition that passes them")
-    auto_tie_breaker: Name | None = Field(None, description="without a quorum device: of two equal halves, the one with this node keeps quorum; takes the same values as tie_breaker")
-    last_man_standing: bool = Field(False, description="lower the expected votes after each loss, so that the cluster survives successive losses")
-    last_man_standing_window: Duration = Field(10.0, ge=0.1, description="time from a loss until the expected votes are lowered")
-    wait_for_all: bool = Field(True, description="no quorum until all nodes have been seen once; otherwise the first node to boot fences the others")
+    heuristics: Heuristics | None = Field(
+        None, description="health checks on each member; the quorum device prefers the partition that passes them"
+    )
+    auto_tie_breaker: Name | None = Field(
+        None,
+        description="without a quorum device: of two equal halves, the one with this node keeps quorum; takes the same values as tie_breaker",
+    )
+    last_man_standing: bool = Field(
+        False, description="lower the expected votes after each loss, so that the cluster survives successive losses"
+    )
+    last_man_standing_window: Duration = Field(
+        10.0, ge=0.1, description="time from a loss until the expected votes are lowered"
+    )
+    wait_for_all: bool = Field(
+        True,
+        description="no quorum until all nodes have been seen once; otherwise the first node to boot fences the others",
+    )
     without_quorum: Literal["stop", "freeze", "ignore", "suicide"] = Field(
-        "stop", description="Pacemaker's no-quorum-policy")
-    stop_within: Duration = Field(20.0, description="time within which a partition that lost quorum must stop its services")
+        "stop", description="Pacemaker's no-quorum-policy"
+    )
+    stop_within: Duration = Field(
+        20.0, description="time within which a partition that lost quorum must stop its services"
+    )
 
 
 #: For a stack without quorum: every partition carries on.
@@ -65,7 +92,10 @@ class StackModel(Strict):
     """
 
     kind: str
-    start: Literal["boot", "never"] = Field("boot", description="when a member starts its cluster software; never: you start it by hand, on a cluster from `fenceline up`")
+    start: Literal["boot", "never"] = Field(
+        "boot",
+        description="when a member starts its cluster software; never: you start it by hand, on a cluster from `fenceline up`",
+    )
 
     #: Whether this stack applies to a topology that has no ``stack`` section.
     is_default: ClassVar[bool] = False
@@ -121,6 +151,7 @@ class StackModel(Strict):
     stop_log: ClassVar[tuple[str, str] | None] = None
 
     if TYPE_CHECKING:  # at run time, these properties would conflict with the subclasses' fields
+
         @property
         def quorum(self) -> Quorum:
             """The quorum rules, or ``NO_QUORUM``."""
@@ -183,8 +214,7 @@ class StackModel(Strict):
 
     @property
     def detection_s(self) -> float:
-        """Seconds until the others agree that a silent member is gone. Unlike ``notice_s``, this ignores health checks.
-        """
+        """Seconds until the others agree that a silent member is gone. Unlike ``notice_s``, this ignores health checks."""
         return self.notice_s
 
     @property
@@ -220,16 +250,21 @@ class StackModel(Strict):
 
     @property
     def displaces_services(self) -> bool:
-        """Whether the loss of a node may move services on other nodes, to free capacity for the lost node's services.
-        """
+        """Whether the loss of a node may move services on other nodes, to free capacity for the lost node's services."""
         return False
 
     def problems(self, topology: TopologyView) -> list[str]:
         """Return what the stack does not support in ``topology``. Each line starts with the path to the field."""
         raise NotImplementedError
 
-    def make(self, topology: TopologyView, sessions: Mapping[str, Any], bmc_password: str,
-             is_reachable: Callable[[str], bool], slowdown: float) -> Any:
+    def make(
+        self,
+        topology: TopologyView,
+        sessions: Mapping[str, Any],
+        bmc_password: str,
+        is_reachable: Callable[[str], bool],
+        slowdown: float,
+    ) -> Any:
         """Return the running stack. See ``fenceline.stacks.base.make_stack``."""
         raise NotImplementedError
 
@@ -252,4 +287,6 @@ def default_stack() -> StackModel:
     for model in STACKS.values():
         if model.is_default:
             return model.model_validate({})
-    raise HostError(f"no installed plug-in provides the default stack; there are {', '.join(STACKS) or 'none'}", stale_checkout())
+    raise HostError(
+        f"no installed plug-in provides the default stack; there are {', '.join(STACKS) or 'none'}", stale_checkout()
+    )

@@ -13,9 +13,11 @@ if TYPE_CHECKING:
 
 def stack_problems(topology: TopologyFields) -> list[str]:
     """Return one line per problem, each starting with the path to the field."""
-    mistake_problems = [f"services.{name}.mistakes: these can only be seeded with the stack {stacks_with('manages_resources')}"
-               for name, service in topology.services.items()
-               if service.mistakes and not topology.stack.manages_resources]
+    mistake_problems = [
+        f"services.{name}.mistakes: these can only be seeded with the stack {stacks_with('manages_resources')}"
+        for name, service in topology.services.items()
+        if service.mistakes and not topology.stack.manages_resources
+    ]
     return mistake_problems + _remote_node_problems(topology) + topology.stack.problems(topology)
 
 

@@ -248,5 +248,6 @@ def with_disk_fields(base: type[Strict]) -> type[Strict]:
     """Extend the model ``base`` with the ``disk_field`` of each kind of storage."""
     fields: dict[str, Any] = {
         kind.disk_field: (Name | None, Field(None, description=f"{kind.disk_title} of {kind.disks_path}"))
-        for kind in storage_kinds()}
+        for kind in storage_kinds()
+    }
     return create_model("OnADisk", __base__=base, **fields)

@@ -25,6 +25,7 @@ from fenceline.model.units import Bandwidth, Duration, Size
 
 # Both sections are built from the installed plug-ins, so a type checker sees only what all plug-ins have in common.
 if TYPE_CHECKING:
+
     class Storage(Strict):
         """The ``storage`` section. Each field has the type that its kind declares in ``StorageKind.section``."""
 
@@ -48,12 +49,28 @@ class Node(Strict):
     role: NodeRole = "cluster"
     votes: int = Field(1, ge=0, le=16, description="the node's quorum votes")
     memory: Size = Field(512 * 2**20, description="memory of the machine, for example 512M")
-    slowness: float = Field(1.0, ge=0.1, le=1000, description="the factor by which its CPU is slower, as on an old standby; virtual time only")
-    rc_local: tuple[str, ...] = Field((), description="shell commands that run at the end of each boot, for seeding defects that real clusters have")
-    guest: Guest | None = Field(None, description="overrides for the topology's guest: another release, more packages, files, ...")
-    networks: tuple[Name, ...] | None = Field(None, description="the networks that it is connected to; default: those that its role needs")
-    addresses: dict[Name, IPv4Address] = Field(default_factory=dict, description="its address by network; default: derived from its role and its position in the file")
-    bmc: IPv4Address | None = Field(None, description="its BMC's address in the management network; default: its own address there plus 100")
+    slowness: float = Field(
+        1.0,
+        ge=0.1,
+        le=1000,
+        description="the factor by which its CPU is slower, as on an old standby; virtual time only",
+    )
+    rc_local: tuple[str, ...] = Field(
+        (), description="shell commands that run at the end of each boot, for seeding defects that real clusters have"
+    )
+    guest: Guest | None = Field(
+        None, description="overrides for the topology's guest: another release, more packages, files, ..."
+    )
+    networks: tuple[Name, ...] | None = Field(
+        None, description="the networks that it is connected to; default: those that its role needs"
+    )
+    addresses: dict[Name, IPv4Address] = Field(
+        default_factory=dict,
+        description="its address by network; default: derived from its role and its position in the file",
+    )
+    bmc: IPv4Address | None = Field(
+        None, description="its BMC's address in the management network; default: its own address there plus 100"
+    )
 
 
 class LinkQuality(Strict):
@@ -62,7 +79,11 @@ class LinkQuality(Strict):
     """
 
     latency: Duration = Field(0.0001, ge=0.0001, le=1, description="one way")
-    jitter: Duration = Field(0.00002, le=1, description="the largest extra delay of a frame, chosen from the seed; the frames of one interface keep their order")
+    jitter: Duration = Field(
+        0.00002,
+        le=1,
+        description="the largest extra delay of a frame, chosen from the seed; the frames of one interface keep their order",
+    )
     bandwidth: Bandwidth = Field(10**9, description="per interface, for example 100Mbit")
 
 
@@ -72,8 +93,12 @@ class Network(Strict):
     role: NetworkRole
     subnet: IPv4Network
     device: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.-]{0,14}$")] | None = Field(
-        None, description="the name of the nodes' interface in this network; default: eth0, eth1, ... in the order of the file")
-    line: LinkQuality | None = Field(None, description="latency, jitter and bandwidth, for example between two sites; virtual time only")
+        None,
+        description="the name of the nodes' interface in this network; default: eth0, eth1, ... in the order of the file",
+    )
+    line: LinkQuality | None = Field(
+        None, description="latency, jitter and bandwidth, for example between two sites; virtual time only"
+    )
 
 
 class TopologyFields(Strict):
@@ -81,22 +106,44 @@ class TopologyFields(Strict):
 
     name: Name
     description: str = ""
-    mistakes: tuple[Name, ...] = Field((), description="defects that are seeded on purpose; a known misconfiguration is refused unless it is listed here, and the error message gives its name")
+    mistakes: tuple[Name, ...] = Field(
+        (),
+        description="defects that are seeded on purpose; a known misconfiguration is refused unless it is listed here, and the error message gives its name",
+    )
     guest: Guest = Field(Guest(), description="the guest system of all machines")
     upgrade: Guest | None = Field(None, description="overrides for a machine's guest when it is upgraded")
-    journal: Literal["volatile", "persistent"] = Field("volatile", description="persistent: journald's log survives reboots")
+    journal: Literal["volatile", "persistent"] = Field(
+        "volatile", description="persistent: journald's log survives reboots"
+    )
     nodes: dict[Name, Node] = Field(min_length=1)
     networks: dict[Name, Network] = Field(min_length=1)
     storage: Storage = Storage()
     stack: Stack = default_stack()
     fencing: Fencing = Fencing()
     services: dict[Name, Service] = Field(default_factory=dict)
-    survivor: Literal["any", "serving"] = Field("any", description="which side must survive a split that either side could survive; serving: the side that runs the services")
-    boot_time: Duration = Field(0.0, le=3600, description="time from power-on until the guest executes, which is minutes on a real server; the first boot has no delay")
-    work: Literal["free", "server"] = Field("free", description="the time that CPU work takes in virtual time: free: almost none; server: as on a real server. Other drivers ignore this")
-    side_by_side: bool | None = Field(None, description="in virtual time, run the machines in parallel on several host CPUs, with interrupts up to 1 ms late; default: on with twelve or more machines")
-    boot_deadline: Duration = Field(120.0, description="time within which a machine must answer once its guest executes (x 5 under emulation)")
-    form_deadline: Duration = Field(120.0, description="time within which the cluster must be healthy and answer (x 5 under emulation)")
+    survivor: Literal["any", "serving"] = Field(
+        "any",
+        description="which side must survive a split that either side could survive; serving: the side that runs the services",
+    )
+    boot_time: Duration = Field(
+        0.0,
+        le=3600,
+        description="time from power-on until the guest executes, which is minutes on a real server; the first boot has no delay",
+    )
+    work: Literal["free", "server"] = Field(
+        "free",
+        description="the time that CPU work takes in virtual time: free: almost none; server: as on a real server. Other drivers ignore this",
+    )
+    side_by_side: bool | None = Field(
+        None,
+        description="in virtual time, run the machines in parallel on several host CPUs, with interrupts up to 1 ms late; default: on with twelve or more machines",
+    )
+    boot_deadline: Duration = Field(
+        120.0, description="time within which a machine must answer once its guest executes (x 5 under emulation)"
+    )
+    form_deadline: Duration = Field(
+        120.0, description="time within which the cluster must be healthy and answer (x 5 under emulation)"
+    )
 
     def nodes_with(self, role: NodeRole) -> tuple[str, ...]:
         """Return the names of the machines with ``role``, in the order of the file."""
@@ -105,8 +152,13 @@ class TopologyFields(Strict):
     @property
     def packages(self) -> frozenset[str]:
         """The additional packages that its guests need."""
-        packages = {package for service in self.services.values() for resource in service.group
-                 if isinstance(resource, AgentResource) for package in resource.packages}
+        packages = {
+            package
+            for service in self.services.values()
+            for resource in service.group
+            if isinstance(resource, AgentResource)
+            for package in resource.packages
+        }
         packages |= virtual_machine_packages(self) | ({"snmp"} if self.fencing.pdus else set())
         return frozenset(packages | set(self.stack.packages))
 
@@ -167,8 +219,11 @@ class TopologyFields(Strict):
         if self.nodes[node].role in ("cluster", "remote"):
             return tuple(self.networks)
         # storage and quorum hosts stay off the heartbeat and service networks
-        roles = {"storage": {"management", "storage"}, "real-server": {"management", "service"},
-                 "client": {"management", "service"}}.get(self.nodes[node].role, {"management"})
+        roles = {
+            "storage": {"management", "storage"},
+            "real-server": {"management", "service"},
+            "client": {"management", "service"},
+        }.get(self.nodes[node].role, {"management"})
         return tuple(name for name, network in self.networks.items() if network.role in roles)
 
     def filesystem_type(self, filesystem: Filesystem) -> str | None:
@@ -178,14 +233,26 @@ class TopologyFields(Strict):
 
     def disk_of(self, filesystem: Filesystem) -> tuple[StorageKind, Disk] | None:
         """Return the storage kind and the disk of ``filesystem``, or None if there is no disk of that name."""
-        return next(((kind, disk) for kind in storage_kinds() if (name := getattr(filesystem, kind.disk_field)) is not None
-                     for disk in kind.disks(self) if disk.name == name), None)
+        return next(
+            (
+                (kind, disk)
+                for kind in storage_kinds()
+                if (name := getattr(filesystem, kind.disk_field)) is not None
+                for disk in kind.disks(self)
+                if disk.name == name
+            ),
+            None,
+        )
 
     @property
     def cluster_mountpoints(self) -> frozenset[str]:
         """The mountpoints of cluster file systems, which all nodes mount at once."""
-        return frozenset(resource.mountpoint for service in self.services.values() for resource in service.group
-                         if isinstance(resource, Filesystem) and self.filesystem_type(resource) in CLUSTER_FILESYSTEMS)
+        return frozenset(
+            resource.mountpoint
+            for service in self.services.values()
+            for resource in service.group
+            if isinstance(resource, Filesystem) and self.filesystem_type(resource) in CLUSTER_FILESYSTEMS
+        )
 
     def storage_host(self, service: str) -> str | None:
         """Return the host of ``service``'s file system. None if it has no file system, or the disks are local."""
@@ -201,6 +268,9 @@ class TopologyFields(Strict):
     def preferred_nodes(self, service: str) -> tuple[str, ...]:
         """Return the nodes that may run ``service``, most preferred first."""
         domain = self.services[service].domain
-        rest = () if domain.restricted and domain.nodes else tuple(
-            node for node in self.service_nodes if node not in domain.nodes)
+        rest = (
+            ()
+            if domain.restricted and domain.nodes
+            else tuple(node for node in self.service_nodes if node not in domain.nodes)
+        )
         return domain.nodes + rest

@@ -74,8 +74,7 @@ class Totem:
         return max(0, math.floor((self.token - self.hold - margin_s) / self.retransmit))
 
     def split_probability(self, loss_rate: float, seconds: float) -> float:
-        """Return the probability of a split within ``seconds``, if each packet is lost with probability ``loss_rate``.
-        """
+        """Return the probability of a split within ``seconds``, if each packet is lost with probability ``loss_rate``."""
         return 1 - math.exp(-self.expected_splits(loss_rate, seconds))
 
     def expected_splits(self, loss_rate: float, seconds: float) -> float:
@@ -102,5 +101,5 @@ class Totem:
 
 def _probability_of_more_losses(loss_rate: float, losses: int, hops: int) -> float:
     """Return the probability of more than ``losses`` lost packets before ``hops`` packets have been delivered."""
-    at_most = sum(math.comb(hops - 1 + k, k) * loss_rate ** k * (1 - loss_rate) ** hops for k in range(losses + 1))
+    at_most = sum(math.comb(hops - 1 + k, k) * loss_rate**k * (1 - loss_rate) ** hops for k in range(losses + 1))
     return max(0.0, 1 - at_most)

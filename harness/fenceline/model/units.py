@@ -73,8 +73,14 @@ def format_duration(seconds: float) -> str:
     return f"{seconds * 1000:.12g}ms" if seconds < 1 else f"{seconds:.12g}s"
 
 
-Duration = Annotated[float, BeforeValidator(parse_duration, json_schema_input_type=str | float),
-                     PlainSerializer(format_duration, return_type=str)]
+Duration = Annotated[
+    float,
+    BeforeValidator(parse_duration, json_schema_input_type=str | float),
+    PlainSerializer(format_duration, return_type=str),
+]
 Size = Annotated[int, BeforeValidator(parse_size, json_schema_input_type=str | int)]
-Bandwidth = Annotated[int, BeforeValidator(parse_bandwidth, json_schema_input_type=str),
-                      PlainSerializer(format_bandwidth, return_type=str)]
+Bandwidth = Annotated[
+    int,
+    BeforeValidator(parse_bandwidth, json_schema_input_type=str),
+    PlainSerializer(format_bandwidth, return_type=str),
+]

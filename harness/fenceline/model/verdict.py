@@ -17,7 +17,7 @@ class Verdict(StrEnum):
     FAIL = "FAIL"  # an invariant was violated
     UNKNOWN = "UNKNOWN"  # the evidence does not decide
     INVALID = "INVALID"  # the precondition did not hold, or the fault never took effect
-    BROKEN = "BROKEN"    # the harness or its host failed
+    BROKEN = "BROKEN"  # the harness or its host failed
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,8 +93,10 @@ class Judgement:
 
     @property
     def _has_no_violation(self) -> bool:
-        return all(result.verdict in (Verdict.PASS, Verdict.INVALID)
-                   and not result.reason.startswith(VIOLATED_AS_EXPECTED) for result in self.results)
+        return all(
+            result.verdict in (Verdict.PASS, Verdict.INVALID) and not result.reason.startswith(VIOLATED_AS_EXPECTED)
+            for result in self.results
+        )
 
     @property
     def reason(self) -> str:

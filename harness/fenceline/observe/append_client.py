@@ -61,7 +61,8 @@ class AppendClient:
                 self._writers[name][target] = (
                     SqlWriter(target.endpoint, appends, self._connector(target.endpoint), log.clock)
                     if service.protocol == "mysql"
-                    else HttpWriter(target.endpoint, appends, fabric.tcp_socket, log, loop))
+                    else HttpWriter(target.endpoint, appends, fabric.tcp_socket, log, loop)
+                )
 
     @property
     def services(self) -> tuple[str, ...]:
@@ -91,6 +92,7 @@ class AppendClient:
                 sock.close()
                 raise
             return sock
+
         return connect
 
     def read_back(self, service: str, within: float = 10.0) -> bool:
@@ -105,9 +107,17 @@ class AppendClient:
         try:
             node, records = writer.read(within)
         except (OSError, ValueError) as error:
-            self._log.record("client", None, "ledger.unread", {
-                "service": target.service, "error": str(error)} | target_fields(target))
+            self._log.record(
+                "client",
+                None,
+                "ledger.unread",
+                {"service": target.service, "error": str(error)} | target_fields(target),
+            )
             return False
-        self._log.record("client", node if node in self._nodes else None, "ledger.read", {
-            "service": target.service, "sent_ns": sent_ns, "from": node, "records": records} | target_fields(target))
+        self._log.record(
+            "client",
+            node if node in self._nodes else None,
+            "ledger.read",
+            {"service": target.service, "sent_ns": sent_ns, "from": node, "records": records} | target_fields(target),
+        )
         return True

@@ -21,10 +21,22 @@ class AppendRecorder:
         """Return an unused record number."""
         return next(self._numbers)
 
-    def record_result(self, number: int, sent_ns: int, ok: bool = False, node: str | None = None,
-              error: str | None = None) -> None:
+    def record_result(
+        self, number: int, sent_ns: int, ok: bool = False, node: str | None = None, error: str | None = None
+    ) -> None:
         """Log that record ``number``, sent at ``sent_ns``, was acknowledged by ``node`` or failed with ``error``."""
         known_node = node if node in self._nodes else None
-        self._log.record("client", known_node, "append", {
-            "service": self._target.service, "id": number, "ok": ok, "sent_ns": sent_ns, "from": known_node,
-            "error": error} | target_fields(self._target))
+        self._log.record(
+            "client",
+            known_node,
+            "append",
+            {
+                "service": self._target.service,
+                "id": number,
+                "ok": ok,
+                "sent_ns": sent_ns,
+                "from": known_node,
+                "error": error,
+            }
+            | target_fields(self._target),
+        )

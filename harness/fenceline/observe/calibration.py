@@ -157,8 +157,9 @@ class Switch:
             self._context = None
 
 
-def inject(switch: Switch, address: str, lengths: Iterable[float], pause: Callable[[], float],
-           clock: Clock = HOST_CLOCK) -> list[KnownOutage]:
+def inject(
+    switch: Switch, address: str, lengths: Iterable[float], pause: Callable[[], float], clock: Clock = HOST_CLOCK
+) -> list[KnownOutage]:
     """Inject outages of ``address`` with these ``lengths``, each after ``pause()`` of normal service, in seconds.
 
     ``clock`` must be the clock of the event log and of ``switch``.
@@ -191,7 +192,9 @@ def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Top
     events = list(events)
     reported = outages(build_history(events, topology))
     replies = [event for event in events if event.kind == "reply"]
-    sent: dict[tuple[str, int | None], int] = {(event.data["service"], event.t_ns): event.data["sent_ns"] for event in replies if event.data["ok"]}
+    sent: dict[tuple[str, int | None], int] = {
+        (event.data["service"], event.t_ns): event.data["sent_ns"] for event in replies if event.data["ok"]
+    }
 
     def overlap_ns(injected: KnownOutage, outage: Outage) -> int:
         until = injected.end_after_ns if outage.end_ns is None else outage.end_ns
@@ -205,10 +208,17 @@ def compare(known: Sequence[KnownOutage], events: Iterable[Event], topology: Top
             continue
         probe_sent_ns = sent.get((best.service, best.end_ns), 0)
         # a probe from before the end that succeeded by retransmission counts as measurement error
-        answering_ns = best.end_ns - probe_sent_ns if best.end_ns is not None and probe_sent_ns >= injected.end_after_ns else 0
-        first_failed_ns = min((event.data["sent_ns"] for event in replies if not event.data["ok"]
-                          and event.data["service"] == best.service and event.t_ns > best.start_ns),
-                         default=injected.begin_before_ns)
+        answering_ns = (
+            best.end_ns - probe_sent_ns if best.end_ns is not None and probe_sent_ns >= injected.end_after_ns else 0
+        )
+        first_failed_ns = min(
+            (
+                event.data["sent_ns"]
+                for event in replies
+                if not event.data["ok"] and event.data["service"] == best.service and event.t_ns > best.start_ns
+            ),
+            default=injected.begin_before_ns,
+        )
         waiting_ns = max(0, injected.begin_before_ns - max(first_failed_ns, best.start_ns))
         comparisons.append(Comparison(injected, best, (answering_ns + waiting_ns) / 1e9))
     return comparisons
@@ -218,13 +228,23 @@ def summary(compared: Sequence[Comparison]) -> dict[str, float]:
     """Return the count, median, p95 and maximum of the absolute error in seconds, its bias, and the bound misses."""
     errors = [comparison.error for comparison in compared if comparison.error is not None]
     sizes = sorted(abs(error) for error in errors)
-    measurement_errors = sorted(abs(comparison.measurement_error) for comparison in compared if comparison.measurement_error is not None)
+    measurement_errors = sorted(
+        abs(comparison.measurement_error) for comparison in compared if comparison.measurement_error is not None
+    )
     return {
-        "n": len(compared), "missed": sum(comparison.reported is None for comparison in compared),
-        "median": statistics.median(sizes), "p95": percentile(sizes, 0.95), "max": sizes[-1],
-        "own_median": statistics.median(measurement_errors), "own_p95": percentile(measurement_errors, 0.95), "own_max": measurement_errors[-1],
-        "bias": statistics.mean(errors), "outside_bound": sum(not comparison.within_bound for comparison in compared),
-        "bound": statistics.median(comparison.reported.plus_minus for comparison in compared if comparison.reported is not None),
+        "n": len(compared),
+        "missed": sum(comparison.reported is None for comparison in compared),
+        "median": statistics.median(sizes),
+        "p95": percentile(sizes, 0.95),
+        "max": sizes[-1],
+        "own_median": statistics.median(measurement_errors),
+        "own_p95": percentile(measurement_errors, 0.95),
+        "own_max": measurement_errors[-1],
+        "bias": statistics.mean(errors),
+        "outside_bound": sum(not comparison.within_bound for comparison in compared),
+        "bound": statistics.median(
+            comparison.reported.plus_minus for comparison in compared if comparison.reported is not None
+        ),
         "truth_plus_minus": max(comparison.known.plus_minus for comparison in compared),
     }
 
@@ -237,15 +257,27 @@ def plain_server(fabric: Any, node: str, network: str, address: str) -> Iterator
         HostError: If it does not start within 60 s.
     """
     server = subprocess.Popen(
-        fabric.command(["unshare", "--net", sys.executable, "-S", "-c",
-                        "import sys; sys.stdin.readline(); exec(sys.argv.pop(1))", _SERVER, node]),
-        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        fabric.command(
+            [
+                "unshare",
+                "--net",
+                sys.executable,
+                "-S",
+                "-c",
+                "import sys; sys.stdin.readline(); exec(sys.argv.pop(1))",
+                _SERVER,
+                node,
+            ]
+        ),
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+    )
     assert server.stdin is not None and server.stdout is not None
     try:
         _wait_for_namespace(server.pid, fabric)
         prefix = fabric.topology.networks[network].subnet.prefixlen
-        fabric.run(["ip", "link", "add", "fl-plain", "type", "veth", "peer", "name", "eth0", "netns",
-                    str(server.pid)])
+        fabric.run(["ip", "link", "add", "fl-plain", "type", "veth", "peer", "name", "eth0", "netns", str(server.pid)])
         fabric.run(["ip", "link", "set", "fl-plain", "master", fabric.bridge(network), "up"])
         for template in ("addr add {address}/{prefix} dev eth0", "link set eth0 up"):
             command = template.format(address=address, prefix=prefix).split()
@@ -265,15 +297,23 @@ def plain_server(fabric: Any, node: str, network: str, address: str) -> Iterator
 def _wait_for_namespace(pid: int, fabric: Any) -> None:
     """Wait until ``unshare`` has moved the process ``pid`` into a new network namespace."""
     from pathlib import Path
+
     host_namespace = Path("/proc/self/ns/net").readlink()
     with fabric.entered():
         fabric_namespace = Path(f"/proc/self/task/{threading.get_native_id()}/ns/net").readlink()
-    poll_until(HOST_CLOCK, lambda: Path(f"/proc/{pid}/ns/net").readlink() not in (host_namespace, fabric_namespace), 60, "unshare",
-          lambda text, waited: HostError("unshare made no network namespace within 60 s"), 0.01)
+    poll_until(
+        HOST_CLOCK,
+        lambda: Path(f"/proc/{pid}/ns/net").readlink() not in (host_namespace, fabric_namespace),
+        60,
+        "unshare",
+        lambda text, waited: HostError("unshare made no network namespace within 60 s"),
+        0.01,
+    )
 
 
 def _in_namespace(pid: int, arguments: list[str]) -> None:
-    result = subprocess.run(["nsenter", f"--net=/proc/{pid}/ns/net", *arguments], capture_output=True, text=True,
-                          timeout=60, check=False)
+    result = subprocess.run(
+        ["nsenter", f"--net=/proc/{pid}/ns/net", *arguments], capture_output=True, text=True, timeout=60, check=False
+    )
     if result.returncode:
         raise HostError(f"`{' '.join(arguments)}` in the server's namespace failed: {result.stderr.strip()}")

@@ -75,8 +75,14 @@ class ClientObserver(TimedObserver):
     idle_intervals = ((60.0, 1.0), (10.0, 0.200), (1.0, 0.050))
     kind = "reply"
 
-    def __init__(self, fabric: Sockets, topology: Topology, log: EventLog, loop: ObserverLoop,
-                 socket_factory: SocketFactory | None = None) -> None:
+    def __init__(
+        self,
+        fabric: Sockets,
+        topology: Topology,
+        log: EventLog,
+        loop: ObserverLoop,
+        socket_factory: SocketFactory | None = None,
+    ) -> None:
         super().__init__(log, loop)
         self._fabric = fabric
         self._make_socket = socket_factory or fabric.tcp_socket
@@ -84,10 +90,13 @@ class ClientObserver(TimedObserver):
         probers = {name: PROBERS[topology.services[name].protocol] for name in self._targets}
         self._dialogues = {name: prober.dialogue for name, prober in probers.items()}
         self._requests = {name: topology.services[name].probe_request for name in self._targets}
-        self._usual_interval_s = {name: topology.services[name].probe_interval_s or prober.interval for name, prober in probers.items()}
+        self._usual_interval_s = {
+            name: topology.services[name].probe_interval_s or prober.interval for name, prober in probers.items()
+        }
         self._nodes = set(topology.nodes)
         self._open_probes: dict[Target, list[_Probe]] = {
-            target: [] for targets in self._targets.values() for target in targets}
+            target: [] for targets in self._targets.values() for target in targets
+        }
         self._last_ns = dict.fromkeys(self._open_probes, 0)
         self._refused: set[Target] = set()
         self._was_good = dict.fromkeys(self._open_probes, False)
@@ -112,8 +121,9 @@ class ClientObserver(TimedObserver):
         """Return the targets at which ``service`` is probed."""
         return self._targets[service]
 
-    def wait_answering(self, service: str, within: float, since_ns: int | None = None,
-                       node: str | None = None) -> float:
+    def wait_answering(
+        self, service: str, within: float, since_ns: int | None = None, node: str | None = None
+    ) -> float:
         """Wait for a good reply to a probe that was sent at ``since_ns`` (default: now) or later.
 
         For a service that is active on all nodes, ``node`` selects the target.
@@ -253,9 +263,21 @@ class ClientObserver(TimedObserver):
             self._note_activity(self._log.clock.now_ns())
         known_node = answer.node if answer.node in self._nodes else None
         late = min(self._loop.late_ns(), self._log.clock.now_ns() - probe.sent_ns)
-        self._log.record("client", known_node, self.kind, {
-            "service": probe.target.service, "ok": answer.ok, "sent_ns": probe.sent_ns, "from": known_node,
-            "status": answer.status, "error": answer.error} | target_fields(probe.target), late_ns=late)
+        self._log.record(
+            "client",
+            known_node,
+            self.kind,
+            {
+                "service": probe.target.service,
+                "ok": answer.ok,
+                "sent_ns": probe.sent_ns,
+                "from": known_node,
+                "status": answer.status,
+                "error": answer.error,
+            }
+            | target_fields(probe.target),
+            late_ns=late,
+        )
 
 
 class RoutedClientObserver(ClientObserver):
@@ -269,8 +291,9 @@ class RoutedClientObserver(ClientObserver):
 
     def _targets_in(self, topology: Topology) -> dict[str, list[Target]]:
         """Return only the targets that are VIPs, because other addresses do not move."""
-        return {name: targets for name, targets in all_targets(topology).items()
-                if topology.services[name].is_probed_at_vip}
+        return {
+            name: targets for name, targets in all_targets(topology).items() if topology.services[name].is_probed_at_vip
+        }
 
     def _interval_for(self, target: Target) -> float:
         return max(INTERVAL_ROUTED_S, self._usual_interval_s[target.service])

@@ -39,13 +39,21 @@ class CommandDialogue:
             OSError: If the command cannot be started.
         """
         assert self._request is not None, "a command probe needs a command"
-        sandbox = Sandbox(readable=[path for path in ALLOW_PATH.paths if path.exists()], shares_network=True,
-                          environment={"ADDRESS": endpoint[0], "PORT": str(endpoint[1]), "SERVICE": self._service})
+        sandbox = Sandbox(
+            readable=[path for path in ALLOW_PATH.paths if path.exists()],
+            shares_network=True,
+            environment={"ADDRESS": endpoint[0], "PORT": str(endpoint[1]), "SERVICE": self._service},
+        )
         reader, writer = socket.socketpair()
         with writer, fabric.entered():
             try:
-                self._process = sandbox.start(["sh", "-c", self._request], _NORMAL_PRIORITY, dies_with_caller=True,
-                                              stdout=writer, stderr=subprocess.DEVNULL)
+                self._process = sandbox.start(
+                    ["sh", "-c", self._request],
+                    _NORMAL_PRIORITY,
+                    dies_with_caller=True,
+                    stdout=writer,
+                    stderr=subprocess.DEVNULL,
+                )
             except BaseException:
                 reader.close()
                 raise

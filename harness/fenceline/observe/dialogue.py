@@ -66,14 +66,20 @@ class HttpResponse:
         except h11.RemoteProtocolError as error:
             if chunk:
                 raise ValueError(f"not an HTTP answer: {error}") from error
-            raise ValueError(f"the connection was closed after {len(self.body)} of {self._length} bytes" if self._status_and_node
-                             else "the connection was closed before the headers were complete") from error
+            raise ValueError(
+                f"the connection was closed after {len(self.body)} of {self._length} bytes"
+                if self._status_and_node
+                else "the connection was closed before the headers were complete"
+            ) from error
         return self._status_and_node
 
     def _is_complete(self, event: Any) -> bool:
         if isinstance(event, h11.Response):
             headers = dict(event.headers)
-            self._status_and_node = event.status_code, headers[b"x-node"].decode("latin-1") if b"x-node" in headers else None
+            self._status_and_node = (
+                event.status_code,
+                headers[b"x-node"].decode("latin-1") if b"x-node" in headers else None,
+            )
             self._length = int(headers[b"content-length"]) if b"content-length" in headers else None
             return self._length is None
         if isinstance(event, h11.Data):

@@ -13,19 +13,29 @@ from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 
 #: Error bounds in nanoseconds, by kind, for what the agent polls every 100 or 250 ms and for what is pushed to it.
-LATE_NS = (dict.fromkeys(("listen", "scsi.key"), 120_000_000)
-           | dict.fromkeys(("log", "unclean", "start.begin", "stop.begin", "rc.failed", "drbd.oos"), 270_000_000))
+LATE_NS = dict.fromkeys(("listen", "scsi.key"), 120_000_000) | dict.fromkeys(
+    ("log", "unclean", "start.begin", "stop.begin", "rc.failed", "drbd.oos"), 270_000_000
+)
 PUSHED_LATE_NS = 20_000_000
 _SILENCE_NS = 500_000_000  # two ticks: an agent that was silent for longer did not run, so it reports late
 _MAX_LINE_BYTES = 64 * 1024  # of one line
 _REQUIRED_KEYS = {
-    "agent.start": (), "tick": (), "mount": ("source", "mountpoint", "fstype", "mounted"),
-    "address": ("ip", "device", "present"), "listen": ("port", "present"), "quorum": ("quorate", "members"),
-    "log": ("file", "line"), "unclean.watch": (), "unclean": ("target", "why"),
-    "start.begin": ("resource",), "stop.begin": ("resource",),
-    "rc.failed": ("command", "status"), "drbd.role": ("resource", "role"),
+    "agent.start": (),
+    "tick": (),
+    "mount": ("source", "mountpoint", "fstype", "mounted"),
+    "address": ("ip", "device", "present"),
+    "listen": ("port", "present"),
+    "quorum": ("quorate", "members"),
+    "log": ("file", "line"),
+    "unclean.watch": (),
+    "unclean": ("target", "why"),
+    "start.begin": ("resource",),
+    "stop.begin": ("resource",),
+    "rc.failed": ("command", "status"),
+    "drbd.role": ("resource", "role"),
     "drbd.connection": ("resource", "connection", "peer_role"),
-    "drbd.disk": ("resource", "disk", "peer_disk", "replication"), "drbd.oos": ("resource", "kib"),
+    "drbd.disk": ("resource", "disk", "peer_disk", "replication"),
+    "drbd.oos": ("resource", "kib"),
     "drbd.helper": ("resource", "helper", "status"),
     "scsi.key": ("lun", "node", "registered", "writes", "preempted"),
 }
@@ -142,8 +152,7 @@ class GuestObserver:
         except ValueError as error:
             self.garbage += 1
             if self.garbage == 1:  # log only the first; ``garbage`` counts the rest
-                self._log.record("guest", self.name, "log",
-                             {"file": "agent", "line": f"[fenceline: {error}]"})
+                self._log.record("guest", self.name, "log", {"file": "agent", "line": f"[fenceline: {error}]"})
             return
         self._update_state(kind, data)
         late = late_ns(kind, data) + silence
@@ -164,8 +173,9 @@ class GuestObserver:
             self._set(("mount", data["mountpoint"]), data)
         elif kind == "address":
             # an address on a device replaces the entry for "on no device"
-            self._set(("address", data["ip"], data["device"]), data,
-                      ("address", data["ip"], "") if data["present"] else None)
+            self._set(
+                ("address", data["ip"], data["device"]), data, ("address", data["ip"], "") if data["present"] else None
+            )
         elif kind == "listen":
             self._set(("listen", data["port"]), data)
         elif kind == "quorum":

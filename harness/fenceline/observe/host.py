@@ -53,8 +53,15 @@ class HostObserver:
             now, after = clock.now(), waited_ns(self._tasks())
             seconds = waited_s(before, after)
             if any(value >= MIN_WAIT_S for value in seconds.values()):
-                self._log.record("host", None, "host.waited", {"over": round(now - sampled_at, 3), "seconds": {
-                    name: round(value, 3) for name, value in seconds.items()}})
+                self._log.record(
+                    "host",
+                    None,
+                    "host.waited",
+                    {
+                        "over": round(now - sampled_at, 3),
+                        "seconds": {name: round(value, 3) for name, value in seconds.items()},
+                    },
+                )
             before, sampled_at = after, now
 
 
@@ -63,8 +70,10 @@ def waited_s(before: dict[str, dict[int, int]], after: dict[str, dict[int, int]]
 
     A task that started in between counts in full. A task that ended in between does not count.
     """
-    return {name: sum(max(0, ns - before.get(name, {}).get(task, 0)) for task, ns in tasks.items()) / 1e9
-            for name, tasks in after.items()}
+    return {
+        name: sum(max(0, ns - before.get(name, {}).get(task, 0)) for task, ns in tasks.items()) / 1e9
+        for name, tasks in after.items()
+    }
 
 
 def waited_ns(tasks: dict[str, Iterable[int]], proc: str = "/proc") -> dict[str, dict[int, int]]:
@@ -72,7 +81,9 @@ def waited_ns(tasks: dict[str, Iterable[int]], proc: str = "/proc") -> dict[str,
 
     Descendants of the processes in ``tasks`` are included, because a UML guest's processes are such children.
     """
-    return {name: {task: ns for pid in pids for task, ns in _process_tree_waits(pid, proc)} for name, pids in tasks.items()}
+    return {
+        name: {task: ns for pid in pids for task, ns in _process_tree_waits(pid, proc)} for name, pids in tasks.items()
+    }
 
 
 def _process_tree_waits(pid: int, proc: str) -> list[tuple[int, int]]:

@@ -29,8 +29,14 @@ class HttpWriter(TimedObserver):
 
     interval = APPEND_INTERVAL_S
 
-    def __init__(self, target: tuple[str, int], appends: AppendRecorder, make_socket: Callable[[], socket.socket],
-                 log: EventLog, loop: ObserverLoop) -> None:
+    def __init__(
+        self,
+        target: tuple[str, int],
+        appends: AppendRecorder,
+        make_socket: Callable[[], socket.socket],
+        log: EventLog,
+        loop: ObserverLoop,
+    ) -> None:
         super().__init__(log, loop)
         self._target, self._appends, self._make_socket = target, appends, make_socket
         self._pending: _Append | None = None

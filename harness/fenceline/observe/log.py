@@ -44,8 +44,15 @@ class EventLog:
         self._file: LogFile | None = None  # None if there is no file, or it has been closed
         self._open(path)
 
-    def record(self, source: str, node: str | None, kind: str, data: dict[str, Any] | None = None,
-               t_ns: int | None = None, late_ns: int = 0) -> Event:
+    def record(
+        self,
+        source: str,
+        node: str | None,
+        kind: str,
+        data: dict[str, Any] | None = None,
+        t_ns: int | None = None,
+        late_ns: int = 0,
+    ) -> Event:
         """Add and return an event with the timestamp ``t_ns``, which defaults to now."""
         event = Event(self.clock.now_ns() if t_ns is None else t_ns, source, node, kind, data or {}, late_ns)
         self.emit(event)
@@ -97,15 +104,14 @@ class EventLog:
         """
         with self._changed:
             self._close_file()
-            return list(self._events if self._written_count is None else self._events[:self._written_count])
+            return list(self._events if self._written_count is None else self._events[: self._written_count])
 
     @property
     def segment(self) -> int:
         """The number of the current segment. Observers that suppress repetitions reset their state when it changes."""
         return self._segment
 
-    def wait_for(self, predicate: Predicate, within: float, what: str,
-                 since_ns: int = 0) -> tuple[Event, float]:
+    def wait_for(self, predicate: Predicate, within: float, what: str, since_ns: int = 0) -> tuple[Event, float]:
         """Wait for an event that satisfies ``predicate``. Events already in the segment count too.
 
         Args:

@@ -67,7 +67,9 @@ class LogFile:
         with self._changed:
             self._closing.set()
             self._changed.notify_all()
-            done = self._changed.wait_for(lambda: self._is_closed or not (self._pending or self._is_writing), _DRAIN_TIMEOUT_S)
+            done = self._changed.wait_for(
+                lambda: self._is_closed or not (self._pending or self._is_writing), _DRAIN_TIMEOUT_S
+            )
             if not done:
                 self._give_up(f"its disk did not take the last lines within {_DRAIN_TIMEOUT_S:g} s")
             self._end()
@@ -110,8 +112,13 @@ class LogFile:
         return error
 
     def _give_up(self, reason: str) -> None:
-        self.broken = Event(self._clock.now_ns(), "scenario", None, "broken", {
-            "reason": f"{self._path}: can't write the event log: {reason}"})
+        self.broken = Event(
+            self._clock.now_ns(),
+            "scenario",
+            None,
+            "broken",
+            {"reason": f"{self._path}: can't write the event log: {reason}"},
+        )
         self.broken_at = self.written
         with contextlib.suppress(OSError):
             os.ftruncate(self._fd, self._length)

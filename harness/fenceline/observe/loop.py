@@ -111,8 +111,9 @@ class ObserverLoop:
         if thread is not None and thread is not threading.current_thread():
             thread.join(5)
             if thread.is_alive():
-                self._log.record("scenario", None, "broken",
-                                 {"reason": f"the {self._source} observers' thread hangs in a callback"})
+                self._log.record(
+                    "scenario", None, "broken", {"reason": f"the {self._source} observers' thread hangs in a callback"}
+                )
                 return
         self._thread = None
         for close in self.at_stop:
@@ -205,8 +206,9 @@ class ObserverLoop:
                 with self._lock:
                     heapq.heappush(self._timers, (timer.due, next(self._count), timer))
         if worst > STALL_S:
-            self._log.record(self._source, None, "observer.stall", {"seconds": round(worst, 3)},
-                             late_ns=int(worst * 1e9))
+            self._log.record(
+                self._source, None, "observer.stall", {"seconds": round(worst, 3)}, late_ns=int(worst * 1e9)
+            )
 
     def _call(self, callback: Callable[[], None]) -> None:
         try:

@@ -50,8 +50,8 @@ class MysqlDialogue:
                 raise ValueError(f"not a greeting of MySQL: {self._raw[:40]!r}")
             if len(self._raw) < 4 + length:
                 break
-            sequence, body = self._raw[3], self._raw[4:4 + length]
-            self._raw = self._raw[4 + length:]
+            sequence, body = self._raw[3], self._raw[4 : 4 + length]
+            self._raw = self._raw[4 + length :]
             try:
                 result = self._packet(sequence, MysqlPacket(body, "utf-8"))
             except MySQLError as error:

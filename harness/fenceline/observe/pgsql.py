@@ -42,7 +42,7 @@ class PgsqlDialogue:
                 raise ValueError(f"not an answer of PostgreSQL: {self._raw[:40]!r}")
             if len(self._raw) < 1 + length:
                 break
-            body, self._raw = self._raw[5:1 + length], self._raw[1 + length:]
+            body, self._raw = self._raw[5 : 1 + length], self._raw[1 + length :]
             result = self._message(kind, body)
             if isinstance(result, Answer):
                 return result
@@ -56,8 +56,8 @@ class PgsqlDialogue:
         if kind == b"R" and body[:4] != b"\0\0\0\0":
             return Answer(False, error="PostgreSQL wants a password: use trust in its pg_hba.conf")
         if kind == b"D" and self._first_column is None and len(body) >= 6:
-            length, = struct.unpack("!i", body[2:6])
-            self._first_column = body[6:6 + length].decode(errors="replace") if length >= 0 else None
+            (length,) = struct.unpack("!i", body[2:6])
+            self._first_column = body[6 : 6 + length].decode(errors="replace") if length >= 0 else None
         if kind == b"Z":
             if self._is_query_sent:
                 return Answer(True, self._first_column)

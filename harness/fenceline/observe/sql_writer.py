@@ -21,8 +21,9 @@ _READ = f"SELECT id, node, sequence FROM {RECORDS_TABLE} ORDER BY sequence"
 class SqlWriter:
     """Appends to the table at ``target``. ``connect(timeout_s)`` returns a connected socket."""
 
-    def __init__(self, target: tuple[str, int], appends: AppendRecorder, connect: Callable[[float], socket.socket],
-                 clock: Clock) -> None:
+    def __init__(
+        self, target: tuple[str, int], appends: AppendRecorder, connect: Callable[[float], socket.socket], clock: Clock
+    ) -> None:
         self._target, self._appends, self._connect, self._clock = target, appends, connect, clock
         self._thread: _WriterThread | None = None
 
@@ -52,11 +53,11 @@ class SqlWriter:
 
 
 class _WriterThread:
-    """The thread and the connection of one period from ``start`` to ``stop``. The next period shares nothing with it.
-    """
+    """The thread and the connection of one period from ``start`` to ``stop``. The next period shares nothing with it."""
 
-    def __init__(self, target: tuple[str, int], appends: AppendRecorder, connect: Callable[[float], socket.socket],
-                 clock: Clock) -> None:
+    def __init__(
+        self, target: tuple[str, int], appends: AppendRecorder, connect: Callable[[float], socket.socket], clock: Clock
+    ) -> None:
         self._target, self._appends, self._connect, self._clock = target, appends, connect, clock
         self._stopping = Flag(clock)
         self._lock = threading.Lock()  # guards the socket, which ``end`` shuts down
@@ -114,10 +115,17 @@ def open_connection(target: tuple[str, int], sock: socket.socket, within: float)
         pymysql.MySQLError: If the login fails. The socket is then closed.
     """
     sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    connection = pymysql.Connection(host=target[0], port=target[1], user=DATABASE_USER, autocommit=True,
-                                    defer_connect=True, read_timeout=within, write_timeout=within,
-                                    # MariaDB 11.4 and later offer TLS, which virtual sockets do not support
-                                    ssl_disabled=True)
+    connection = pymysql.Connection(
+        host=target[0],
+        port=target[1],
+        user=DATABASE_USER,
+        autocommit=True,
+        defer_connect=True,
+        read_timeout=within,
+        write_timeout=within,
+        # MariaDB 11.4 and later offer TLS, which virtual sockets do not support
+        ssl_disabled=True,
+    )
     # PyMySQL would send its pid and version, whose lengths would make runs in virtual time differ
     connection._connect_attrs = {}  # type: ignore[attr-defined]
     connection.connect(sock)

@@ -32,8 +32,9 @@ def targets_of(topology: Topology, name: str, service: Service) -> list[Target]:
         return []
     if service.active == "all":
         network = topology.networks_with("service")[0]
-        return [Target(name, node, str(address(topology, node, network)), service.port)
-                for node in topology.cluster_nodes]
+        return [
+            Target(name, node, str(address(topology, node, network)), service.port) for node in topology.cluster_nodes
+        ]
     if service.vip is None:
         return []
     probed = service.vip.address

@@ -37,15 +37,19 @@ def _took_long(event: Event) -> bool:
     return event.t_ns - event.data.get("sent_ns", event.t_ns) > _GAP_NS
 
 
-_REPLY_KEYS = (lambda event: (event.data.get("service"), event.data.get("to")),
-           lambda event: (event.data.get("ok"), event.node, event.data.get("status"), _took_long(event)))
+_REPLY_KEYS = (
+    lambda event: (event.data.get("service"), event.data.get("to")),
+    lambda event: (event.data.get("ok"), event.node, event.data.get("status"), _took_long(event)),
+)
 #: For each repetitive kind, two functions of an event: its subject, and the value whose change makes it significant.
 _REPEATED: dict[str, tuple[Callable[[Event], Hashable], Callable[[Event], Hashable]]] = {
     "reply": _REPLY_KEYS,
     "reply.routed": _REPLY_KEYS,
     "tick": (lambda event: event.node, lambda event: None),
-    "arp": (lambda event: event.data.get("ip"),
-            lambda event: (event.node, event.data.get("mac"), event.data.get("how"))),
+    "arp": (
+        lambda event: event.data.get("ip"),
+        lambda event: (event.node, event.data.get("mac"), event.data.get("how")),
+    ),
     "write": (lambda event: (event.data.get("lun"), event.data.get("export")), lambda event: event.node),
     "append": _REPLY_KEYS,
     "host.waited": (lambda event: None, lambda event: None),
@@ -56,6 +60,7 @@ _STEADY_KINDS = ("reply", "reply.routed", "tick")  # these never pause in a heal
 def _is_informational(event: Event) -> bool:
     """Return whether ``event`` is always kept but is no change: a log line or a status query."""
     return event.kind in ("log", "state") or (event.kind.startswith("bmc.") and event.data.get("action") == "status")
+
 
 #: What a repeated event is about: its kind, and an identity whose type depends on the kind.
 _Subject = tuple[str, Any]
@@ -85,8 +90,7 @@ class ThinLog(EventLog):
             self._reset()
             super().switch(path)
 
-    def wait_for(self, predicate: Predicate, within: float, what: str,
-                 since_ns: int = 0) -> tuple[Event, float]:
+    def wait_for(self, predicate: Predicate, within: float, what: str, since_ns: int = 0) -> tuple[Event, float]:
         """Like ``EventLog.wait_for``. Release the events held back since ``since_ns``, and keep all during the wait."""
         with self._changed:
             self._waiting += 1
@@ -108,14 +112,20 @@ class ThinLog(EventLog):
                 self._last.pop(silent_subject)
             return [*self._release(event.t_ns - KEEP_AROUND_NS), event]
         interval = event.t_ns // SAMPLE_INTERVAL_NS
-        if self._waiting or event.t_ns <= self._keep_all_until_ns or (
-                self._sampled.get(subject) != interval and event.data.get("ok", True)):
+        if (
+            self._waiting
+            or event.t_ns <= self._keep_all_until_ns
+            or (self._sampled.get(subject) != interval and event.data.get("ok", True))
+        ):
             self._sampled[subject] = interval
             return [event]
         if self._quiet is None:
-            self._quiet = {"since_ns": event.t_ns, "records": {},
-                           "nodes": sorted(identity for kind, identity in self._last if kind == "tick"),
-                           "services": sorted({identity[0] for kind, identity in self._last if kind == "reply"})}
+            self._quiet = {
+                "since_ns": event.t_ns,
+                "records": {},
+                "nodes": sorted(identity for kind, identity in self._last if kind == "tick"),
+                "services": sorted({identity[0] for kind, identity in self._last if kind == "reply"}),
+            }
         self._held.append(event)
         while self._held[0].t_ns < event.t_ns - KEEP_AROUND_NS:
             self._drop(self._held.popleft())
@@ -150,8 +160,11 @@ class ThinLog(EventLog):
         if now_ns - self._silence_checked_ns < SECOND:
             return []
         self._silence_checked_ns = now_ns
-        return [subject for subject, (_, at_ns) in self._last.items()
-                if subject[0] in _STEADY_KINDS and now_ns - at_ns > SILENT_NS]
+        return [
+            subject
+            for subject, (_, at_ns) in self._last.items()
+            if subject[0] in _STEADY_KINDS and now_ns - at_ns > SILENT_NS
+        ]
 
     @staticmethod
     def _subject(event: Event) -> _Subject | None:

@@ -74,8 +74,7 @@ def dissect(frame: bytes) -> ArpClaim | None:
 def who_has(ip: str, own_ip: str, own_mac: bytes) -> bytes:
     """Return the broadcast ARP request for ``ip``."""
     header = struct.pack("!HHHBBH", _ETH_P_ARP, 1, 0x0800, 6, 4, _REQUEST)
-    return b"".join((BROADCAST, own_mac, header,
-                     own_mac, socket.inet_aton(own_ip), bytes(6), socket.inet_aton(ip)))
+    return b"".join((BROADCAST, own_mac, header, own_mac, socket.inet_aton(own_ip), bytes(6), socket.inet_aton(ip)))
 
 
 class Throttle:
@@ -113,7 +112,9 @@ class WireObserver(TimedObserver):
         super().__init__(log, loop)
         self._fabric, self._topology = fabric, topology
         self._vips = [str(vip.address) for service in topology.services.values() for vip in service.vips]
-        self._virtual_machine_ips = {str(service.required_vip.address) for service in topology.services.values() if is_virtual_machine(service)}
+        self._virtual_machine_ips = {
+            str(service.required_vip.address) for service in topology.services.values() if is_virtual_machine(service)
+        }
         # for the claims of virtual machines
         self._throttle_by_node = {node: Throttle() for node in topology.service_nodes}
         self._throttle, self._announcement_throttle, self._segment = Throttle(), Throttle(), -1
@@ -168,13 +169,26 @@ class WireObserver(TimedObserver):
 
     def _on_bridge_claim(self, claim: ArpClaim, t_ns: int) -> None:
         if claim.ip not in self._virtual_machine_ips and self._throttle.should_log(claim, t_ns):
-            self._log.record("wire", node_of_mac(self._topology, claim.mac), "arp",
-                             {"ip": claim.ip, "mac": claim.mac, "how": claim.how}, t_ns, frame_late_ns(self._log))
+            self._log.record(
+                "wire",
+                node_of_mac(self._topology, claim.mac),
+                "arp",
+                {"ip": claim.ip, "mac": claim.mac, "how": claim.how},
+                t_ns,
+                frame_late_ns(self._log),
+            )
 
     def _on_cable_claim(self, node: str, claim: ArpClaim, t_ns: int) -> None:
         if claim.ip in self._virtual_machine_ips and self._throttle_by_node[node].should_log(claim, t_ns):
-            self._log.record("wire", node, "arp", {"ip": claim.ip, "mac": claim.mac, "how": claim.how}, t_ns,
-                             frame_late_ns(self._log))
+            self._log.record(
+                "wire",
+                node,
+                "arp",
+                {"ip": claim.ip, "mac": claim.mac, "how": claim.how},
+                t_ns,
+                frame_late_ns(self._log),
+            )
         if claim.how == "gratuitous" and self._announcement_throttle.should_log(claim, t_ns):
-            self._log.record("wire", node, "arp.sent", {"ip": claim.ip, "mac": claim.mac}, t_ns,
-                             frame_late_ns(self._log))
+            self._log.record(
+                "wire", node, "arp.sent", {"ip": claim.ip, "mac": claim.mac}, t_ns, frame_late_ns(self._log)
+            )

@@ -41,7 +41,7 @@ class WriteBatcher:
     def add(self, node: str, lun: str, t_ns: int) -> _Batch | None:
         """Add a write. Return the batch to report now, if any."""
         key = (node, lun)
-        if key not in self._open and t_ns - self._reported_ns.get(key, -10**12) >= WINDOW_S * 1e9:
+        if key not in self._open and t_ns - self._reported_ns.get(key, -(10**12)) >= WINDOW_S * 1e9:
             self._reported_ns[key] = t_ns
             return _Batch(t_ns, t_ns, 1)
         batch = self._open.setdefault(key, _Batch(t_ns, t_ns, 0))
@@ -74,10 +74,21 @@ class WriteObserver(TimedObserver):
         super().__init__(log, loop)
         self._fabric = fabric
         networks = topology.networks_with("storage")
-        self._protocols = {protocol.port: protocol for kind in storage_kinds_in(topology) if (protocol := kind.wire_protocol(topology)) is not None}
+        self._protocols = {
+            protocol.port: protocol
+            for kind in storage_kinds_in(topology)
+            if (protocol := kind.wire_protocol(topology)) is not None
+        }
         self._network = networks[0] if networks and self._protocols else None
-        self._nodes = {str(address(topology, node, self._network)): node for node in topology.cluster_nodes
-                       if self._network in topology.networks_of(node)} if self._network else {}
+        self._nodes = (
+            {
+                str(address(topology, node, self._network)): node
+                for node in topology.cluster_nodes
+                if self._network in topology.networks_of(node)
+            }
+            if self._network
+            else {}
+        )
         self._streams: dict[tuple[str, int, int], StreamParser] = {}
         self._batcher, self._segment = WriteBatcher(), log.segment
         self._frames: Any | None = None
@@ -133,5 +144,11 @@ class WriteObserver(TimedObserver):
             self._batcher, self._segment = WriteBatcher(), self._log.segment
 
     def _record(self, node: str, lun: str, batch: _Batch) -> None:
-        self._log.record("storage", node, "write", {"lun": lun, "count": batch.count}, batch.last_ns,
-                         batch.last_ns - batch.first_ns + frame_late_ns(self._log))
+        self._log.record(
+            "storage",
+            node,
+            "write",
+            {"lun": lun, "count": batch.count},
+            batch.last_ns,
+            batch.last_ns - batch.first_ns + frame_late_ns(self._log),
+        )

@@ -50,8 +50,12 @@ def examples_in_run(folder: Path) -> Examples:
         elif event["kind"] == "fault.confirmed":
             begin = begin_by_id[data["id"]]
             examples[f"{begin['fault']} {driver}"] = {
-                "params": begin["params"], "evidence": data["evidence"], "kernel": versions.get("kernel", ""),
-                "begun": run_info["begun"], "scenario": run_info["scenario"]}
+                "params": begin["params"],
+                "evidence": data["evidence"],
+                "kernel": versions.get("kernel", ""),
+                "begun": run_info["begun"],
+                "scenario": run_info["scenario"],
+            }
     return examples
 
 

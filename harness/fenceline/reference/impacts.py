@@ -98,8 +98,11 @@ def describe_impact(roles: RoleMap, fault: Any) -> str:
     if impact.unmanaged or impact.unmanaged_on:
         entries.append("unmanaged")
     elif not exemption:
-        affected = frozenset(node for node in topology.preferred_nodes(roles.service)
-                             if affects_service(topology, roles.service, node, impact, victims))
+        affected = frozenset(
+            node
+            for node in topology.preferred_nodes(roles.service)
+            if affects_service(topology, roles.service, node, impact, victims)
+        )
         if affected - fenceable:
             entries.append(f"may be interrupted on {_node_list(roles, affected)}")
     return roles.with_roles("; ".join([*entries, *_extra_times(roles, impact)]))
@@ -136,8 +139,13 @@ def table_lines() -> Iterator[str]:
             yield f"{name} {sample.partition('?')[0]}".rstrip().replace("{", "").replace("}", "")
             for result, topology_names in topologies_by_result.items():
                 yield _RESULT_INDENT + result
-                yield from wrap(" ".join(topology_names), 120, initial_indent=_TOPOLOGY_INDENT,
-                                subsequent_indent=_TOPOLOGY_INDENT, break_on_hyphens=False)
+                yield from wrap(
+                    " ".join(topology_names),
+                    120,
+                    initial_indent=_TOPOLOGY_INDENT,
+                    subsequent_indent=_TOPOLOGY_INDENT,
+                    break_on_hyphens=False,
+                )
 
 
 def page(table: Iterable[str] | None = None) -> str:

@@ -13,13 +13,40 @@ _CHOICE = re.compile(r"[a-z0-9 -]+(?:\|[a-z0-9 -]+)+")
 
 #: The example value of each group, by the group's name. Other groups are taken for numbers.
 _VALUES = {
-    "topology": "web-iscsi", "service": "web", "daemon": "corosync", "lun": "data", "resource": "r0", "drbd": "r0",
-    "unit": "pdu-a", "pinged": "client", "package": "corosync", "key": "maintenance-mode", "value": "true",
-    "invariant": "single mount", "why": "the only disk is gone", "profile": "network", "fault": "power-off",
-    "parameters": "node=rs-01", "moment": "fencing starts", "later_moment": "the standby has the VIP",
-    "sentence": "the storage network of the standby is cut", "seconds": "30", "delay": "200", "jitter": "50",
-    "period": "2", "interval": "2", "after": "0.5", "down": "2", "up": "5", "size": "1000", "kbit": "1000",
-    "first": "2048", "seed": "1", "votes": "5", "rounds": "4", "burst": "5",
+    "topology": "web-iscsi",
+    "service": "web",
+    "daemon": "corosync",
+    "lun": "data",
+    "resource": "r0",
+    "drbd": "r0",
+    "unit": "pdu-a",
+    "pinged": "client",
+    "package": "corosync",
+    "key": "maintenance-mode",
+    "value": "true",
+    "invariant": "single mount",
+    "why": "the only disk is gone",
+    "profile": "network",
+    "fault": "power-off",
+    "parameters": "node=rs-01",
+    "moment": "fencing starts",
+    "later_moment": "the standby has the VIP",
+    "sentence": "the storage network of the standby is cut",
+    "seconds": "30",
+    "delay": "200",
+    "jitter": "50",
+    "period": "2",
+    "interval": "2",
+    "after": "0.5",
+    "down": "2",
+    "up": "5",
+    "size": "1000",
+    "kbit": "1000",
+    "first": "2048",
+    "seed": "1",
+    "votes": "5",
+    "rounds": "4",
+    "burst": "5",
 }
 _NUMBER = "10"
 
@@ -55,8 +82,11 @@ def _pattern(definition: Any) -> str | None:
 
 def choices(definition: Any) -> dict[str, list[str]]:
     """Return the placeholders of a step that have a fixed set of values, such as {"WAY": ["forward", "back"]}."""
-    return {group["name"].upper(): group["body"].split("|") for group in _GROUP.finditer(_pattern(definition) or "")
-            if _CHOICE.fullmatch(group["body"])}
+    return {
+        group["name"].upper(): group["body"].split("|")
+        for group in _GROUP.finditer(_pattern(definition) or "")
+        if _CHOICE.fullmatch(group["body"])
+    }
 
 
 def example(definition: Any) -> str:
@@ -65,7 +95,9 @@ def example(definition: Any) -> str:
     if pattern is None:
         return definition.parser.name
     text = display_text(definition)
-    special = {name: value for part, values in _SPECIAL_VALUES.items() if part in text for name, value in values.items()}
+    special = {
+        name: value for part, values in _SPECIAL_VALUES.items() if part in text for name, value in values.items()
+    }
     nodes = iter(("the active node", "the standby"))
 
     def fill(group: re.Match[str]) -> str:

@@ -41,35 +41,51 @@ _CLUSTER_FS, _REMOTE, _OTHER = "Cluster file systems", "Remote nodes", "Other st
 
 #: The topic of the faults in each sub-package of ``fenceline.faults``.
 _FAULT_TOPICS = {
-    "machine": "Machine faults", "process": "Process and resource agent faults", "network": "Network faults",
-    "storage": "Storage faults", "fencing": "Fence device faults", "admin": "Administration",
+    "machine": "Machine faults",
+    "process": "Process and resource agent faults",
+    "network": "Network faults",
+    "storage": "Storage faults",
+    "fencing": "Fence device faults",
+    "admin": "Administration",
 }
 #: The topic of the steps in each module of ``fenceline.steps``.
 _MODULE_TOPICS = {
-    "preconditions": _SETUP, "waiting": _WAITING, "scheduling": _WAITING, "actions": _ANY_FAULT,
-    "clients": _SERVICES, "directors": _SERVICES, "interruptions": _SERVICES, "assertions": _CLUSTER,
-    "invariants": _INVARIANTS, "append_workload": _DATA, "drbd": _DRBD, "cluster_fs": _CLUSTER_FS,
+    "preconditions": _SETUP,
+    "waiting": _WAITING,
+    "scheduling": _WAITING,
+    "actions": _ANY_FAULT,
+    "clients": _SERVICES,
+    "directors": _SERVICES,
+    "interruptions": _SERVICES,
+    "assertions": _CLUSTER,
+    "invariants": _INVARIANTS,
+    "append_workload": _DATA,
+    "drbd": _DRBD,
+    "cluster_fs": _CLUSTER_FS,
     "remote_nodes": _REMOTE,
 }
 #: Step functions whose topic is not that of their module.
 _FUNCTION_TOPICS = {
-    "software_started_one_by_one": _FAULT_TOPICS["admin"], "cleaned_up": _FAULT_TOPICS["admin"],
-    "lost_sight": _CLUSTER, "somebody_is_fenced": _CLUSTER, "invariant_violated": _INVARIANTS,
+    "software_started_one_by_one": _FAULT_TOPICS["admin"],
+    "cleaned_up": _FAULT_TOPICS["admin"],
+    "lost_sight": _CLUSTER,
+    "somebody_is_fenced": _CLUSTER,
+    "invariant_violated": _INVARIANTS,
     "holder_into_standby": _REMOTE,
 }
 #: All topics in the order of the page, each with its introduction.
 _TOPICS = {
     _SETUP: "The step that ends in `with` takes a YAML doc string, which is merged into the topology. An empty mapping "
-            "removes a setting: `fencing: {delay: {}}`.",
+    "removes a setting: `fencing: {delay: {}}`.",
     **dict.fromkeys(_FAULT_TOPICS.values(), ""),
     _ANY_FAULT: "",
     _WAITING: "A scenario with `at every moment between` runs once without the inner step. It then runs once more for "
-              "each event between the two moments, with the inner step right after that event. This needs "
-              "[virtual time](../explanation/virtual-time.md) and the tag `@virtual`.",
+    "each event between the two moments, with the inner step right after that event. This needs "
+    "[virtual time](../explanation/virtual-time.md) and the tag `@virtual`.",
     _SERVICES: "",
     _CLUSTER: "",
     _INVARIANTS: "All [invariants](invariants.md) are checked in every scenario. These steps check one of them at a "
-                 "particular point.",
+    "particular point.",
     _DATA: "These steps need a service with the append workload, in which a client writes numbered records.",
     _DRBD: "",
     _CLUSTER_FS: "",
@@ -77,8 +93,16 @@ _TOPICS = {
     _OTHER: "",
 }
 _KEYWORDS = ("given", "when", "then")
-_ROLES = ("the active node", "the node that holds the VIP", "the standby", "the second standby", "the storage host",
-          "the first real server", "the client", "the quorum device")
+_ROLES = (
+    "the active node",
+    "the node that holds the VIP",
+    "the standby",
+    "the second standby",
+    "the storage host",
+    "the first real server",
+    "the client",
+    "the quorum device",
+)
 
 
 def _code(texts: Iterable[str]) -> str:
@@ -88,13 +112,19 @@ def _code(texts: Iterable[str]) -> str:
 def _placeholders() -> list[tuple[str, str]]:
     """Return (placeholder, description) for the placeholders whose values are not listed with each step."""
     return [
-        ("NODE, OTHER-NODE", "A node by name (`node rs-01`), or by the role that it had when the scenario began: "
-                             f"{_code(_ROLES)}. `the DC` is resolved when the scenario first uses it. These are "
-                             'resolved when the step runs: `the node that serves now`, `the node that serves "web" '
-                             "now` (with real servers, the director that has the VIP), and `the member with the "
-                             "connection to node edge` (for a remote node)."),
-        ("NETWORK", "All networks with a role (`heartbeat network`, `service network`, `storage network`, "
-                    '`management network`), or one network by name (`network "ring-a"`).'),
+        (
+            "NODE, OTHER-NODE",
+            "A node by name (`node rs-01`), or by the role that it had when the scenario began: "
+            f"{_code(_ROLES)}. `the DC` is resolved when the scenario first uses it. These are "
+            'resolved when the step runs: `the node that serves now`, `the node that serves "web" '
+            "now` (with real servers, the director that has the VIP), and `the member with the "
+            "connection to node edge` (for a remote node).",
+        ),
+        (
+            "NETWORK",
+            "All networks with a role (`heartbeat network`, `service network`, `storage network`, "
+            '`management network`), or one network by name (`network "ring-a"`).',
+        ),
         ("TOPOLOGY", "The name of a topology, or the path of its file."),
         ("SERVICE, LUN, RESOURCE, DRBD, UNIT, PINGED", "A name from the topology."),
         ("DAEMON", "; ".join(f"{kind}: {_code(model.known_daemons)}" for kind, model in STACKS.items())),
@@ -109,8 +139,11 @@ def _placeholders() -> list[tuple[str, str]]:
 def load_steps() -> list[Any]:
     """Return pytest-bdd's definition of every step that ships with Fenceline."""
     import_recursively("fenceline.steps")  # importing a module registers its steps
-    return [definition for definition in step_function_context_registry.values()
-            if definition.step_func.__module__.startswith("fenceline.steps.")]
+    return [
+        definition
+        for definition in step_function_context_registry.values()
+        if definition.step_func.__module__.startswith("fenceline.steps.")
+    ]
 
 
 def topic(definition: Any) -> str:

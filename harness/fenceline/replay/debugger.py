@@ -46,7 +46,9 @@ def parse_breakpoint(text: str) -> Breakpoint:
     try:
         return Breakpoint(t_ns=round(parse_duration(text) * 1e9))
     except ValueError:
-        raise BreakpointError(f"{text!r} is not a moment of a run: use a time such as 12.3456s, or 'event 120'") from None
+        raise BreakpointError(
+            f"{text!r} is not a moment of a run: use a time such as 12.3456s, or 'event 120'"
+        ) from None
 
 
 class Debugger:
@@ -94,8 +96,11 @@ class Debugger:
             BreakpointError: If it lies in the past.
         """
         if (moment.t_ns is not None and moment.t_ns < self.now_ns) or (
-                moment.number is not None and moment.number <= self.comparison.count):
-            raise BreakpointError(f"{moment} is past: it is {self.now_ns / 1e9:.9f} s, after event {self.comparison.count}")
+            moment.number is not None and moment.number <= self.comparison.count
+        ):
+            raise BreakpointError(
+                f"{moment} is past: it is {self.now_ns / 1e9:.9f} s, after event {self.comparison.count}"
+            )
         self._moment = moment
         self._arm()
 

@@ -38,7 +38,9 @@ class PausedCluster:
             raise MachineError(f"{name} is {machine.power()} at this moment, so it cannot run commands")
         return machine
 
-    def run(self, name: str, command: str, text: str | None = None, timeout_s: float = 30.0) -> tuple[int, bytes, bytes]:
+    def run(
+        self, name: str, command: str, text: str | None = None, timeout_s: float = 30.0
+    ) -> tuple[int, bytes, bytes]:
         """Run ``command`` in the machine ``name``, with ``text`` as its input. Return (exit status, output, errors).
 
         Raises:

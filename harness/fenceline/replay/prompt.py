@@ -55,9 +55,20 @@ class Prompt:
         name, _, arguments = line.strip().partition(" ")
         arguments = arguments.strip()
         commands: dict[str, Callable[[Debugger, str], None]] = {
-            "where": lambda debugger, arguments: self._where(debugger), "nodes": self._nodes, "events": self._events,
-            "exec": self._exec, "shell": self._shell, "get": self._get, "put": self._put, "gdb": self._gdb,
-            "step": self._step, "next": self._next, "go": self._go, "continue": self._continue, "quit": self._quit}
+            "where": lambda debugger, arguments: self._where(debugger),
+            "nodes": self._nodes,
+            "events": self._events,
+            "exec": self._exec,
+            "shell": self._shell,
+            "get": self._get,
+            "put": self._put,
+            "gdb": self._gdb,
+            "step": self._step,
+            "next": self._next,
+            "go": self._go,
+            "continue": self._continue,
+            "quit": self._quit,
+        }
         if not name:
             return
         if name not in commands:
@@ -97,7 +108,9 @@ class Prompt:
             if line:
                 self._exec(debugger, f"{node} {line}")
 
-    def _run_on_node(self, debugger: Debugger, node: str, command: str, text: str | None = None) -> tuple[int, bytes, bytes]:
+    def _run_on_node(
+        self, debugger: Debugger, node: str, command: str, text: str | None = None
+    ) -> tuple[int, bytes, bytes]:
         if debugger.comparison.is_comparing:
             debugger.comparison.is_comparing = False
             self._out("(commands take virtual time, so from here on the replay differs from the saved run)")
@@ -125,7 +138,9 @@ class Prompt:
         sys.stdout.flush()
         options = ["-batch", "-ex", command] if command else []
         try:
-            subprocess.run(["gdb", "-q", "-p", str(pid), *options], check=False, env={**os.environ, "DEBUGINFOD_URLS": ""})
+            subprocess.run(
+                ["gdb", "-q", "-p", str(pid), *options], check=False, env={**os.environ, "DEBUGINFOD_URLS": ""}
+            )
         except FileNotFoundError:
             raise FencelineError("gdb is not installed; try: apt-get install gdb") from None
 

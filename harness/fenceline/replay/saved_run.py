@@ -56,11 +56,17 @@ def load_saved(folder: Path) -> SavedRun:
         raise NotReplayableError(f"{folder}: no saved run: {getattr(error, 'strerror', None) or error}") from error
     saved = SavedRun(folder, facts, lines)
     if saved.driver not in DRIVERS or not is_repeatable(saved.driver):
-        raise NotReplayableError(f"{folder}: it used the driver {saved.driver}, but only a run in virtual time (--driver={repeatable_driver()}) can be replayed")
+        raise NotReplayableError(
+            f"{folder}: it used the driver {saved.driver}, but only a run in virtual time (--driver={repeatable_driver()}) can be replayed"
+        )
     if facts.get("reused"):
-        raise NotReplayableError(f"{folder}: it reused the cluster of other scenarios (--fenceline-reuse): run the scenario again without that option")
+        raise NotReplayableError(
+            f"{folder}: it reused the cluster of other scenarios (--fenceline-reuse): run the scenario again without that option"
+        )
     if "code" not in facts:
-        raise NotReplayableError(f"{folder}: it comes from an older version of Fenceline, which did not record its code: run the scenario again")
+        raise NotReplayableError(
+            f"{folder}: it comes from an older version of Fenceline, which did not record its code: run the scenario again"
+        )
     return saved
 
 
@@ -84,21 +90,28 @@ def differences(saved: SavedRun) -> list[str]:
     Raises:
         TopologyError: If the run's topology cannot be read.
     """
-    current, recorded = map(_versions, (
-        software_fingerprint(saved.driver, load_run_topology(saved.folder)), saved.facts))
-    remedies = {"code": "Fenceline's own code: check out the version that made the run",
-           "kernel": "the virtual machines' kernel: check out its recipe, then run fenceline kernel build",
-           "image": "the guest image: check out its recipe, then run fenceline image build; or the run used --deb"}
-    return [f"{remedy} (then {recorded.get(name)}, here {current[name]})" for name, remedy in remedies.items()
-            if recorded.get(name) != current[name]]
+    current, recorded = map(
+        _versions, (software_fingerprint(saved.driver, load_run_topology(saved.folder)), saved.facts)
+    )
+    remedies = {
+        "code": "Fenceline's own code: check out the version that made the run",
+        "kernel": "the virtual machines' kernel: check out its recipe, then run fenceline kernel build",
+        "image": "the guest image: check out its recipe, then run fenceline image build; or the run used --deb",
+    }
+    return [
+        f"{remedy} (then {recorded.get(name)}, here {current[name]})"
+        for name, remedy in remedies.items()
+        if recorded.get(name) != current[name]
+    ]
 
 
 def _versions(facts: dict[str, Any]) -> dict[str, str]:
     return {"code": facts["code"], **(facts.get("versions") or {})}
 
 
-def run_again(saved: SavedRun, project: Project, scratch: Path, watch: Callable[[Any], None],
-         log_progress: Callable[[str], None]) -> None:
+def run_again(
+    saved: SavedRun, project: Project, scratch: Path, watch: Callable[[Any], None], log_progress: Callable[[str], None]
+) -> None:
     """Run the saved scenario or schedule again.
 
     Args:
@@ -128,23 +141,28 @@ def feature_file(file: str, project: Project, folder: Path) -> Path:
 
     It is relative to the project. For a feature outside the project, pytest's root was a parent of the run ``folder``.
     """
-    return next((base / file for base in (project.root, *folder.absolute().parents)
-                 if os.path.isfile(base / file)), Path(file))
+    return next(
+        (base / file for base in (project.root, *folder.absolute().parents) if os.path.isfile(base / file)), Path(file)
+    )
 
 
 def _trusted_feature(file: str, project: Project, folder: Path) -> Path:
     """Return the absolute path of the run's feature. pytest executes the conftest.py and pytest.ini on that path."""
     path = feature_file(file, project, folder)
     if path.suffix != ".feature" or not os.path.isfile(path):
-        raise NotReplayableError(f"{folder / 'run.json'}: origin: the feature {file!r} is not there: call this in the "
-                            "project that it belongs to")
+        raise NotReplayableError(
+            f"{folder / 'run.json'}: origin: the feature {file!r} is not there: call this in the "
+            "project that it belongs to"
+        )
     path = Path(os.path.abspath(path))
     feature_folders = [project.root / name for name in ("features", *ini_paths(project.root, FEATURES_INI))]
     is_own = any(path.is_relative_to(os.path.abspath(known)) for known in (*feature_folders, shipped("features")))
     if (not is_own or is_inside(path.parent, [folder])) and not ALLOW_EXECUTABLE.is_given:
-        raise NotReplayableError(f"{folder / 'run.json'}: origin: {path} is not among your project's features, and pytest "
-                            f"would run the conftest.py files above it: if you trust them, give "
-                            f"--{ALLOW_EXECUTABLE.name}")
+        raise NotReplayableError(
+            f"{folder / 'run.json'}: origin: {path} is not among your project's features, and pytest "
+            f"would run the conftest.py files above it: if you trust them, give "
+            f"--{ALLOW_EXECUTABLE.name}"
+        )
     return path
 
 
@@ -169,12 +187,23 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
     file, _, test = origin.partition("::")
     feature = _trusted_feature(file, project, saved.folder)
     os.chdir(project.root)
-    status = pytest.main([
-        f"{feature}::{test}", "-q", "-s", "--no-header", "-p", "no:cacheprovider",
-        f"--fenceline-driver={saved.driver}", *options,
-        f"--fenceline-release={release}",
-        f"--fenceline-seed={saved.facts['seed'] - repetition + 1}", f"--fenceline-runs-dir={scratch}",
-        f"--fenceline-history={scratch}/history.sqlite"], plugins=[Watcher()])
+    status = pytest.main(
+        [
+            f"{feature}::{test}",
+            "-q",
+            "-s",
+            "--no-header",
+            "-p",
+            "no:cacheprovider",
+            f"--fenceline-driver={saved.driver}",
+            *options,
+            f"--fenceline-release={release}",
+            f"--fenceline-seed={saved.facts['seed'] - repetition + 1}",
+            f"--fenceline-runs-dir={scratch}",
+            f"--fenceline-history={scratch}/history.sqlite",
+        ],
+        plugins=[Watcher()],
+    )
     if status == pytest.ExitCode.INTERRUPTED:
         raise KeyboardInterrupt
     if status in (pytest.ExitCode.USAGE_ERROR, pytest.ExitCode.NO_TESTS_COLLECTED):

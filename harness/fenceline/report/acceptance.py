@@ -16,8 +16,13 @@ from fenceline.report.tables import worst_failover
 from fenceline.report.timeline import timeline_svg
 
 #: Each verdict in words for a reader who did not write the scenario.
-VERDICT_MEANINGS = {Verdict.PASS: "survived", Verdict.FAIL: "not survived", Verdict.UNKNOWN: "not decided",
-         Verdict.INVALID: "could not be tried", Verdict.BROKEN: "could not be tried"}
+VERDICT_MEANINGS = {
+    Verdict.PASS: "survived",
+    Verdict.FAIL: "not survived",
+    Verdict.UNKNOWN: "not decided",
+    Verdict.INVALID: "could not be tried",
+    Verdict.BROKEN: "could not be tried",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,8 +55,11 @@ class Row:
         """The outage as the table shows it."""
         if self.outage is None:
             return "none"
-        return (f"{self.outage:.2f} ± {self.plus_minus:.2f}" + ("" if self.is_over else ", not over")
-                + (", as expected" if self.expected else ""))
+        return (
+            f"{self.outage:.2f} ± {self.plus_minus:.2f}"
+            + ("" if self.is_over else ", not over")
+            + (", as expected" if self.expected else "")
+        )
 
 
 def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row | None:
@@ -70,10 +78,20 @@ def read_row(folder: Path, diagnostics: dict[str, list[dict[str, Any]]]) -> Row 
     name = str(info.get("scenario", folder.name))
     outage, plus_minus, is_over = _worst(judgement)
     redundancy = (judgement.figures.get("redundancy") or {}).get("restored_s")
-    return Row(name, judgement.verdict, judgement.reason, outage, plus_minus, is_over,
-               redundancy and (judgement.figures["redundancy"].get("seconds")), str(folder), picture,
-               tuple(diagnostics.get(name, ())) if judgement.verdict is Verdict.FAIL else (), info.get("versions") or {},
-               any(event.kind == "expect" and "outage" in event.data for event in events))
+    return Row(
+        name,
+        judgement.verdict,
+        judgement.reason,
+        outage,
+        plus_minus,
+        is_over,
+        redundancy and (judgement.figures["redundancy"].get("seconds")),
+        str(folder),
+        picture,
+        tuple(diagnostics.get(name, ())) if judgement.verdict is Verdict.FAIL else (),
+        info.get("versions") or {},
+        any(event.kind == "expect" and "outage" in event.data for event in events),
+    )
 
 
 def _worst(judgement: Judgement) -> tuple[float | None, float, bool]:
@@ -88,25 +106,36 @@ def summary_sentence(name: str, rows: Sequence[Row], planned: int, mistakes: int
     failed = [row for row in rows if row.verdict is Verdict.FAIL]
     undecided = [row for row in rows if row.verdict not in (Verdict.PASS, Verdict.FAIL)]
     missing = max(0, planned - len(rows))
-    lint_summary = f"{mistakes} mistake{'s' * (mistakes != 1)} can be seen in its configuration" if mistakes else (
-        "no mistake can be seen in its configuration")
+    lint_summary = (
+        f"{mistakes} mistake{'s' * (mistakes != 1)} can be seen in its configuration"
+        if mistakes
+        else ("no mistake can be seen in its configuration")
+    )
     if not rows:
         return f"{name} was not tried: no scenario was run; {lint_summary}."
     if failed:
         first = failed[0].scenario[:1].lower() + failed[0].scenario[1:]
-        return (f"{name} does not survive what it must: {len(failed)} of {len(rows)} scenarios were not survived, "
-                f"first of all: {first}; {lint_summary}.")
+        return (
+            f"{name} does not survive what it must: {len(failed)} of {len(rows)} scenarios were not survived, "
+            f"first of all: {first}; {lint_summary}."
+        )
     if undecided or missing:
-        gaps = " and ".join(filter(None, (
-            f"{len(undecided)} of {len(rows)} scenarios were not decided" if undecided else "",
-            f"{missing} of {planned} were not run" if missing else "")))
+        gaps = " and ".join(
+            filter(
+                None,
+                (
+                    f"{len(undecided)} of {len(rows)} scenarios were not decided" if undecided else "",
+                    f"{missing} of {planned} were not run" if missing else "",
+                ),
+            )
+        )
         survived = len(rows) - len(undecided)
         others = f"the other {survived} were survived; " if survived else ""
         return f"{name} is not accepted yet: {gaps}; {others}{lint_summary}."
     times = [row.outage for row in rows if row.outage is not None and not row.expected]
     worst = f"the longest outage was {max(times):.1f} s of {budget:g} s" if times else "no client saw an outage"
     if mistakes:
-        return (f"{name} survived all {len(rows)} scenarios, {worst}; but {lint_summary}, which these scenarios did not reveal.")
+        return f"{name} survived all {len(rows)} scenarios, {worst}; but {lint_summary}, which these scenarios did not reveal."
     return f"{name} survives what it must: all {len(rows)} scenarios were survived, {worst}, and {lint_summary}."
 
 
@@ -120,12 +149,19 @@ def acceptance_page(adoption: dict[str, Any], rows: Sequence[Row], planned: int,
     for row in rows:
         versions |= row.versions
     return render(
-        "acceptance.html.j2", name=adoption["topology"], verdict=verdict, adoption=adoption, mistakes=mistakes,
+        "acceptance.html.j2",
+        name=adoption["topology"],
+        verdict=verdict,
+        adoption=adoption,
+        mistakes=mistakes,
         sentence=summary_sentence(adoption["topology"], rows, planned, len(mistakes), adoption["budget"]),
         rows=[(row, VERDICT_MEANINGS[row.verdict], _link(row, base)) for row in rows],
-        broken=[(row, VERDICT_MEANINGS[row.verdict], _link(row, base)) for row in rows if row.verdict is not Verdict.PASS],
+        broken=[
+            (row, VERDICT_MEANINGS[row.verdict], _link(row, base)) for row in rows if row.verdict is not Verdict.PASS
+        ],
         remarks=[diagnostic for diagnostic in adoption["findings"] if diagnostic["remark"]],
-        versions=[(name, str(version)) for name, version in sorted(versions.items())])
+        versions=[(name, str(version)) for name, version in sorted(versions.items())],
+    )
 
 
 def _link(row: Row, base: Path) -> str:

@@ -76,6 +76,7 @@ class _ScenarioState:
 
 def _never_raises(hook: Callable[..., None]) -> Callable[..., None]:
     """Wrap ``hook`` so that it cannot fail a test. Its error is logged, and shown at the end of the session."""
+
     @functools.wraps(hook)
     def guarded(self: AllureBridge, *arguments: Any, **named: Any) -> None:
         try:
@@ -83,6 +84,7 @@ def _never_raises(hook: Callable[..., None]) -> Callable[..., None]:
         except Exception as error:
             LOGGER.warning("%s", hook.__name__, exc_info=True)
             self.problems.append(f"{hook.__name__}: {type(error).__name__}: {error}")
+
     return guarded
 
 
@@ -121,11 +123,18 @@ class AllureBridge:
         if template is None:
             return
         rule = getattr(template, "rule", None)
-        labels = {LabelType.FEATURE: template.feature.name, LabelType.STORY: rule.name if rule else template.name,
-                  LabelType.SEVERITY: severity_of({mark.name for mark in item.iter_markers()})}
+        labels = {
+            LabelType.FEATURE: template.feature.name,
+            LabelType.STORY: rule.name if rule else template.name,
+            LabelType.SEVERITY: severity_of({mark.name for mark in item.iter_markers()}),
+        }
         if rule:
-            labels = {LabelType.EPIC: template.feature.name, LabelType.FEATURE: rule.name,
-                      LabelType.STORY: template.name, LabelType.SEVERITY: labels[LabelType.SEVERITY]}
+            labels = {
+                LabelType.EPIC: template.feature.name,
+                LabelType.FEATURE: rule.name,
+                LabelType.STORY: template.name,
+                LabelType.SEVERITY: labels[LabelType.SEVERITY],
+            }
         for kind, value in labels.items():
             if value:
                 item.add_marker(pytest.mark.allure_label(value, label_type=kind))
@@ -149,15 +158,24 @@ class AllureBridge:
         # The rows of one outline need distinct names.
         distinct = scenario.name != template.name or not row
         result.name = scenario.name if distinct else f"{scenario.name} ({', '.join(map(str, row.values()))})"
-        result.description = "\n\n".join(filter(None, [
-            template.feature.description, getattr(template.rule, "description", ""), template.description,
-            f"`{template.feature.rel_filename}:{template.line_number}`"]))
+        result.description = "\n\n".join(
+            filter(
+                None,
+                [
+                    template.feature.description,
+                    getattr(template.rule, "description", ""),
+                    template.description,
+                    f"`{template.feature.rel_filename}:{template.line_number}`",
+                ],
+            )
+        )
         topology = next(filter(None, (_TOPOLOGY.search(step.name) for step in scenario.steps)), None)
         driver, seed = (self.config.getoption(f"fenceline_{name}", None) for name in ("driver", "seed"))
         values = {**row, "driver": driver, "topology": topology and topology[1]}
         result.parameters[:] = [parameter for parameter in result.parameters if parameter.name != EXAMPLE]
-        result.parameters += [Parameter(name=name, value=represent(value)) for name, value in values.items()
-                              if value is not None]
+        result.parameters += [
+            Parameter(name=name, value=represent(value)) for name, value in values.items() if value is not None
+        ]
         if seed is not None:
             # Excluded, because a scenario's history would otherwise start again with every new seed.
             result.parameters.append(Parameter(name="seed", value=represent(seed), excluded=True))
@@ -201,8 +219,9 @@ class AllureBridge:
         self._end(request.node.stash.get(_STATE, None), exception)
 
     @_never_raises
-    def pytest_bdd_step_func_lookup_error(self, request: pytest.FixtureRequest, step: Any,
-                                          exception: BaseException) -> None:
+    def pytest_bdd_step_func_lookup_error(
+        self, request: pytest.FixtureRequest, step: Any, exception: BaseException
+    ) -> None:
         """Report an undefined step as broken."""
         state = request.node.stash.get(_STATE, None)
         self._begin(state, step)
@@ -240,8 +259,9 @@ class AllureBridge:
     # -- failed or broken ------------------------------------------------------------------------------------
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)  # outside of allure-pytest's own, which sets the status
-    def pytest_runtest_makereport(self, item: pytest.Item, call: pytest.CallInfo[None]
-                                  ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    def pytest_runtest_makereport(
+        self, item: pytest.Item, call: pytest.CallInfo[None]
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         """Correct the status if the verdict, or the phase that raised, says more than the exception type."""
         report = yield
         self._correct(item, call)
@@ -263,7 +283,8 @@ class AllureBridge:
             result.status = Status.FAILED if judgement.verdict is Verdict.FAIL else Status.BROKEN
             _prepend_reason(result, f"verdict {judgement.verdict}: {judgement.reason}")
         elif self._template_of(item) is not None and (
-                call.when == "setup" or (call.when == "call" and state and state.failed_type == "given")):
+            call.when == "setup" or (call.when == "call" and state and state.failed_type == "given")
+        ):
             result.status = Status.BROKEN
             _prepend_reason(result, "the set-up failed")
 
@@ -293,6 +314,7 @@ def _scenario_of(item: pytest.Item) -> Any:
     """Return the scenario that ``item`` runs, or None if it is an ordinary test."""
     with suppress(ImportError, TypeError):
         from pytest_bdd.scenario import scenario_wrapper_template_registry
+
         function: Any = getattr(item, "obj", None)
         return scenario_wrapper_template_registry.get(function)
     return None

@@ -41,7 +41,9 @@ def results_folder(chosen: str | None, base: Path) -> Path:
     for folder in candidates:
         if folder.is_dir() and next(folder.glob("*-result.json"), None):
             return folder.absolute()
-    raise NoAllure(f"no Allure results in {' or '.join(map(str, candidates))}: create them with pytest --alluredir {RESULTS}")
+    raise NoAllure(
+        f"no Allure results in {' or '.join(map(str, candidates))}: create them with pytest --alluredir {RESULTS}"
+    )
 
 
 def allure_html(results: Path, target: Path) -> Path:
@@ -60,9 +62,23 @@ def allure_html(results: Path, target: Path) -> Path:
     program = _installed_program()
     with tempfile.TemporaryDirectory(prefix="fl-allure-") as scratch:
         linked = _copy_with_relative_links(results, Path(scratch) / RESULTS, target.absolute().parent)
-        _run([node, str(program), "awesome", str(linked), "--single-file", "--output", f"{scratch}/report",
-              "--report-name", "Fenceline", "--history-path", str(history)],
-             scratch, GENERATE_TIMEOUT_S)
+        _run(
+            [
+                node,
+                str(program),
+                "awesome",
+                str(linked),
+                "--single-file",
+                "--output",
+                f"{scratch}/report",
+                "--report-name",
+                "Fenceline",
+                "--history-path",
+                str(history),
+            ],
+            scratch,
+            GENERATE_TIMEOUT_S,
+        )
         page = Path(scratch) / "report" / "index.html"
         if not page.is_file():
             raise NoAllure(f"no Allure report: allure {VERSION} reported success, but wrote no index.html")
@@ -102,8 +118,21 @@ def _installed_program() -> Path:
         raise NoAllure("no Allure report: npm is not installed (apt-get install npm)")
     home.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="allure-", dir=home.parent) as scratch:
-        _run([npm, "install", "--no-audit", "--no-fund", "--loglevel=error", "--ignore-scripts", "--prefix", scratch,
-              f"allure@{VERSION}"], scratch, INSTALL_TIMEOUT_S)
+        _run(
+            [
+                npm,
+                "install",
+                "--no-audit",
+                "--no-fund",
+                "--loglevel=error",
+                "--ignore-scripts",
+                "--prefix",
+                scratch,
+                f"allure@{VERSION}",
+            ],
+            scratch,
+            INSTALL_TIMEOUT_S,
+        )
         try:
             os.rename(scratch, home)
         except OSError:
@@ -118,11 +147,20 @@ def _installed_program() -> Path:
 
 def _run(command: Sequence[str], folder: str, timeout_s: float) -> None:
     try:
-        process = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=timeout_s, check=False,
-                              env={**os.environ, "NO_COLOR": "1", "CI": "true"})
+        process = subprocess.run(
+            command,
+            cwd=folder,
+            capture_output=True,
+            text=True,
+            timeout=timeout_s,
+            check=False,
+            env={**os.environ, "NO_COLOR": "1", "CI": "true"},
+        )
     except (OSError, subprocess.TimeoutExpired) as error:
         raise NoAllure(f"no Allure report: {error}") from error
     if process.returncode:
         output = (process.stderr.strip() or process.stdout.strip()).splitlines()
-        raise NoAllure(f"no Allure report: {Path(command[0]).name} failed: {output[-1] if output else process.returncode}",
-                       "\n".join(output[-20:]))
+        raise NoAllure(
+            f"no Allure report: {Path(command[0]).name} failed: {output[-1] if output else process.returncode}",
+            "\n".join(output[-20:]),
+        )

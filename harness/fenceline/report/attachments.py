@@ -30,8 +30,11 @@ MAX_EVENTS_BYTES = 32 * 2**10
 MAX_LINE_BYTES = 2000
 #: A smaller piece of a log is not worth attaching.
 MIN_LOG_BYTES = 2 * 2**10
-_RUN_FILES = (("verdict.json", AttachmentType.JSON), ("topology.yaml", AttachmentType.YAML),
-              ("run.json", AttachmentType.JSON))
+_RUN_FILES = (
+    ("verdict.json", AttachmentType.JSON),
+    ("topology.yaml", AttachmentType.YAML),
+    ("run.json", AttachmentType.JSON),
+)
 
 
 def is_active() -> bool:
@@ -95,6 +98,7 @@ def _attach_tables(run: _RunAttachments, judgement: Judgement) -> None:
 def _attach_picture(run: _RunAttachments, judgement: Judgement) -> None:
     from fenceline.judge import load_run
     from fenceline.report.timeline import PNG_FILE, SVG_FILE, timeline_svg, write_timeline
+
     if not (run.folder / "events.jsonl").is_file():
         return  # the cluster never came up: there is nothing to draw
     picture = run.folder / SVG_FILE
@@ -104,8 +108,11 @@ def _attach_picture(run: _RunAttachments, judgement: Judgement) -> None:
     if size <= MAX_PICTURE_BYTES:
         run.attach(picture.read_bytes(), "timeline", AttachmentType.SVG)
     else:
-        run.attach(f"{size} bytes: see {picture}, or {PNG_FILE} beside it\n", "timeline (in the run folder)",
-                   AttachmentType.TEXT)
+        run.attach(
+            f"{size} bytes: see {picture}, or {PNG_FILE} beside it\n",
+            "timeline (in the run folder)",
+            AttachmentType.TEXT,
+        )
 
 
 def _attach_events(run: _RunAttachments) -> None:
@@ -132,7 +139,7 @@ def _attach_events(run: _RunAttachments) -> None:
         if size > min(MAX_EVENTS_BYTES, run.left):
             break
         tail.append(line)
-    note = (f"(the last {len(tail)} of {len(significant)} significant events, of {count}: ticks and repeated replies are left out; full log: {path})\n")
+    note = f"(the last {len(tail)} of {len(significant)} significant events, of {count}: ticks and repeated replies are left out; full log: {path})\n"
     run.attach(note.encode() + b"".join(reversed(tail)), "events", AttachmentType.TEXT)
 
 
@@ -149,7 +156,9 @@ def _is_routine(event: Event, last: dict[tuple[object, ...], object]) -> bool:
     return False
 
 
-def _attach_file(run: _RunAttachments, path: Path, name: str, kind: AttachmentType, max_bytes: int | None = None) -> None:
+def _attach_file(
+    run: _RunAttachments, path: Path, name: str, kind: AttachmentType, max_bytes: int | None = None
+) -> None:
     """Attach ``path``, or only its end if it is longer than ``max_bytes`` (by default, the remaining budget)."""
     if not path.is_file():
         return

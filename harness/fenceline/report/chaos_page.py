@@ -42,22 +42,37 @@ class FindingRow:
     reruns: str = ""
 
 
-def chaos_page(name: str, findings: Sequence[FindingRow], episodes: Sequence[EpisodeRow], coverage: str, coverage_text: str,
-               times: Sequence[tuple[str, Sequence[float], Sequence[float]]], notes: Sequence[str]) -> str:
+def chaos_page(
+    name: str,
+    findings: Sequence[FindingRow],
+    episodes: Sequence[EpisodeRow],
+    coverage: str,
+    coverage_text: str,
+    times: Sequence[tuple[str, Sequence[float], Sequence[float]]],
+    notes: Sequence[str],
+) -> str:
     """Return the page of the campaign ``name``.
 
     ``times`` holds (label, seconds in this campaign, seconds in earlier campaigns). ``coverage`` is an SVG picture, and
     ``coverage_text`` the same as text.
     """
-    return render("chaos.html.j2", name=name, findings=findings, episodes=episodes, coverage=coverage, notes=notes,
-                  coverage_text=coverage_text, times=[(label, *map(_distribution_text, samples)) for label, *samples in times])
+    return render(
+        "chaos.html.j2",
+        name=name,
+        findings=findings,
+        episodes=episodes,
+        coverage=coverage,
+        notes=notes,
+        coverage_text=coverage_text,
+        times=[(label, *map(_distribution_text, samples)) for label, *samples in times],
+    )
 
 
 def _distribution_text(seconds: Sequence[float]) -> str:
     if not seconds:
         return "none"
     stats = distribution(list(seconds))
-    return (f"n={stats.n}, median {stats.median:.2f} s ({stats.low:.2f} to {stats.high:.2f}), p95 {stats.p95:.2f} s, max {stats.most:.2f} s")
+    return f"n={stats.n}, median {stats.median:.2f} s ({stats.low:.2f} to {stats.high:.2f}), p95 {stats.p95:.2f} s, max {stats.most:.2f} s"
 
 
 def picture_of(folder: Path, number: int) -> str:

@@ -49,8 +49,13 @@ class Comparison:
     phases: tuple[tuple[str, float, float], ...] = ()
 
 
-def compare(before: Iterable[Figures], after: Iterable[Figures], alpha: float = ALPHA,
-            effect: float = EFFECT, any_host: bool = False) -> list[Comparison]:
+def compare(
+    before: Iterable[Figures],
+    after: Iterable[Figures],
+    alpha: float = ALPHA,
+    effect: float = EFFECT,
+    any_host: bool = False,
+) -> list[Comparison]:
     """Compare each scenario that both sets ran on the same host, or on any host with ``any_host``.
 
     Only runs that passed and had an outage count, because other runs have no failover time. Of each set, only the runs
@@ -62,8 +67,13 @@ def compare(before: Iterable[Figures], after: Iterable[Figures], alpha: float = 
         if series not in new:
             continue
         (old_runs, left_before), (new_runs, left_after) = old[series], new[series]
-        comparisons.append(replace(_compare(series, old_runs, new_runs, alpha, effect), left_out=(left_before, left_after),
-                             changed=_changed_versions(old_runs[-1].versions, new_runs[-1].versions)))
+        comparisons.append(
+            replace(
+                _compare(series, old_runs, new_runs, alpha, effect),
+                left_out=(left_before, left_after),
+                changed=_changed_versions(old_runs[-1].versions, new_runs[-1].versions),
+            )
+        )
     return comparisons
 
 
@@ -82,8 +92,11 @@ def _newest(all_runs: Iterable[Figures], any_host: bool) -> dict[Series, tuple[l
 
 
 def _changed_versions(old: dict[str, object], new: dict[str, object]) -> tuple[str, ...]:
-    return tuple(f"{name} {old[name]} -> {new[name]}" for name in sorted(old.keys() & new.keys())
-                 if name != "image" and old[name] != new[name])
+    return tuple(
+        f"{name} {old[name]} -> {new[name]}"
+        for name in sorted(old.keys() & new.keys())
+        if name != "image" and old[name] != new[name]
+    )
 
 
 def _compare(series: Series, old: list[Figures], new: list[Figures], alpha: float, effect: float) -> Comparison:
@@ -93,9 +106,20 @@ def _compare(series: Series, old: list[Figures], new: list[Figures], alpha: floa
     first = distribution(old_times) if old_times else None
     second = distribution(new_times) if new_times else None
     if len(old_times) < MIN_RUNS or len(new_times) < MIN_RUNS:
-        return Comparison(series, first, second, cliffs_delta(old_times, new_times) if old_times and new_times else 0.0, 1.0, "too few",
-                          *failed)
-    delta, p_slower, p_faster = cliffs_delta(old_times, new_times), rank_test(old_times, new_times), rank_test(new_times, old_times)
+        return Comparison(
+            series,
+            first,
+            second,
+            cliffs_delta(old_times, new_times) if old_times and new_times else 0.0,
+            1.0,
+            "too few",
+            *failed,
+        )
+    delta, p_slower, p_faster = (
+        cliffs_delta(old_times, new_times),
+        rank_test(old_times, new_times),
+        rank_test(new_times, old_times),
+    )
     error_s = VIRTUAL_RESOLUTION_S if series.is_virtual else max(run.plus_minus for run in (*old_runs, *new_runs))
     assert first is not None and second is not None
     exceeds_error = abs(second.median - first.median) > error_s
@@ -108,12 +132,20 @@ def _compare(series: Series, old: list[Figures], new: list[Figures], alpha: floa
     return Comparison(series, first, second, delta, p_slower, answer, *failed, phases=phases)
 
 
-def _changed_phases(old_runs: list[Figures], new_runs: list[Figures], error_s: float) -> tuple[tuple[str, float, float], ...]:
+def _changed_phases(
+    old_runs: list[Figures], new_runs: list[Figures], error_s: float
+) -> tuple[tuple[str, float, float], ...]:
     """Return the phases whose median changed by more than ``error_s``. A missing phase counts as zero seconds."""
     names = dict.fromkeys(name for run in (*old_runs, *new_runs) for name, _ in run.phases)
-    medians = [{name: median(dict(run.phases).get(name, 0.0) for run in runs) for name in names} for runs in (old_runs, new_runs)]
-    return tuple((name, before, medians[1][name]) for name, before in medians[0].items()
-                 if abs(medians[1][name] - before) > error_s)
+    medians = [
+        {name: median(dict(run.phases).get(name, 0.0) for run in runs) for name in names}
+        for runs in (old_runs, new_runs)
+    ]
+    return tuple(
+        (name, before, medians[1][name])
+        for name, before in medians[0].items()
+        if abs(medians[1][name] - before) > error_s
+    )
 
 
 def _passed(all_runs: list[Figures]) -> list[Figures]:
@@ -126,14 +158,25 @@ def comparison_text(comparisons: list[Comparison]) -> str:
     for comparison in comparisons:
         digits = 4 if comparison.series.is_virtual else 2
         before, after = _distribution_text(comparison.before, digits), _distribution_text(comparison.after, digits)
-        lines.append(f"{comparison.answer:8} {before:>22} {after:>22} {comparison.delta:+6.2f} "
-                     f"{comparison.p_slower:7.4f}  {comparison.series}"
-                     + (f"; not passed: {comparison.failed_before} before, {comparison.failed_after} after"
-                        if comparison.failed_before or comparison.failed_after else "")
-                     + (f"; left out, with other versions: {comparison.left_out[0]} before, {comparison.left_out[1]} after"
-                        if any(comparison.left_out) else "")
-                     + "".join(f"; {name}: {median_before:.{digits}f} -> {median_after:.{digits}f} s" for name, median_before, median_after in comparison.phases)
-                     + "".join(f"; {change}" for change in comparison.changed))
+        lines.append(
+            f"{comparison.answer:8} {before:>22} {after:>22} {comparison.delta:+6.2f} "
+            f"{comparison.p_slower:7.4f}  {comparison.series}"
+            + (
+                f"; not passed: {comparison.failed_before} before, {comparison.failed_after} after"
+                if comparison.failed_before or comparison.failed_after
+                else ""
+            )
+            + (
+                f"; left out, with other versions: {comparison.left_out[0]} before, {comparison.left_out[1]} after"
+                if any(comparison.left_out)
+                else ""
+            )
+            + "".join(
+                f"; {name}: {median_before:.{digits}f} -> {median_after:.{digits}f} s"
+                for name, median_before, median_after in comparison.phases
+            )
+            + "".join(f"; {change}" for change in comparison.changed)
+        )
     return "\n".join(lines)
 
 

@@ -23,20 +23,29 @@ def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence
         by_state[state] += count
         pairs.add((state, fault))
     total = sum(hits.values())
-    lines = [f"{total} hits of {len({fault for _, fault in pairs})} faults in {len(by_state)} states; "
-             f"{len(pairs)} of {len(states) * len(faults)} pairs of state and fault, {len(hits)} with the role",
-             "", f"{'state':<16}{'hits':>7}{'faults':>8}  roles"]
+    lines = [
+        f"{total} hits of {len({fault for _, fault in pairs})} faults in {len(by_state)} states; "
+        f"{len(pairs)} of {len(states) * len(faults)} pairs of state and fault, {len(hits)} with the role",
+        "",
+        f"{'state':<16}{'hits':>7}{'faults':>8}  roles",
+    ]
     for state in states:
         roles: Counter[str] = Counter()
         for (hit_state, _, role), count in hits.items():
             if hit_state == state:
                 roles[role] += count
         role_counts = ", ".join(f"{role} {count}" for role, count in roles.most_common())
-        lines.append(f"{state:<16}{by_state[state]:>7}{sum(hit_state == state for hit_state, _ in pairs):>8}  {role_counts or '-'}")
+        lines.append(
+            f"{state:<16}{by_state[state]:>7}{sum(hit_state == state for hit_state, _ in pairs):>8}  {role_counts or '-'}"
+        )
     never = [fault for fault in faults if fault not in {fault for _, fault in pairs}]
     lines += ["", f"never hit, of {len(faults)} faults that can be generated: {len(never)}"]
-    lines += [f"  {', '.join(never[first:first + _NAMES_PER_LINE])}" for first in range(0, len(never), _NAMES_PER_LINE)]
-    only_steady = sorted(fault for fault in faults if {hit_state for hit_state, hit_fault in pairs if hit_fault == fault} == {"steady"})
+    lines += [
+        f"  {', '.join(never[first : first + _NAMES_PER_LINE])}" for first in range(0, len(never), _NAMES_PER_LINE)
+    ]
+    only_steady = sorted(
+        fault for fault in faults if {hit_state for hit_state, hit_fault in pairs if hit_fault == fault} == {"steady"}
+    )
     lines += [f"only hit in the steady state: {', '.join(only_steady) or 'none'}"]
     return "\n".join(lines)
 
@@ -62,17 +71,35 @@ def coverage_svg(hits: Counter[Triple], states: Sequence[str], faults: Sequence[
             count = counts[state, fault]
             share = math.log1p(count) / math.log1p(max_count)
             role_counts = ", ".join(f"{role} {number}" for role, number in _roles(hits, state, fault))
-            canvas.rect(left + column * _CELL, y, _CELL - 1, _ROW - 1, _shade(share), stroke=GRID,
-                        tip=f"{fault}, {state}: {role_counts or 'never'}")
+            canvas.rect(
+                left + column * _CELL,
+                y,
+                _CELL - 1,
+                _ROW - 1,
+                _shade(share),
+                stroke=GRID,
+                tip=f"{fault}, {state}: {role_counts or 'never'}",
+            )
             if count:
-                canvas.text(left + column * _CELL + _CELL / 2, y + _ROW - 5, str(count), _SIZE - 1, anchor="middle",
-                            fill="#fff" if share > 0.55 else INK)
-    return canvas.document(left + len(states) * _CELL + 60, top + len(faults) * _ROW + 16,
-                           "Chaos coverage", DEFINITIONS)
+                canvas.text(
+                    left + column * _CELL + _CELL / 2,
+                    y + _ROW - 5,
+                    str(count),
+                    _SIZE - 1,
+                    anchor="middle",
+                    fill="#fff" if share > 0.55 else INK,
+                )
+    return canvas.document(
+        left + len(states) * _CELL + 60, top + len(faults) * _ROW + 16, "Chaos coverage", DEFINITIONS
+    )
 
 
 def _roles(hits: Counter[Triple], state: str, fault: str) -> Iterable[tuple[str, int]]:
-    return sorted((role, count) for (hit_state, hit_fault, role), count in hits.items() if (hit_state, hit_fault) == (state, fault))
+    return sorted(
+        (role, count)
+        for (hit_state, hit_fault, role), count in hits.items()
+        if (hit_state, hit_fault) == (state, fault)
+    )
 
 
 def _shade(share: float) -> str:

@@ -57,8 +57,7 @@ class Series:
         return replace(self, software="")
 
     def __str__(self) -> str:
-        where = ", ".join(filter(None, (
-            self.topology, "virtual time" if self.is_virtual else self.driver, self.host)))
+        where = ", ".join(filter(None, (self.topology, "virtual time" if self.is_virtual else self.driver, self.host)))
         return f"{self.scenario} ({where})" + (f" [{self.software}]" if self.software else "")
 
 
@@ -150,21 +149,42 @@ def record_run(db: sqlite3.Connection, folder: Path | str) -> bool:
         verdict = parse_json(read_run_file(folder, "verdict.json"))
         topology = read_run_file(folder, "topology.yaml")
         figures = verdict["figures"]
-        row = (str(folder), info["begun"], info["scenario"], info["origin"], info["topology"],
-               hashlib.sha256(topology).hexdigest()[:16], info.get("driver_used") or info["driver"],
-               info.get("host", ""), info["host_kernel"], json.dumps(info.get("versions") or {}, sort_keys=True),
-               info.get("seed"), str(Verdict(verdict["verdict"])), str(verdict["reason"]),
-               _seconds(figures["longest_outage_s"]), _seconds(figures["longest_outage_plus_minus_s"]),
-               _seconds(figures["seconds"]))
-        outages = [(number, *_timing(outage, "service"), outage["end_ns"] is not None,
-                    json.dumps([_timing(phase, "name") for phase in outage["phases"]], ensure_ascii=False))
-                   for number, outage in enumerate(verdict["outages"]) if not outage.get("healing")]
+        row = (
+            str(folder),
+            info["begun"],
+            info["scenario"],
+            info["origin"],
+            info["topology"],
+            hashlib.sha256(topology).hexdigest()[:16],
+            info.get("driver_used") or info["driver"],
+            info.get("host", ""),
+            info["host_kernel"],
+            json.dumps(info.get("versions") or {}, sort_keys=True),
+            info.get("seed"),
+            str(Verdict(verdict["verdict"])),
+            str(verdict["reason"]),
+            _seconds(figures["longest_outage_s"]),
+            _seconds(figures["longest_outage_plus_minus_s"]),
+            _seconds(figures["seconds"]),
+        )
+        outages = [
+            (
+                number,
+                *_timing(outage, "service"),
+                outage["end_ns"] is not None,
+                json.dumps([_timing(phase, "name") for phase in outage["phases"]], ensure_ascii=False),
+            )
+            for number, outage in enumerate(verdict["outages"])
+            if not outage.get("healing")
+        ]
         db.execute(f"SELECT ?{', ?' * len(row)}", (*row, json.dumps(outages, ensure_ascii=False)))  # can it be stored?
     except (OSError, ValueError, KeyError, TypeError, AttributeError, OverflowError) as error:
         raise NoRunFolder(f"{folder}: not a finished run: {error!r}") from error
     replaced = db.execute("DELETE FROM run WHERE folder = ?", (str(folder),)).rowcount
     inserted = db.execute(f"INSERT INTO run VALUES (NULL{', ?' * len(row)})", row)
-    db.executemany("INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(inserted.lastrowid, *outage_row) for outage_row in outages])
+    db.executemany(
+        "INSERT INTO outage VALUES (?, ?, ?, ?, ?, ?, ?)", [(inserted.lastrowid, *outage_row) for outage_row in outages]
+    )
     return not replaced
 
 
@@ -201,12 +221,31 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
         is_over[run] = bool(finished)
     names = _SoftwareNames()
     # Virtual time is the same on every host.
-    return [Figures(Series(topology, _with_row(scenario, origin, topology), driver, "" if driver == VIRTUAL else host,
-                           names.of(json.loads(versions))), begun, folder, verdict, reason, outage, plus_minus,
-                    phases.get(identity, ()), host, json.loads(versions), is_over.get(identity, True))
-            for identity, topology, scenario, origin, driver, begun, folder, verdict, reason, outage, plus_minus, host,
-            versions in db.execute("SELECT id, topology, scenario, origin, driver, begun, folder, verdict, reason, "
-                                   "outage, plus_minus, host, versions FROM run ORDER BY begun, folder")]
+    return [
+        Figures(
+            Series(
+                topology,
+                _with_row(scenario, origin, topology),
+                driver,
+                "" if driver == VIRTUAL else host,
+                names.of(json.loads(versions)),
+            ),
+            begun,
+            folder,
+            verdict,
+            reason,
+            outage,
+            plus_minus,
+            phases.get(identity, ()),
+            host,
+            json.loads(versions),
+            is_over.get(identity, True),
+        )
+        for identity, topology, scenario, origin, driver, begun, folder, verdict, reason, outage, plus_minus, host, versions in db.execute(
+            "SELECT id, topology, scenario, origin, driver, begun, folder, verdict, reason, "
+            "outage, plus_minus, host, versions FROM run ORDER BY begun, folder"
+        )
+    ]
 
 
 def _with_row(scenario: str, origin: str, topology: str) -> str:

@@ -24,9 +24,14 @@ def history_page(all_runs: Sequence[Figures], base: Path) -> str:
     groups = sorted(by_series(all_runs).items(), key=lambda item: str(item[0]))
     # The legend for the short software names.
     software = {run.series.software: versions_text(run.versions) for run in all_runs if run.series.software}
-    return render("history.html.j2", all_runs=all_runs, counts=Counter(run.verdict for run in all_runs),
-                  summary=[_summary(series, runs) for series, runs in groups], software=sorted(software.items()),
-                  groups=[_section(series, runs, base) for series, runs in groups])
+    return render(
+        "history.html.j2",
+        all_runs=all_runs,
+        counts=Counter(run.verdict for run in all_runs),
+        summary=[_summary(series, runs) for series, runs in groups],
+        software=sorted(software.items()),
+        groups=[_section(series, runs, base) for series, runs in groups],
+    )
 
 
 def _failover_times(runs: Iterable[Figures]) -> list[float]:
@@ -51,13 +56,29 @@ def _section(series: Series, runs: list[Figures], base: Path) -> dict[str, Any]:
     summary = ""
     if values:
         stats = distribution(values)
-        summary = (f"median {stats.median:.2f} s (95 % interval {stats.low:.2f} to {stats.high:.2f} s), p95 "
-                f"{stats.p95:.2f} s, n={stats.n}" if stats.n > 1 else f"{stats.median:.2f} s in the one run")
-    return {"series": series, "counts": Counter(run.verdict for run in runs), "runs": runs, "summary": summary,
-            "pictures": [_scatter_svg(timed, base), _phases_svg(timed)] if timed else [],
-            "newest": [{"href": _href(run, base), "begun": run.begun, "verdict": run.verdict,
-                        "downtime": f"{run.outage:.3f} s ± {run.plus_minus:.3f} s" if run.outage else "",
-                        "reason": run.reason[:160]} for run in reversed(runs[-50:])]}
+        summary = (
+            f"median {stats.median:.2f} s (95 % interval {stats.low:.2f} to {stats.high:.2f} s), p95 "
+            f"{stats.p95:.2f} s, n={stats.n}"
+            if stats.n > 1
+            else f"{stats.median:.2f} s in the one run"
+        )
+    return {
+        "series": series,
+        "counts": Counter(run.verdict for run in runs),
+        "runs": runs,
+        "summary": summary,
+        "pictures": [_scatter_svg(timed, base), _phases_svg(timed)] if timed else [],
+        "newest": [
+            {
+                "href": _href(run, base),
+                "begun": run.begun,
+                "verdict": run.verdict,
+                "downtime": f"{run.outage:.3f} s ± {run.plus_minus:.3f} s" if run.outage else "",
+                "reason": run.reason[:160],
+            }
+            for run in reversed(runs[-50:])
+        ],
+    }
 
 
 def _scatter_svg(runs: list[Figures], base: Path) -> str:
@@ -72,9 +93,11 @@ def _scatter_svg(runs: list[Figures], base: Path) -> str:
     parts = [f'<svg viewBox="0 0 {WIDTH} {PLOT_HEIGHT + 6}" role="img" aria-label="failover time of each run">']
     for tick in range(5):
         seconds = top * tick / 4
-        parts.append(f'<line x1="{LEFT}" x2="{plot_right}" y1="{y(seconds):.1f}" y2="{y(seconds):.1f}" stroke="#ddd"/>'
-                     f'<text x="{LEFT - 6}" y="{y(seconds) + 4:.1f}" font-size="11" text-anchor="end">'
-                     f"{seconds:.1f} s</text>")
+        parts.append(
+            f'<line x1="{LEFT}" x2="{plot_right}" y1="{y(seconds):.1f}" y2="{y(seconds):.1f}" stroke="#ddd"/>'
+            f'<text x="{LEFT - 6}" y="{y(seconds) + 4:.1f}" font-size="11" text-anchor="end">'
+            f"{seconds:.1f} s</text>"
+        )
     for index, run in enumerate(runs):
         x = LEFT + step * (index + 0.5)
         passed = run.verdict == "PASS"
@@ -85,17 +108,22 @@ def _scatter_svg(runs: list[Figures], base: Path) -> str:
             f'<line x1="{x:.1f}" x2="{x:.1f}" '
             f'y1="{y(run.outage + run.plus_minus):.1f}" y2="{y(run.outage - run.plus_minus):.1f}" stroke="#111"/>'
             f'<circle cx="{x:.1f}" cy="{y(run.outage):.1f}" r="4" fill="{fill}" stroke="#111">'
-            f"<title>{escape(tip)}</title></circle>")
+            f"<title>{escape(tip)}</title></circle>"
+        )
         parts.append(f'<a href="{escape(href)}">{dot}</a>' if href else dot)
     values = sorted(_failover_times(runs))
     if values:
         stats, x = distribution(values), plot_right + 55
-        parts.append(f'<rect x="{x - 16}" width="32" y="{y(stats.high):.1f}" '
-                     f'height="{max(y(stats.low) - y(stats.high), 1):.1f}" fill="#cfe3f2" stroke="#111"/>'
-                     f'<line x1="{x - 16}" x2="{x + 16}" y1="{y(stats.median):.1f}" y2="{y(stats.median):.1f}" '
-                     'stroke="#111" stroke-width="2"><title>median and its 95 % interval</title></line>')
-        parts += [f'<circle cx="{x + 28 + 5 * (index % 4)}" cy="{y(value):.1f}" r="2" fill="#444"/>'
-                  for index, value in enumerate(values)]
+        parts.append(
+            f'<rect x="{x - 16}" width="32" y="{y(stats.high):.1f}" '
+            f'height="{max(y(stats.low) - y(stats.high), 1):.1f}" fill="#cfe3f2" stroke="#111"/>'
+            f'<line x1="{x - 16}" x2="{x + 16}" y1="{y(stats.median):.1f}" y2="{y(stats.median):.1f}" '
+            'stroke="#111" stroke-width="2"><title>median and its 95 % interval</title></line>'
+        )
+        parts += [
+            f'<circle cx="{x + 28 + 5 * (index % 4)}" cy="{y(value):.1f}" r="2" fill="#444"/>'
+            for index, value in enumerate(values)
+        ]
     parts.append("</svg>")
     return "".join(parts)
 
@@ -117,17 +145,23 @@ def _phases_svg(runs: list[Figures]) -> str:
             if width <= 0:
                 continue
             names[name] = index
-            parts.append(f'<rect x="{x:.1f}" y="{y + 3}" width="{width:.1f}" height="{STACK_HEIGHT - 6}" fill="{fill}" '
-                         f'stroke="#fff"><title>{escape(name)} {seconds:.2f} s</title></rect>')
+            parts.append(
+                f'<rect x="{x:.1f}" y="{y + 3}" width="{width:.1f}" height="{STACK_HEIGHT - 6}" fill="{fill}" '
+                f'stroke="#fff"><title>{escape(name)} {seconds:.2f} s</title></rect>'
+            )
             if width > 12 + 6.5 * len(name) + 26:
-                parts.append(f'<text x="{x + 5:.1f}" y="{y + 17}" font-size="11" fill="{colour}">{escape(name)} '
-                             f"{seconds:.1f}</text>")
+                parts.append(
+                    f'<text x="{x + 5:.1f}" y="{y + 17}" font-size="11" fill="{colour}">{escape(name)} '
+                    f"{seconds:.1f}</text>"
+                )
             x += width
     x, y = float(LEFT), STACK_HEIGHT * len(shown) + 6
     for name, index in names.items():
         fill, _ = palette.phase_style(name, index)
-        parts.append(f'<rect x="{x:.1f}" y="{y}" width="10" height="10" fill="{fill}" stroke="#111"/>'
-                     f'<text x="{x + 14:.1f}" y="{y + 9}" font-size="11">{escape(name)}</text>')
+        parts.append(
+            f'<rect x="{x:.1f}" y="{y}" width="10" height="10" fill="{fill}" stroke="#111"/>'
+            f'<text x="{x + 14:.1f}" y="{y + 9}" font-size="11">{escape(name)}</text>'
+        )
         x += 34 + 6.5 * len(name)
     parts.append("</svg>")
     return "".join(parts)

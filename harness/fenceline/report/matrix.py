@@ -60,8 +60,9 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
             continue
         key = (info.get("scenario", folder.name), topology.name)
         row = rows.setdefault(key, Row(*key, TAG in info.get("tags", ()) or expects))
-        failed = [result.check for result in judgement.results
-               if result.verdict is Verdict.FAIL and result.check in CHECKS]
+        failed = [
+            result.check for result in judgement.results if result.verdict is Verdict.FAIL and result.check in CHECKS
+        ]
         row.runs += 1
         row.caught += bool(failed)
         for check in failed:
@@ -71,10 +72,15 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
 
 def matrix_markdown(rows: list[Row], command: str) -> str:
     """Return the matrix as a Markdown page that names the ``command`` that generated it."""
-    lines = ["# What catches what", "",
-             f"Printed by `{command}`: runs of real clusters, judged again without what their scenarios expected.",
-             "A number says in how many of the runs a check failed.", "",
-             "| defect | runs | caught by | answer |", "|---|---|---|---|"]
+    lines = [
+        "# What catches what",
+        "",
+        f"Printed by `{command}`: runs of real clusters, judged again without what their scenarios expected.",
+        "A number says in how many of the runs a check failed.",
+        "",
+        "| defect | runs | caught by | answer |",
+        "|---|---|---|---|",
+    ]
     lines += [_markdown_row(row) for row in rows if row.has_defect]
     lines += ["", "| clean | runs | alarms | answer |", "|---|---|---|---|"]
     lines += [_markdown_row(row) for row in rows if not row.has_defect]
@@ -94,9 +100,11 @@ def _answer(row: Row) -> str:
 
 def _totals(rows: list[Row]) -> str:
     bad, clean = [row for row in rows if row.has_defect], [row for row in rows if not row.has_defect]
-    return (f"{len(bad)} defects in {sum(row.runs for row in bad)} runs, "
-            f"{sum(row.runs - row.caught for row in bad)} missed; {len(clean)} clean scenarios in "
-            f"{sum(row.runs for row in clean)} runs, {sum(row.caught for row in clean)} false alarms")
+    return (
+        f"{len(bad)} defects in {sum(row.runs for row in bad)} runs, "
+        f"{sum(row.runs - row.caught for row in bad)} missed; {len(clean)} clean scenarios in "
+        f"{sum(row.runs for row in clean)} runs, {sum(row.caught for row in clean)} false alarms"
+    )
 
 
 def matrix_text(rows: list[Row]) -> str:

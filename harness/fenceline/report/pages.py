@@ -56,7 +56,20 @@ def _shown_phases(outage: Outage) -> list[tuple[Phase, float]]:
     return list(zip(outage.phases, shown_seconds(outage), strict=True))
 
 
-_ENVIRONMENT = Environment(loader=FileSystemLoader(Path(__file__).with_name("templates")), autoescape=True,
-                     undefined=StrictUndefined, trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True)
-_ENVIRONMENT.filters |= {"outage_text": outage_text, "gap_text": gap_text, "headline": headline, "routed_texts": routed_texts,
-                   "row_class": _row_class, "shown_phases": _shown_phases, "verdict_style": _verdict_style}
+_ENVIRONMENT = Environment(
+    loader=FileSystemLoader(Path(__file__).with_name("templates")),
+    autoescape=True,
+    undefined=StrictUndefined,
+    trim_blocks=True,
+    lstrip_blocks=True,
+    keep_trailing_newline=True,
+)
+_ENVIRONMENT.filters |= {
+    "outage_text": outage_text,
+    "gap_text": gap_text,
+    "headline": headline,
+    "routed_texts": routed_texts,
+    "row_class": _row_class,
+    "shown_phases": _shown_phases,
+    "verdict_style": _verdict_style,
+}

@@ -14,6 +14,8 @@ from fenceline.report.tables import closing_text, headline
 from fenceline.report.timeline import timeline_svg, write_timeline
 
 PAGE = "report.html"
+
+
 def write_run_page(folder: Path | str) -> Path:
     """Write the page and the timeline picture of the run in ``folder`` into that folder, and return the page's path.
 
@@ -26,12 +28,19 @@ def write_run_page(folder: Path | str) -> Path:
     picture = timeline_svg(events, topology, judgement)
     write_timeline(folder, picture)
     has_client = any(event.kind == "reply" for event in events)
-    return replace_file(folder / PAGE, render(
-        "run.html.j2", name=str(lanes.scenario_of(events).get("name") or folder.name), judgement=judgement,
-        picture=picture,
-        summary=[judgement.reason, headline(judgement, has_client), *closing_text(judgement).splitlines()],
-        faults=_fault_rows(events), files=_files(folder),
-        counts=sorted(Counter(event.kind for event in events).items())))
+    return replace_file(
+        folder / PAGE,
+        render(
+            "run.html.j2",
+            name=str(lanes.scenario_of(events).get("name") or folder.name),
+            judgement=judgement,
+            picture=picture,
+            summary=[judgement.reason, headline(judgement, has_client), *closing_text(judgement).splitlines()],
+            faults=_fault_rows(events),
+            files=_files(folder),
+            counts=sorted(Counter(event.kind for event in events).items()),
+        ),
+    )
 
 
 def _fault_rows(events: list[Event]) -> list[tuple[str, ...]]:
@@ -40,9 +49,16 @@ def _fault_rows(events: list[Event]) -> list[tuple[str, ...]]:
     if not ordered:
         return []
     window = lanes.Window(ordered[0].t_ns, ordered[0].t_ns, ordered[-1].t_ns, ordered[-1].t_ns)
-    return [(span.fault, ", ".join(span.targets), f"{window.seconds(span.start_ns):.2f}",
-             f"{window.seconds(span.end_ns):.2f}" if span.healed else "never", span.note)
-            for span in lanes.fault_spans(ordered, window.end_ns)]
+    return [
+        (
+            span.fault,
+            ", ".join(span.targets),
+            f"{window.seconds(span.start_ns):.2f}",
+            f"{window.seconds(span.end_ns):.2f}" if span.healed else "never",
+            span.note,
+        )
+        for span in lanes.fault_spans(ordered, window.end_ns)
+    ]
 
 
 def _files(folder: Path) -> list[str]:

@@ -61,8 +61,9 @@ def distribution(values: Sequence[float], seed: int = 1) -> Distribution:
         ValueError: If ``values`` is empty.
     """
     low, high = bootstrap(values, seed=seed)
-    return Distribution(len(values), statistics.median(values), percentile(values, 0.95), min(values), max(values),
-                        low, high)
+    return Distribution(
+        len(values), statistics.median(values), percentile(values, 0.95), min(values), max(values), low, high
+    )
 
 
 def cliffs_delta(before: Sequence[float], after: Sequence[float]) -> float:
@@ -133,5 +134,8 @@ def fisher_p_lower(count: int, trials: int, before: int, before_trials: int) -> 
     The new sample has ``count`` hits in ``trials``, and the old one had ``before`` hits in ``before_trials``.
     """
     hits, total = count + before, trials + before_trials
-    return sum(math.comb(hits, k) * math.comb(total - hits, trials - k) for k in range(count + 1)
-               if k <= hits and 0 <= trials - k <= total - hits) / math.comb(total, trials)
+    return sum(
+        math.comb(hits, k) * math.comb(total - hits, trials - k)
+        for k in range(count + 1)
+        if k <= hits and 0 <= trials - k <= total - hits
+    ) / math.comb(total, trials)

@@ -11,12 +11,11 @@ import textwrap
 from fenceline.model.verdict import Judgement, Outage
 
 TOLERANCE_S = 0.001  # the largest accepted difference between an outage and the sum of its phases
-TEXT_WIDTH = 110     # columns of the terminal's table
+TEXT_WIDTH = 110  # columns of the terminal's table
 
 
 def phases_gap(outage: Outage) -> float:
-    """Return by how many seconds the sum of the phases differs from the outage, or 0.0 if it matches or has no phases.
-    """
+    """Return by how many seconds the sum of the phases differs from the outage, or 0.0 if it matches or has no phases."""
     if not outage.phases:
         return 0.0
     gap = math.fsum(phase.seconds for phase in outage.phases) - outage.seconds
@@ -39,8 +38,11 @@ def shown_seconds(outage: Outage) -> list[float]:
 
 def outage_text(outage: Outage) -> str:
     """Describe an outage, such as "web was down for 14.92 s ± 0.04 s (rs-01 → rs-02)"."""
-    owners = f" ({outage.owner_before or '?'} → {outage.owner_after or '?'})" if (
-        outage.owner_before or outage.owner_after) else ""
+    owners = (
+        f" ({outage.owner_before or '?'} → {outage.owner_after or '?'})"
+        if (outage.owner_before or outage.owner_after)
+        else ""
+    )
     when = "while the faults were healed, " if outage.healing else ""
     if outage.end_ns is None:
         return f"{when}{outage.service} did not come back: down for at least {outage.seconds:.2f} s{owners}"
@@ -51,13 +53,14 @@ def routed_texts(judgement: Judgement) -> list[str]:
     """Describe each outage of the routed client, such as "web was down for 14.98 s ± 0.31 s for clients behind a
     router".
     """
-    return [f"{routed['service']} {'was down for' if routed['is_over'] else 'is down, for at least'} {routed['seconds']:.2f} s ± {routed['plus_minus']:.2f} s for clients behind a router"
-            for routed in judgement.figures.get("routed_outages", ())]
+    return [
+        f"{routed['service']} {'was down for' if routed['is_over'] else 'is down, for at least'} {routed['seconds']:.2f} s ± {routed['plus_minus']:.2f} s for clients behind a router"
+        for routed in judgement.figures.get("routed_outages", ())
+    ]
 
 
 def worst_failover(judgement: Judgement) -> Outage | None:
-    """Return the longest outage outside the final healing, or None. An outage that never ended counts as the longest.
-    """
+    """Return the longest outage outside the final healing, or None. An outage that never ended counts as the longest."""
     return max(judgement.failovers, key=lambda outage: (outage.end_ns is None, outage.seconds), default=None)
 
 
@@ -79,8 +82,10 @@ def closing_text(judgement: Judgement) -> str:
     lines = [_redundancy_text(figures.get("redundancy"))]
     if figures.get("settled_s") is not None:
         recovered_s = figures.get("whole_again_s")
-        lines.append(f"settled within {figures['settled_s']:.1f} s after the last step"
-                    + (f", recovered {recovered_s:.1f} s after the faults were healed" if recovered_s is not None else ""))
+        lines.append(
+            f"settled within {figures['settled_s']:.1f} s after the last step"
+            + (f", recovered {recovered_s:.1f} s after the faults were healed" if recovered_s is not None else "")
+        )
     return "\n".join(filter(None, lines))
 
 
@@ -90,8 +95,9 @@ def _redundancy_text(redundancy: dict | None) -> str:
     if redundancy["restored_s"] is None:
         return f"redundancy was not restored: no full standby for at least {redundancy['seconds']:.1f} s"
     after_heal_s = redundancy.get("after_heal_s")
-    return (f"redundancy was restored after {redundancy['seconds']:.1f} s ± {redundancy['plus_minus']:.1f} s"
-            + (f", {after_heal_s:.1f} s after the last fault was healed" if after_heal_s is not None else ""))
+    return f"redundancy was restored after {redundancy['seconds']:.1f} s ± {redundancy['plus_minus']:.1f} s" + (
+        f", {after_heal_s:.1f} s after the last fault was healed" if after_heal_s is not None else ""
+    )
 
 
 def gap_text(outage: Outage) -> str:
@@ -107,8 +113,11 @@ def outages_text(judgement: Judgement, limit: int = 4) -> str:
     longest = sorted(judgement.outages, key=lambda outage: -outage.seconds)[:limit]
     lines = []
     for outage in (outage for outage in judgement.outages if outage in longest):
-        parts = [f"{_plain(phase.name)} {seconds:.2f}"
-                 for phase, seconds in zip(outage.phases, shown_seconds(outage), strict=True) if seconds]
+        parts = [
+            f"{_plain(phase.name)} {seconds:.2f}"
+            for phase, seconds in zip(outage.phases, shown_seconds(outage), strict=True)
+            if seconds
+        ]
         lines.append(_plain(outage_text(outage)) + (f": {' + '.join(parts)}" if parts else ""))
     if len(judgement.outages) > limit:
         lines.append(f"and {len(judgement.outages) - limit} shorter")

@@ -69,6 +69,7 @@ def write_timeline(folder: Path, svg: str) -> list[Path]:
 def _can_write_text() -> bool:
     """Return whether the converter finds a font. Without one it silently drops all text."""
     import resvg_py
+
     probe = f'<svg xmlns="http://www.w3.org/2000/svg" width="20" height="20" font-family="{FONT}">%s</svg>'
     with_text = resvg_py.svg_to_bytes(svg_string=probe % '<text y="15">W</text>')
     return bytes(with_text) != bytes(resvg_py.svg_to_bytes(svg_string=probe % ""))
@@ -103,17 +104,25 @@ def _draw_header(frame: Frame, events: list[Event], topology: Topology | None, j
     window = frame.window
     if window.is_cut:
         begin, end, total = map(window.seconds, (window.start_ns, window.end_ns, window.log_end_ns))
-        canvas.text(16, frame.y, f"Shown: {begin:.1f} s to {end:.1f} s of a log of {total:.1f} s: from "
-                    f"{lanes.MARGIN_S:g} s before the first fault to {lanes.MARGIN_S:g} s after the last recovery.",
-                    11, fill=palette.MUTED)
+        canvas.text(
+            16,
+            frame.y,
+            f"Shown: {begin:.1f} s to {end:.1f} s of a log of {total:.1f} s: from "
+            f"{lanes.MARGIN_S:g} s before the first fault to {lanes.MARGIN_S:g} s after the last recovery.",
+            11,
+            fill=palette.MUTED,
+        )
         frame.y += 16
     return f"{name}: {judgement.verdict}, {failover}"
 
 
 def _draw_results(frame: Frame, judgement: Judgement) -> None:
     """Draw a flag at the deciding moment of each check that did not pass, and of each expected violation."""
-    flagged = [(result, result.at_ns) for result in judgement.results if lanes.is_flagged(result)
-           and result.at_ns is not None and frame.shows(result.at_ns)]
+    flagged = [
+        (result, result.at_ns)
+        for result in judgement.results
+        if lanes.is_flagged(result) and result.at_ns is not None and frame.shows(result.at_ns)
+    ]
     if not flagged:
         return
     frame.lane_name("checks", bold=True)
@@ -144,7 +153,8 @@ def _draw_faults(frame: Frame, events: list[Event]) -> None:
         frame.band(left, right)
         name = " ".join(filter(None, [span.fault, ", ".join(span.targets), span.note]))
         seconds = f"{frame.window.seconds(span.start_ns):.1f} s to " + (
-            f"{frame.window.seconds(span.end_ns):.1f} s" if span.healed else "the end")
+            f"{frame.window.seconds(span.end_ns):.1f} s" if span.healed else "the end"
+        )
         text = fit(f"{name} · {seconds}", PLOT_WIDTH - 12, 11)
         width = text_width(text, 11) + 10
         inside = right - left >= width
@@ -155,10 +165,17 @@ def _draw_faults(frame: Frame, events: list[Event]) -> None:
             left_out += 1
             continue
         free = max(right, text_x + width) + 4
-        rows[row:row + 1] = [free]
+        rows[row : row + 1] = [free]
         y = frame.y + row * 19
-        frame.canvas.rect(left, y + 1, max(right - left, 2.0), 15, "url(#faultbar)",
-                          stroke=palette.FAULT_EDGE, tip=f"{name}: {seconds}")
+        frame.canvas.rect(
+            left,
+            y + 1,
+            max(right - left, 2.0),
+            15,
+            "url(#faultbar)",
+            stroke=palette.FAULT_EDGE,
+            tip=f"{name}: {seconds}",
+        )
         frame.canvas.text(text_x, y + 13, text, 11, **frame.HALO)
     frame.end_lane(19 * len(rows) + 3)
     if left_out:
@@ -185,16 +202,25 @@ def _draw_outages(frame: Frame, judgement: Judgement) -> None:
         for outage in sorted(summed, key=lambda outage: outage.start_ns):
             _draw_phase_sum(frame, outage)
         if len(split) > len(summed):
-            frame.canvas.text(LEFT, frame.y + 10, f"the {len(summed)} longest of {len(split)} outages",
-                              11, **frame.HALO)
+            frame.canvas.text(
+                LEFT, frame.y + 10, f"the {len(summed)} longest of {len(split)} outages", 11, **frame.HALO
+            )
             frame.end_lane(15)
 
 
 def _draw_outage_bar(frame: Frame, outage: Outage) -> None:
     end_ns = frame.window.end_ns if outage.end_ns is None else outage.end_ns
     left, right = frame.x(outage.start_ns), max(frame.x(end_ns), frame.x(outage.start_ns) + 2)
-    frame.canvas.rect(left, frame.y + 1, right - left, 20, "#ffffff", stroke=palette.OUTAGE_EDGE,
-                      stroke_dasharray="3 2" if outage.end_ns is None else None, tip=outage_text(outage))
+    frame.canvas.rect(
+        left,
+        frame.y + 1,
+        right - left,
+        20,
+        "#ffffff",
+        stroke=palette.OUTAGE_EDGE,
+        stroke_dasharray="3 2" if outage.end_ns is None else None,
+        tip=outage_text(outage),
+    )
     at_ns = float(outage.start_ns)
     for index, phase in enumerate(outage.phases):
         fill, colour = palette.phase_style(phase.name, index)
@@ -203,10 +229,23 @@ def _draw_outage_bar(frame: Frame, outage: Outage) -> None:
         width = frame.x(at_ns) - begin
         if width <= 0:
             continue
-        frame.canvas.rect(begin, frame.y + 1, width, 20, fill, stroke="#ffffff", stroke_width=0.8,
-                          tip=f"{phase.name} {phase.seconds:.2f} s ± {phase.plus_minus:.2f} s")
-        frame.label_in(begin, width, frame.y + 15,
-                       [f"{phase.name} {phase.seconds:.1f} s", phase.name, f"{phase.seconds:.1f}"], colour)
+        frame.canvas.rect(
+            begin,
+            frame.y + 1,
+            width,
+            20,
+            fill,
+            stroke="#ffffff",
+            stroke_width=0.8,
+            tip=f"{phase.name} {phase.seconds:.2f} s ± {phase.plus_minus:.2f} s",
+        )
+        frame.label_in(
+            begin,
+            width,
+            frame.y + 15,
+            [f"{phase.name} {phase.seconds:.1f} s", phase.name, f"{phase.seconds:.1f}"],
+            colour,
+        )
     if not outage.phases:
         frame.label_in(left, right - left, frame.y + 15, [f"{outage.seconds:.2f} s"], palette.INK)
 
@@ -218,8 +257,10 @@ def _draw_phase_sum(frame: Frame, outage: Outage) -> None:
     total = f"{'≠' if warning else '='} {outage.seconds:.2f} s ± {outage.plus_minus:.2f} s"
     total += " so far" if outage.end_ns is None else ""
     _draw_text_background(frame)
-    terms = [f"{phase.name} {seconds:.2f}" + (" +" if phase is not outage.phases[-1] else "")
-             for phase, seconds in zip(outage.phases, shown_seconds(outage), strict=True)] + [total]
+    terms = [
+        f"{phase.name} {seconds:.2f}" + (" +" if phase is not outage.phases[-1] else "")
+        for phase, seconds in zip(outage.phases, shown_seconds(outage), strict=True)
+    ] + [total]
     for index, term in enumerate(terms):
         is_total = index == len(outage.phases)
         width = text_width(term, size, bold=is_total) + (6 if is_total else 22)
@@ -230,8 +271,15 @@ def _draw_phase_sum(frame: Frame, outage: Outage) -> None:
         if not is_total:
             fill, _ = palette.phase_style(outage.phases[index].name, index)
             frame.canvas.rect(x, frame.y + 2, 10, 9, fill, stroke=palette.INK, stroke_width=0.6)
-        frame.canvas.text(x + (0 if is_total else 14), frame.y + 11, term, size, bold=is_total,
-                          fill=palette.FLAG if is_total and warning else palette.INK, **frame.HALO)
+        frame.canvas.text(
+            x + (0 if is_total else 14),
+            frame.y + 11,
+            term,
+            size,
+            bold=is_total,
+            fill=palette.FLAG if is_total and warning else palette.INK,
+            **frame.HALO,
+        )
         x += width
     frame.end_lane(18)
 
@@ -257,11 +305,21 @@ def _draw_axis(frame: Frame) -> None:
 
 
 def _draw_legend(frame: Frame) -> None:
-    entries = [(label, palette.STATES[key][:2]) for label, key in (
-        ("power on", ("power", "on")), ("paused", ("power", "paused")), ("off", ("power", "off")),
-        ("cable cut", ("link", "cut")), ("quorate", ("quorum", "quorate")),
-        ("no quorum", ("quorum", "inquorate")), ("mounted", ("mount", "yes")),
-        ("has the VIP", ("address", "yes")), ("listening", ("listen", "yes")), ("writing", ("write", "yes")))]
+    entries = [
+        (label, palette.STATES[key][:2])
+        for label, key in (
+            ("power on", ("power", "on")),
+            ("paused", ("power", "paused")),
+            ("off", ("power", "off")),
+            ("cable cut", ("link", "cut")),
+            ("quorate", ("quorum", "quorate")),
+            ("no quorum", ("quorum", "inquorate")),
+            ("mounted", ("mount", "yes")),
+            ("has the VIP", ("address", "yes")),
+            ("listening", ("listen", "yes")),
+            ("writing", ("write", "yes")),
+        )
+    ]
     entries.append(("active fault", ("url(#fault)", palette.FAULT_EDGE)))
     x, size = 16.0, 11
     for label, (fill, stroke) in entries:
@@ -269,8 +327,14 @@ def _draw_legend(frame: Frame) -> None:
         frame.canvas.text(x + 21, frame.y + 9.5, label, size)
         x += text_width(label, size) + 36
     x, frame.y = 16.0, frame.y + 17
-    for label in ("◇ BMC request", "◆ BMC done", "✕ BMC failed", "▲ gratuitous ARP",
-                  "▼ a check was decided", "┆ an outage begins, ends"):
+    for label in (
+        "◇ BMC request",
+        "◆ BMC done",
+        "✕ BMC failed",
+        "▲ gratuitous ARP",
+        "▼ a check was decided",
+        "┆ an outage begins, ends",
+    ):
         frame.canvas.text(x, frame.y + 9.5, label, size)
         x += text_width(label, size) + 24
     frame.y += 22

@@ -45,8 +45,11 @@ def trend(samples: Sequence[Sample]) -> Trend | None:
     n = sum(map(len, comparable))
     if n < MIN_SAMPLES:
         return None
-    pairs = [(later.at - earlier.at, later.value - earlier.value) for block in comparable
-             for earlier, later in itertools.combinations(block, 2)]
+    pairs = [
+        (later.at - earlier.at, later.value - earlier.value)
+        for block in comparable
+        for earlier, later in itertools.combinations(block, 2)
+    ]
     score = sum((change > 0) - (change < 0) for _, change in pairs)
     slopes = [change / elapsed for elapsed, change in pairs if elapsed > 0]
     return Trend(n, statistics.median(slopes) if slopes else 0.0, _p_value(score, sum(map(_variance, comparable))))

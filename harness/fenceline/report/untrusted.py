@@ -15,8 +15,10 @@ from fenceline.core.paths import create_file
 _MAX_FILE_BYTES = 16 * 2**20
 #: The elements and attributes that ``fenceline.report.drawing.svg`` draws with. None of them runs or loads anything.
 _SVG_ELEMENTS = frozenset({"svg", "g", "defs", "pattern", "title", "rect", "circle", "line", "path", "text"})
-_SVG_ATTRIBUTE = re.compile(r"id|role|[xy][12]?|[cr][xy]|r|d|width|height|viewBox|transform|patternUnits|opacity|"
-                            r"paint-order|shape-rendering|text-anchor|(fill|stroke|font)(-[a-z]+)?")
+_SVG_ATTRIBUTE = re.compile(
+    r"id|role|[xy][12]?|[cr][xy]|r|d|width|height|viewBox|transform|patternUnits|opacity|"
+    r"paint-order|shape-rendering|text-anchor|(fill|stroke|font)(-[a-z]+)?"
+)
 _SVG_VALUE = re.compile(r"url\(#[\w-]+\)|(?!.*url)[\w\s#%.,()+-]*", re.IGNORECASE | re.DOTALL)
 _ALLURE_DOCUMENT = re.compile(r"[\w-]+-(result|container)\.json")
 _ALLURE_ATTACHMENT = re.compile(r"[\w-]+-attachment\.\w+")
@@ -83,6 +85,7 @@ def import_allure_results(source: Path, target: Path, run_folders: dict[str, Pat
         ValueError, RecursionError: If a result is malformed.
         OSError: If a file exists already or cannot be written.
     """
+
     def cleaned(value: Any) -> Any:
         if isinstance(value, list):
             return [cleaned(item) for item in value]
@@ -94,13 +97,16 @@ def import_allure_results(source: Path, target: Path, run_folders: dict[str, Pat
         if "links" in result:
             result["links"] = [safe for link in _objects(result["links"]) if (safe := _safe_link(link, run_folders))]
         if "attachments" in result:
-            result["attachments"] = [safe for attachment in _objects(result["attachments"])
-                                     if (safe := _import_attachment(attachment, source, target))]
+            result["attachments"] = [
+                safe
+                for attachment in _objects(result["attachments"])
+                if (safe := _import_attachment(attachment, source, target))
+            ]
         return result
 
     for path in sorted(source.glob("*.json")):
         if _ALLURE_DOCUMENT.fullmatch(path.name):
-            document, = _objects([json.loads(_read(path))])
+            (document,) = _objects([json.loads(_read(path))])
             create_file(target, path.name, json.dumps(cleaned(document)))
 
 

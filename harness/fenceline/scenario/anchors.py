@@ -25,8 +25,11 @@ def _event_of_kind(kind: str, **data: Any) -> Callable[[str | None], Predicate]:
 
 
 def _fencing_requested(node: str | None) -> Predicate:
-    return lambda event: (event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS
-                          and (node is None or event.node == node))
+    return lambda event: (
+        event.kind == "bmc.request"
+        and event.data.get("action") in POWER_CUT_ACTIONS
+        and (node is None or event.node == node)
+    )
 
 
 #: The text of each anchor event, and a function that makes its predicate from a node (None: any node) or a count.
@@ -68,8 +71,7 @@ def anchor_predicate(text: str, node_of: Callable[[str], str]) -> Predicate:
 class AnchoredAction:
     """Runs ``action`` ``delay`` seconds after the next event that satisfies ``predicate``. ``what`` describes it."""
 
-    def __init__(self, log: EventLog, predicate: Predicate, delay: float, action: Callable[[], Any],
-                 what: str) -> None:
+    def __init__(self, log: EventLog, predicate: Predicate, delay: float, action: Callable[[], Any], what: str) -> None:
         self.what = what
         self._log, self._predicate, self._delay, self._action = log, predicate, delay, action
         self._armed_ns = self._log.clock.now_ns()
@@ -92,8 +94,12 @@ class AnchoredAction:
         # the delay counts from the event's timestamp, not from its arrival
         self._log.clock.sleep(self._delay - (self._log.clock.now_ns() - event.t_ns) / 1e9)
         after = (self._log.clock.now_ns() - event.t_ns) / 1e9
-        self._log.record("fault", event.node, "anchor", {"what": self.what, "after_s": round(after, 4),
-                                                         "wanted_s": self._delay, "event": event.kind})
+        self._log.record(
+            "fault",
+            event.node,
+            "anchor",
+            {"what": self.what, "after_s": round(after, 4), "wanted_s": self._delay, "event": event.kind},
+        )
         try:
             self._action()
         except FencelineError as error:
@@ -136,8 +142,12 @@ class AnchoredAction:
         problem = self.disarm()
         if problem is not None:
             name = f"anchored: {self.what}"
-            self._log.record("fault", None, "fault.begin", {
-                "id": name, "fault": "anchored", "targets": [], "params": {"what": self.what}, "cost": {}})
+            self._log.record(
+                "fault",
+                None,
+                "fault.begin",
+                {"id": name, "fault": "anchored", "targets": [], "params": {"what": self.what}, "cost": {}},
+            )
             self._log.record("fault", None, "fault.unconfirmed", {"id": name, "reason": problem})
 
 

@@ -46,8 +46,9 @@ class ScenarioContext:
         moments: The reference times from which deadlines count.
     """
 
-    def __init__(self, run: Run, pool: ClusterPool, topologies: Sequence[Path] = (),
-                 release: str | None = None) -> None:
+    def __init__(
+        self, run: Run, pool: ClusterPool, topologies: Sequence[Path] = (), release: str | None = None
+    ) -> None:
         self.run = run
         self.pool = pool
         self._topologies, self._release = topologies, release
@@ -73,8 +74,9 @@ class ScenarioContext:
         topology = load_with_overrides(name, self._topologies, changes, "the scenario", self._release)
         self.given = stable_name(name, self._topologies), changes
         if service not in topology.services:
-            raise ClusterError(f"the topology {name!r} has no service {service!r}; "
-                               f"it has {', '.join(topology.services) or 'none'}")
+            raise ClusterError(
+                f"the topology {name!r} has no service {service!r}; it has {', '.join(topology.services) or 'none'}"
+            )
 
         def begin() -> None:
             self.run.begin(topology, {})
@@ -86,8 +88,12 @@ class ScenarioContext:
         self._cluster.waits.routed_replies(_CLIENT_TIMEOUT_S * self._cluster.driver.slowdown)
         self.run.start_captures(self._cluster)
         self._assign_roles(topology, service)
-        self.run.log.record("scenario", None, "ready", {"service": service, "roles": self._roles,
-                                                        "slowdown": self._cluster.driver.slowdown})
+        self.run.log.record(
+            "scenario",
+            None,
+            "ready",
+            {"service": service, "roles": self._roles, "slowdown": self._cluster.driver.slowdown},
+        )
         self.moments.mark_fault()
 
     def _assign_roles(self, topology: Topology, service: str) -> None:
@@ -153,7 +159,9 @@ class ScenarioContext:
                 self.run.broken(failure)
         judgement = self.run.end()
         if self.run.bursts:
-            self.progress(f"{self.run.bursts} long computation(s) in a guest were charged by host time, so this run may not be reproducible from its seed")
+            self.progress(
+                f"{self.run.bursts} long computation(s) in a guest were charged by host time, so this run may not be reproducible from its seed"
+            )
         return judgement
 
     def _interrupted(self, error: KeyboardInterrupt) -> None:
@@ -171,14 +179,21 @@ class ScenarioContext:
         or another error there is nothing to wait for.
         """
         if error is None or isinstance(error, (AssertionError, Undecided)):
-            seconds = settle(self.run.log, cluster.topology, cluster.progress,
-                             has_failed=isinstance(error, AssertionError),
-                             # only the cluster's state shows which member holds a remote connection
-                             query_state=cluster.state if cluster.topology.nodes_with("remote") else None)
+            seconds = settle(
+                self.run.log,
+                cluster.topology,
+                cluster.progress,
+                has_failed=isinstance(error, AssertionError),
+                # only the cluster's state shows which member holds a remote connection
+                query_state=cluster.state if cluster.topology.nodes_with("remote") else None,
+            )
             self.run.note(settled_s=round(seconds, 3))
         self.run.collect_final_evidence(cluster)
-        skip_reason = "the scenario ended early" if error is not None else reason_to_skip_recovery(
-            self.run.log.events(), cluster.topology)
+        skip_reason = (
+            "the scenario ended early"
+            if error is not None
+            else reason_to_skip_recovery(self.run.log.events(), cluster.topology)
+        )
         if skip_reason is not None:
             self.run.log.record("scenario", None, "whole", {"skipped": skip_reason})
             return
@@ -209,14 +224,20 @@ class ScenarioContext:
 
     def _query_until_silence_is_decided(self) -> None:
         """Query a silent cluster until it answers or exceeds its allowed silence, so that the judge can decide."""
+
         def has_answered() -> bool:
             try:
                 self.cluster.state()
             except ClusterSilent:
                 return False
             return True
+
         with contextlib.suppress(FencelineError):  # an unreachable cluster is no evidence either way
-            self.cluster.poll(has_answered, status_timeout_s(self.cluster.topology) + _SILENCE_MARGIN_S, "the cluster to report its state")
+            self.cluster.poll(
+                has_answered,
+                status_timeout_s(self.cluster.topology) + _SILENCE_MARGIN_S,
+                "the cluster to report its state",
+            )
 
     def node(self, text: str) -> str:
         """Return the node that ``text`` refers to.
@@ -231,9 +252,13 @@ class ScenarioContext:
         """
         if text == THE_DC and text not in self._roles:
             self._roles[text] = self._current_dc()
-        return resolve_node(text, self._roles, self.cluster.topology,
-                     serving=lambda service: self._serving(service or self._service),
-                     holder=lambda node: self.cluster.services.holder(node))
+        return resolve_node(
+            text,
+            self._roles,
+            self.cluster.topology,
+            serving=lambda service: self._serving(service or self._service),
+            holder=lambda node: self.cluster.services.holder(node),
+        )
 
     def _current_dc(self) -> str:
         dc = self.state().coordinator
@@ -282,8 +307,12 @@ class ScenarioContext:
     def _precondition_error(self, what: str, reason: str) -> FaultError:
         """Record for the judge that the precondition ``what`` did not hold, and return the error to raise."""
         name = f"awaited {self.clock.now_ns()}"
-        self.run.log.record("fault", None, "fault.begin", {
-            "id": name, "fault": "awaited", "targets": [], "params": {"what": what}, "cost": {}})
+        self.run.log.record(
+            "fault",
+            None,
+            "fault.begin",
+            {"id": name, "fault": "awaited", "targets": [], "params": {"what": what}, "cost": {}},
+        )
         self.run.log.record("fault", None, "fault.unconfirmed", {"id": name, "reason": reason})
         return FaultError(reason)
 

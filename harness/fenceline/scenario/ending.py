@@ -58,8 +58,14 @@ _STATE_QUERY_INTERVAL_S = 2.0
 _HEALTH_POLL_INTERVAL_S, _HEALTH_POLL_BACKOFF = 0.4, 0.03
 
 
-def settle(log: EventLog, topology: Topology, progress: Callable[[str], Any], after: str = "steps",
-           has_failed: bool = False, query_state: Callable[[], Any] | None = None) -> float:
+def settle(
+    log: EventLog,
+    topology: Topology,
+    progress: Callable[[str], Any],
+    after: str = "steps",
+    has_failed: bool = False,
+    query_state: Callable[[], Any] | None = None,
+) -> float:
     """Wait until no check needs further evidence from ``log``, and return the seconds waited.
 
     Args:
@@ -97,8 +103,13 @@ def settle(log: EventLog, topology: Topology, progress: Callable[[str], Any], af
                 waited_for.append(item.description)
                 progress(f"waiting for the run to settle: {item.description}")
         now = log.clock.now()
-        _wait_for_change(log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (now - scan_start_s), _SCAN_BACKOFF * (now - start_s)),
-                    math.inf if query_state is None else _STATE_QUERY_INTERVAL_S)
+        _wait_for_change(
+            log,
+            pending,
+            scan_start_s,
+            max(_MIN_SCAN_INTERVAL_S, 2 * (now - scan_start_s), _SCAN_BACKOFF * (now - start_s)),
+            math.inf if query_state is None else _STATE_QUERY_INTERVAL_S,
+        )
     seconds = log.clock.now() - start_s
     log.record("scenario", None, "settled", {"seconds": round(seconds, 3), "waited_for": waited_for, "after": after})
     return seconds
@@ -118,7 +129,9 @@ def wait_for_fault_effects(log: EventLog, topology: Topology, progress: Callable
         for what in sorted({item.description for item in pending} - waited_for):
             progress(f"waiting: {what}")
         waited_for |= {item.description for item in pending}
-        _wait_for_change(log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (log.clock.now() - scan_start_s)), math.inf)
+        _wait_for_change(
+            log, pending, scan_start_s, max(_MIN_SCAN_INTERVAL_S, 2 * (log.clock.now() - scan_start_s)), math.inf
+        )
 
 
 def _stopped_answering_since(log: EventLog, history: History) -> bool:
@@ -127,13 +140,20 @@ def _stopped_answering_since(log: EventLog, history: History) -> bool:
     Scanning a long log takes seconds on a busy host, and an outage may begin meanwhile.
     """
     down = {outage.service for outage in outages(history) if outage.end_ns is None}
-    last_replies = {event.data["service"]: event for event in log.events()
-            if event.kind == "reply" and event.t_ns > history.log_end_ns}
-    return any(name not in down and not (event.data["ok"] and event.t_ns - event.data["sent_ns"] <= SLOW_NS)
-               for name, event in last_replies.items())
+    last_replies = {
+        event.data["service"]: event
+        for event in log.events()
+        if event.kind == "reply" and event.t_ns > history.log_end_ns
+    }
+    return any(
+        name not in down and not (event.data["ok"] and event.t_ns - event.data["sent_ns"] <= SLOW_NS)
+        for name, event in last_replies.items()
+    )
 
 
-def _wait_for_change(log: EventLog, pending: list[PendingItem], scan_start_s: float, pause_s: float, max_wait_s: float) -> None:
+def _wait_for_change(
+    log: EventLog, pending: list[PendingItem], scan_start_s: float, pause_s: float, max_wait_s: float
+) -> None:
     """Wait for an event that may change the ``pending`` conditions, or for the first of their deadlines.
 
     Args:
@@ -150,7 +170,9 @@ def _wait_for_change(log: EventLog, pending: list[PendingItem], scan_start_s: fl
     remaining_s -= (log.clock.now_ns() - start_ns) / 1e9
     since_ns = round((scan_start_s - _EVENT_DELAY_S) * 1e9)
     with contextlib.suppress(Timeout):
-        log.wait_for(lambda event: may_change_pending(event, pending), max(0.0, remaining_s), "a relevant event", since_ns)
+        log.wait_for(
+            lambda event: may_change_pending(event, pending), max(0.0, remaining_s), "a relevant event", since_ns
+        )
 
 
 def reason_to_skip_recovery(events: list[Event], topology: Topology) -> str | None:
@@ -160,7 +182,9 @@ def reason_to_skip_recovery(events: list[Event], topology: Topology) -> str | No
     administrator can repair.
     """
     checked_after_healing = {invariant.name for invariant in all_invariants() if invariant.needs_healing}
-    so_far = [event for event in events if event.kind != "expect" or event.data.get("break") not in checked_after_healing]
+    so_far = [
+        event for event in events if event.kind != "expect" or event.data.get("break") not in checked_after_healing
+    ]
     end_ns = max((event.t_ns for event in so_far), default=0)
     judgement = judge([*so_far, Event(end_ns, "scenario", None, "scenario.end")], topology)
     if judgement.verdict in (Verdict.PASS, Verdict.UNKNOWN) and not _expected_violations(judgement):
@@ -199,9 +223,19 @@ def heal_and_recover(cluster: Any) -> bool:
         extra_s = math.ceil(resync_s + topology.stack.action_timeout_s)
         within += extra_s
         recovery.wait(extra_s)
-    log.record("scenario", None, "whole", {
-        "seconds": round(log.clock.now() - start_s, 3), "within": within, "problems": recovery.problems,
-        "switched_on": recovery.switched_on, "rebooted": recovery.rebooted, "cleaned": recovery.cleaned})
+    log.record(
+        "scenario",
+        None,
+        "whole",
+        {
+            "seconds": round(log.clock.now() - start_s, 3),
+            "within": within,
+            "problems": recovery.problems,
+            "switched_on": recovery.switched_on,
+            "rebooted": recovery.rebooted,
+            "cleaned": recovery.cleaned,
+        },
+    )
     return not recovery.problems
 
 
@@ -210,6 +244,7 @@ def _wait_for_first_member(cluster: Any) -> bool:
 
     Some faults are healed with a cluster command, which fails while all members are still booting.
     """
+
     def is_any_online() -> bool:
         with contextlib.suppress(ClusterError):
             return bool(cluster.stack.state().online())
@@ -218,8 +253,12 @@ def _wait_for_first_member(cluster: Any) -> bool:
     if is_any_online():
         return False
     with contextlib.suppress(ClusterError):
-        cluster.poll(is_any_online, cluster.topology.form_deadline * cluster.driver.slowdown, "a member to be online",
-                     backoff=_HEALTH_POLL_BACKOFF)
+        cluster.poll(
+            is_any_online,
+            cluster.topology.form_deadline * cluster.driver.slowdown,
+            "a member to be online",
+            backoff=_HEALTH_POLL_BACKOFF,
+        )
         return True
     return False
 
@@ -238,8 +277,13 @@ class _Recovery:
     def wait(self, within: float) -> None:
         """Wait at most ``within`` seconds until no problem remains."""
         with contextlib.suppress(ClusterError):  # the caller records the remaining problems
-            self.cluster.poll(self.repair_and_check, within, "the cluster to recover", backoff=_HEALTH_POLL_BACKOFF,
-                              interval_s=_HEALTH_POLL_INTERVAL_S)
+            self.cluster.poll(
+                self.repair_and_check,
+                within,
+                "the cluster to recover",
+                backoff=_HEALTH_POLL_BACKOFF,
+                interval_s=_HEALTH_POLL_INTERVAL_S,
+            )
 
     def repair_and_check(self) -> bool:
         """Do the repairs that are due, and return whether no problem remains."""
@@ -260,7 +304,8 @@ class _Recovery:
     def _needs_administrator(self) -> bool:
         topology = self.cluster.topology
         return topology.fencing.method == "none" or any(
-            service.recovery in ("disable", "restart-disable") for service in topology.services.values())
+            service.recovery in ("disable", "restart-disable") for service in topology.services.values()
+        )
 
     def _clean_up(self, failures: list[str]) -> None:
         if try_cleanup(self.cluster):
@@ -273,8 +318,7 @@ class _Recovery:
         for node, machine in cluster.machines.items():
             if machine.power() is not Power.OFF:
                 self._off_since.pop(node, None)
-            elif now - self._off_since.setdefault(node, now) >= grace_s \
-                    and node not in self.switched_on:
+            elif now - self._off_since.setdefault(node, now) >= grace_s and node not in self.switched_on:
                 cluster.power_on(node)
                 self.switched_on.append(node)
 
@@ -294,7 +338,11 @@ class _Recovery:
         cluster = self.cluster
         if SCSI not in cluster.topology.fencing.devices:
             return {}
-        return {node: since_ns for node, since_ns in locked_out_nodes(cluster.log.events()).items() if cluster.is_running(node)}
+        return {
+            node: since_ns
+            for node, since_ns in locked_out_nodes(cluster.log.events()).items()
+            if cluster.is_running(node)
+        }
 
 
 def _configuration_problems(cluster: Any) -> list[str]:
@@ -306,5 +354,6 @@ def _configuration_problems(cluster: Any) -> list[str]:
         return [error.message]
     if len(set(digests.values())) <= 1:
         return []
-    return ["the nodes' configurations differ: " + ", ".join(
-        f"{node} {digest[:12]}" for node, digest in digests.items())]
+    return [
+        "the nodes' configurations differ: " + ", ".join(f"{node} {digest[:12]}" for node, digest in digests.items())
+    ]

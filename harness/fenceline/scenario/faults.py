@@ -45,12 +45,19 @@ class ScenarioFaults:
             ClusterError: If there is nothing to heal.
         """
         cluster = self._context.cluster
-        chosen = [active for name, parameters in wanted for active in cluster.faults.active_by_name(name)
-                  if all(getattr(active.fault, key) == value for key, value in parameters.items())]
-        if not chosen and not any((heal_untracked := getattr(FAULTS[name], "heal_untracked", None))
-                                  and heal_untracked(cluster, **parameters)
-                                  for name, parameters in wanted):
-            raise ClusterError(f"no fault {' or '.join(name for name, _ in wanted)} is active, so there is nothing to heal")
+        chosen = [
+            active
+            for name, parameters in wanted
+            for active in cluster.faults.active_by_name(name)
+            if all(getattr(active.fault, key) == value for key, value in parameters.items())
+        ]
+        if not chosen and not any(
+            (heal_untracked := getattr(FAULTS[name], "heal_untracked", None)) and heal_untracked(cluster, **parameters)
+            for name, parameters in wanted
+        ):
+            raise ClusterError(
+                f"no fault {' or '.join(name for name, _ in wanted)} is active, so there is nothing to heal"
+            )
         for active in chosen:
             cluster.faults.heal(active)
         self._context.moments.mark_fault()

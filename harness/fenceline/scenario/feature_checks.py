@@ -26,7 +26,9 @@ from fenceline.scenario.step_synonyms import equivalent_steps
 _MIN_SIMILARITY = 0.6  # the similarity from which a step is suggested
 _PREFIX_SIMILARITY = 0.9  # the similarity given to a step that starts with the unknown text
 #: The hint if no step is similar.
-_NO_SUGGESTION = f"\n    list of all steps: {documentation('reference/steps.md')}, or python -m fenceline.reference.steps"
+_NO_SUGGESTION = (
+    f"\n    list of all steps: {documentation('reference/steps.md')}, or python -m fenceline.reference.steps"
+)
 
 
 def step_definitions() -> list:
@@ -148,8 +150,12 @@ def _with_node_inserted(text: str, definitions: Iterable[Any]) -> str | None:
 def _without_arguments(text: str) -> str:
     """Return ``text`` with names, numbers and roles replaced by X."""
     text = re.sub(r'(network )?"[^"]*"', "X", text)
-    text = re.sub(r"\b(OTHER-NODE|NODE|the (DC|active node|(second )?standby|storage host|client|quorum device)|"
-                  r"(the )?node [\w-]+)(?!\w)", "X", text)
+    text = re.sub(
+        r"\b(OTHER-NODE|NODE|the (DC|active node|(second )?standby|storage host|client|quorum device)|"
+        r"(the )?node [\w-]+)(?!\w)",
+        "X",
+        text,
+    )
     text = re.sub(r"\b(heartbeat|service|storage|management) network\b|\b[A-Z]{2,}\b", "X", text)
     return re.sub(r"\b(\d+(\.\d+)?|N) seconds?\b|\b\d+(\.\d+)?\b", "X", text)
 
@@ -168,7 +174,9 @@ def step_problems(path: Path, feature: Feature) -> Iterator[str]:
                 matching = [definition for definition in definitions if matches(definition, kind, text)]
                 location = f"{path}:{step.line_number}"
                 if not matching:
-                    suggestions = "".join(f"\n    nearest: {suggestion}" for suggestion in similar_steps(kind, text, definitions))
+                    suggestions = "".join(
+                        f"\n    nearest: {suggestion}" for suggestion in similar_steps(kind, text, definitions)
+                    )
                     yield f"{location}: unknown step: {kind.capitalize()} {text}{suggestions or _NO_SUGGESTION}"
                 elif len({definition.step_func for definition in matching}) > 1:
                     names = ", ".join(sorted(definition.step_func.__name__ for definition in matching))

@@ -31,6 +31,7 @@ def collect(path: Path, parent: pytest.Collector) -> FeatureFile | None:
         pytest.Collector.CollectError: If a plug-in's steps cannot be imported.
     """
     from fenceline.scenario.feature_checks import has_fenceline_step
+
     plugins = parent.config.pluginmanager
     try:
         names = modules("step")
@@ -52,7 +53,9 @@ def group_by_cluster(items: Iterable[pytest.Item]) -> Iterator[pytest.Item]:
     for parent, siblings in groupby(items, lambda item: item.parent):
         if isinstance(parent, FeatureFile):
             seen: dict[Any, int] = {}
-            yield from sorted(siblings, key=lambda item: seen.setdefault(_cluster_key(cast(pytest.Function, item)), len(seen)))
+            yield from sorted(
+                siblings, key=lambda item: seen.setdefault(_cluster_key(cast(pytest.Function, item)), len(seen))
+            )
         else:
             yield from siblings
 
@@ -80,6 +83,7 @@ class FeatureFile(pytest.Module):
 
         from fenceline.scenario.feature_checks import feature_problems
         from fenceline.scenario.sweep_step import is_swept
+
         base, name = str(self.path.parent), self.path.name
         try:
             feature = get_feature(base, name)
@@ -92,14 +96,17 @@ class FeatureFile(pytest.Module):
         if errors:
             raise self.CollectError("\n".join(errors))
         self.templates = {f"test_{slug(title)}": template for title, template in feature.scenarios.items()}
-        self.swept = frozenset(name for name, template in self.templates.items()
-                               if any(is_swept(step.name) for step in template.steps))
+        self.swept = frozenset(
+            name for name, template in self.templates.items() if any(is_swept(step.name) for step in template.steps)
+        )
         module = types.ModuleType(f"feature_{slug(self.path.stem)}")
         module.__file__ = str(self.path)
         for title in feature.scenarios:
+
             @scenario(name, title, features_base_dir=base)
             def test() -> None:
                 pass
+
             test.__name__ = f"test_{slug(title)}"
             setattr(module, test.__name__, test)
         return module

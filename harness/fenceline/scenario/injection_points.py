@@ -11,10 +11,32 @@ from typing import Any
 from fenceline.model.event import Event
 
 #: The event kinds that are injection points: changes of machines, disks, membership, fence devices and addresses.
-POINT_KINDS = frozenset({
-    "power.on", "power.off", "power.paused", "power.resumed", "link.down", "link.up", "arp.sent", "arp", "mount",
-    "address", "listen", "quorum", "drbd.role", "drbd.connection", "drbd.disk", "agent.start", "bmc.request",
-    "bmc.done", "outlet", "write", "fault.injected", "fault.healed"})
+POINT_KINDS = frozenset(
+    {
+        "power.on",
+        "power.off",
+        "power.paused",
+        "power.resumed",
+        "link.down",
+        "link.up",
+        "arp.sent",
+        "arp",
+        "mount",
+        "address",
+        "listen",
+        "quorum",
+        "drbd.role",
+        "drbd.connection",
+        "drbd.disk",
+        "agent.start",
+        "bmc.request",
+        "bmc.done",
+        "outlet",
+        "write",
+        "fault.injected",
+        "fault.healed",
+    }
+)
 #: Seconds from a point to its action: the event has happened, but nothing has reacted to it yet.
 ACTION_DELAY_S = 1e-6
 

@@ -40,6 +40,7 @@ class InterimJudge:
         def is_decided() -> bool:
             results[:] = [self.check(invariant)]
             return results[0].verdict is not Verdict.UNKNOWN
+
         with contextlib.suppress(DeadlineMissed):
             self._context.cluster.poll(is_decided, 2.0, f"a check result for {invariant}", DeadlineMissed)
         return results[0]

@@ -19,26 +19,59 @@ from fenceline.model.release import Release
 FEATURES_INI = "fenceline_features"
 _PREFIX = "--fenceline-"
 _OPTIONS: dict[str, dict[str, Any]] = {
-    "driver": {"choices": drivers.driver_names(), "default": drivers.AUTO,
-               "help": "the machine driver (default: auto, which is libvirt where KVM works and uml elsewhere)"},
-    "libvirt-uri": {"metavar": "URI", "help": "use this libvirt instead of a private one in the fabric; "
-                                                 "qemu+ssh://HOST/system: the scenarios run on that host"},
+    "driver": {
+        "choices": drivers.driver_names(),
+        "default": drivers.AUTO,
+        "help": "the machine driver (default: auto, which is libvirt where KVM works and uml elsewhere)",
+    },
+    "libvirt-uri": {
+        "metavar": "URI",
+        "help": "use this libvirt instead of a private one in the fabric; "
+        "qemu+ssh://HOST/system: the scenarios run on that host",
+    },
     "runs-dir": {"metavar": "DIR", "help": "where run folders go (default: reports/runs)"},
     "seed": {"type": int, "metavar": "N", "help": "the random seed (default: generated and printed)"},
-    "repeat": {"type": int, "metavar": "N", "help": "run every scenario N times, to get distributions (default: its tag @repeat(N), or 1)"},
-    "point": {"type": int, "metavar": "NS", "help": 'for a scenario with a step "at every moment ...": run only this point (point_ns in run.json)'},
-    "history": {"metavar": "FILE", "help": "the database for the runs' measurements (default: history.sqlite beside the runs folder)"},
-    "deb": {"action": "append", "default": [], "metavar": "PATH",
-            "help": "install this .deb file, or a folder of them, in all guests; may be repeated"},
-    "release": {"choices": get_args(Release), "metavar": "RELEASE",
-                "help": "the guests' Debian release, unless their topology sets one: " + ", ".join(get_args(Release))
-                        + " (default: bookworm)"},
-    "scheduler": {"metavar": "ADDRESS",
-                  "help": "run the scenarios on the hypervisors of this scheduler: tls://HOST:8786 (fenceline worker)"},
-    "certificates": {"type": Path, "metavar": "DIR",
-                     "help": "the folder with ca.pem, client.pem and client.key from `fenceline certificates`"},
+    "repeat": {
+        "type": int,
+        "metavar": "N",
+        "help": "run every scenario N times, to get distributions (default: its tag @repeat(N), or 1)",
+    },
+    "point": {
+        "type": int,
+        "metavar": "NS",
+        "help": 'for a scenario with a step "at every moment ...": run only this point (point_ns in run.json)',
+    },
+    "history": {
+        "metavar": "FILE",
+        "help": "the database for the runs' measurements (default: history.sqlite beside the runs folder)",
+    },
+    "deb": {
+        "action": "append",
+        "default": [],
+        "metavar": "PATH",
+        "help": "install this .deb file, or a folder of them, in all guests; may be repeated",
+    },
+    "release": {
+        "choices": get_args(Release),
+        "metavar": "RELEASE",
+        "help": "the guests' Debian release, unless their topology sets one: "
+        + ", ".join(get_args(Release))
+        + " (default: bookworm)",
+    },
+    "scheduler": {
+        "metavar": "ADDRESS",
+        "help": "run the scenarios on the hypervisors of this scheduler: tls://HOST:8786 (fenceline worker)",
+    },
+    "certificates": {
+        "type": Path,
+        "metavar": "DIR",
+        "help": "the folder with ca.pem, client.pem and client.key from `fenceline certificates`",
+    },
     "rebuild": {"action": "store_true", "help": "build a new cluster for every scenario"},
-    "reuse": {"action": "store_true", "help": "also reuse clusters in virtual time: twice as fast, but the runs cannot be reproduced from their seeds"},
+    "reuse": {
+        "action": "store_true",
+        "help": "also reuse clusters in virtual time: twice as fast, but the runs cannot be reproduced from their seeds",
+    },
 }
 _HAVE_NO_SHORT_NAME = ("seed", "point", "certificates")  # other plugins are likely to use these
 
@@ -50,7 +83,11 @@ def add_options(parser: pytest.Parser) -> None:
         group.addoption(_PREFIX + name, **settings)
     trust.add_options(group.addoption, _PREFIX.removeprefix("--"))
     parser.addini(TOPOLOGIES_INI, f"folders of the project's own topologies (default: {TOPOLOGIES})", type="paths")
-    parser.addini(FEATURES_INI, "folders in which every feature file is a Fenceline feature; elsewhere a file needs at least one Fenceline step (default: none)", type="paths")
+    parser.addini(
+        FEATURES_INI,
+        "folders in which every feature file is a Fenceline feature; elsewhere a file needs at least one Fenceline step (default: none)",
+        type="paths",
+    )
 
 
 def add_short_options(parser: pytest.Parser) -> None:

@@ -25,8 +25,9 @@ class ClusterPool:
     are then no longer reproducible from their seeds.
     """
 
-    def __init__(self, options: ClusterOptions, progress: Progress, reuse: bool = True,
-                 reuse_simulations: bool = False) -> None:
+    def __init__(
+        self, options: ClusterOptions, progress: Progress, reuse: bool = True, reuse_simulations: bool = False
+    ) -> None:
         self._options = options
         self.progress = progress
         self._reuse, self._reuse_simulations = reuse, reuse_simulations
@@ -80,8 +81,11 @@ class ClusterPool:
         try:
             cluster.up()
             # after trouble while forming, a healthy cluster may run a service on another node
-            if any(cluster.services.owner(name) != topology.preferred_nodes(name)[0]
-                   for name, service in topology.services.items() if has_preferred_node(service)):
+            if any(
+                cluster.services.owner(name) != topology.preferred_nodes(name)[0]
+                for name, service in topology.services.items()
+                if has_preferred_node(service)
+            ):
                 reset_placement(cluster)
         except BaseException:
             self._cluster = None
@@ -106,8 +110,11 @@ class ClusterPool:
             A message for each fault that could not be healed.
         """
         self.log.switch(None)
-        if judgement is not None and not judgement.is_clean and not (judgement.proved_nothing and not any(
-                node.rc_local for node in cluster.topology.nodes.values())):
+        if (
+            judgement is not None
+            and not judgement.is_clean
+            and not (judgement.proved_nothing and not any(node.rc_local for node in cluster.topology.nodes.values()))
+        ):
             self.close()
             return []
         problems = cluster.faults.heal_all()
@@ -140,8 +147,11 @@ def reset_placement(cluster: Cluster) -> None:
             with cluster.progress.step(f"moving {service} back to {home}"):
                 cluster.stack.move(service, home)
                 cluster.services.wait_for_reply_from(service, home)
-                cluster.poll(partial(_is_owner, cluster, service, home),
-                             cluster.boot_deadline, f"{service} to move back to {home}")
+                cluster.poll(
+                    partial(_is_owner, cluster, service, home),
+                    cluster.boot_deadline,
+                    f"{service} to move back to {home}",
+                )
                 cluster.stack.clear_moves(service)
             cluster.waits.healthy(cluster.boot_deadline)
 

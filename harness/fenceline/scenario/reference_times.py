@@ -21,8 +21,7 @@ class ReferenceTimes:
         self._kind, self._step_ns = kind, now if kind == "when" else 0
 
     def mark_awaited(self) -> None:
-        """Note that the scenario waited for what has happened so far. A Then step that forbids it applies from now on.
-        """
+        """Note that the scenario waited for what has happened so far. A Then step that forbids it applies from now on."""
         self._when_steps_start_ns = self._log.clock.now_ns()
 
     def mark_fault(self) -> None:
@@ -49,8 +48,14 @@ class ReferenceTimes:
     @property
     def fault_injected_ns(self) -> int:
         """When the injection of the last fault finished. Probes sent during the injection may still have succeeded."""
-        return max((event.t_ns for event in self._log.events()
-                    if event.kind == "fault.injected" and event.t_ns >= self.last_fault_ns), default=self.last_fault_ns)
+        return max(
+            (
+                event.t_ns
+                for event in self._log.events()
+                if event.kind == "fault.injected" and event.t_ns >= self.last_fault_ns
+            ),
+            default=self.last_fault_ns,
+        )
 
     @property
     def when_steps_start_ns(self) -> int:

@@ -62,6 +62,7 @@ def report_result(item: pytest.Function, context: ScenarioContext, judgement: Ju
     from fenceline.report.allure_bridge import attach_run
     from fenceline.report.run_page import write_run_page
     from fenceline.report.tables import closing_text, results_table_text, outages_text
+
     verdict = results_table_text(judgement) if failed else f"verdict {judgement.verdict}: {judgement.reason}"
     text = "\n".join([verdict, outages_text(judgement), closing_text(judgement), f"run folder: {context.run.folder}"])
     item.add_report_section("call", "fenceline", text)
@@ -94,11 +95,14 @@ def failover_times(reports: Iterable[pytest.TestReport], seed: int) -> list[str]
     if not repeated:
         return []
     from fenceline.report.stats import distribution
+
     lines = []
     for title, values in repeated:
         stats = distribution(values, seed=seed)
-        lines.append(f"{title}: n={stats.n} median {stats.median:.2f} s (95 % interval {stats.low:.2f} to "
-                     f"{stats.high:.2f}), p95 {stats.p95:.2f} s, {stats.least:.2f} to {stats.most:.2f} s")
+        lines.append(
+            f"{title}: n={stats.n} median {stats.median:.2f} s (95 % interval {stats.low:.2f} to "
+            f"{stats.high:.2f}), p95 {stats.p95:.2f} s, {stats.least:.2f} to {stats.most:.2f} s"
+        )
     return lines
 
 
@@ -106,7 +110,9 @@ def _record_measurements(item: pytest.Function, context: ScenarioContext, judgem
     """Record the run in the history, and its longest failover for the terminal summary."""
     outage = max(judgement.failovers, key=lambda failover: failover.seconds, default=None)
     if judgement.verdict is Verdict.PASS and outage is not None and outage.end_ns is not None:
-        item.user_properties.append((OUTAGE_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), outage.seconds)))
+        item.user_properties.append(
+            (OUTAGE_PROPERTY, (item.nodeid.partition("[")[0], _title(item, context), outage.seconds))
+        )
     record_in_history(item.config, context.run.folder, context.progress)
 
 
@@ -115,6 +121,7 @@ def record_in_history(config: pytest.Config, folder: Path, progress: Callable[[s
     import sqlite3
 
     from fenceline.report import history
+
     path = option(config, "history") or folder.parent.parent / history.NAME
     try:
         with history.opened(path) as db:

@@ -32,8 +32,13 @@ def assign_roles(topology: Topology, service: str, active: str) -> dict[str, str
     return node_by_role
 
 
-def resolve_node(text: str, node_by_role: Mapping[str, str], topology: Topology, serving: Callable[[str | None], str],
-          holder: Callable[[str], str]) -> str:
+def resolve_node(
+    text: str,
+    node_by_role: Mapping[str, str],
+    topology: Topology,
+    serving: Callable[[str | None], str],
+    holder: Callable[[str], str],
+) -> str:
     """Return the node that ``text`` refers to.
 
     Args:
@@ -60,4 +65,6 @@ def resolve_node(text: str, node_by_role: Mapping[str, str], topology: Topology,
     match = re.fullmatch(r'(?:the )?node "?([A-Za-z0-9-]+)"?', text)
     if match and match[1] in topology.nodes:
         return match[1]
-    raise ClusterError(f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, the node that serves now, or node NAME with one of {', '.join(topology.nodes)}")
+    raise ClusterError(
+        f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, the node that serves now, or node NAME with one of {', '.join(topology.nodes)}"
+    )

@@ -35,9 +35,13 @@ def software_fingerprint(driver: str, topology: Topology) -> dict[str, Any]:
     These are ``code``, and the ``versions`` of this installation's kernel and image.
     """
     image = find_image()
-    return {"code": code_key(), "versions": {
-        "kernel": (image and DRIVERS.find(driver).kernel(image)) or "none",
-        "image": " and ".join(dict.fromkeys(recipe_key(topology.guest_of(node)) for node in topology.nodes))}}
+    return {
+        "code": code_key(),
+        "versions": {
+            "kernel": (image and DRIVERS.find(driver).kernel(image)) or "none",
+            "image": " and ".join(dict.fromkeys(recipe_key(topology.guest_of(node)) for node in topology.nodes)),
+        },
+    }
 
 
 @dataclass(frozen=True)
@@ -95,16 +99,39 @@ class Run:
         replace_file(self.folder / "topology.yaml", dump_topology(topology))
         # write this now, so that a cluster that never comes up can be reproduced too
         fingerprint = software_fingerprint(self.info.driver, topology) if self.log.clock.is_repeatable else {}
-        replace_file(self.folder / "run.json", json.dumps(fingerprint | {
-            "scenario": self.info.scenario, "origin": self.info.origin, "tags": list(self.info.tags),
-            "seed": self.info.seed, "driver": self.info.driver, "topology": topology.name,
-            "begun": datetime.now(UTC).isoformat(timespec="seconds"),
-            "host_kernel": platform.release(), "host": platform.node(),
-            "versions": versions | fingerprint.get("versions", {}), "repetition": self.info.repetition,
-            **({} if self.info.point_ns is None else {"point_ns": self.info.point_ns})}, indent=1) + "\n")
-        self.log.record("scenario", None, "scenario.begin", {
-            "name": self.info.scenario, "feature": self.info.origin, "tags": list(self.info.tags),
-            "seed": self.info.seed})
+        replace_file(
+            self.folder / "run.json",
+            json.dumps(
+                fingerprint
+                | {
+                    "scenario": self.info.scenario,
+                    "origin": self.info.origin,
+                    "tags": list(self.info.tags),
+                    "seed": self.info.seed,
+                    "driver": self.info.driver,
+                    "topology": topology.name,
+                    "begun": datetime.now(UTC).isoformat(timespec="seconds"),
+                    "host_kernel": platform.release(),
+                    "host": platform.node(),
+                    "versions": versions | fingerprint.get("versions", {}),
+                    "repetition": self.info.repetition,
+                    **({} if self.info.point_ns is None else {"point_ns": self.info.point_ns}),
+                },
+                indent=1,
+            )
+            + "\n",
+        )
+        self.log.record(
+            "scenario",
+            None,
+            "scenario.begin",
+            {
+                "name": self.info.scenario,
+                "feature": self.info.origin,
+                "tags": list(self.info.tags),
+                "seed": self.info.seed,
+            },
+        )
 
     def note(self, **facts: Any) -> None:
         """Add ``facts``, which become known during the run, to run.json."""
@@ -168,5 +195,6 @@ def _without_evidence(judgement: Judgement, reason: str) -> Judgement:
     """Return ``judgement`` as BROKEN for ``reason``, unless that is its reason already."""
     if judgement.verdict is Verdict.BROKEN and reason in judgement.reason:
         return judgement
-    return replace(judgement, verdict=Verdict.BROKEN,
-                   results=(CheckResult("evidence", Verdict.BROKEN, reason), *judgement.results))
+    return replace(
+        judgement, verdict=Verdict.BROKEN, results=(CheckResult("evidence", Verdict.BROKEN, reason), *judgement.results)
+    )

@@ -37,8 +37,13 @@ class StaticContext:
             return first
         is_clone = self.topology.services[self.service].active == "all"
         node_by_role = assign_roles(self.topology, self.service, "" if is_clone else self.active)
-        return resolve_node(text, node_by_role, self.topology, serving=lambda service: self.serving(service or self.service),
-                     holder=lambda node: first)
+        return resolve_node(
+            text,
+            node_by_role,
+            self.topology,
+            serving=lambda service: self.serving(service or self.service),
+            holder=lambda node: first,
+        )
 
     def serving(self, service: str) -> str:
         """Return the node that runs ``service``."""

@@ -28,17 +28,21 @@ def needs(*capabilities: str) -> Callable:
 
     In a capability, ``{name}`` is replaced with the step's argument of that name.
     """
+
     def mark(function: Callable) -> Callable:
         vars(function)["needs"] = capabilities
         return function
+
     return mark
 
 
 def injects(*names: str) -> Callable:
     """Mark a step function whose own code injects the faults ``names``."""
+
     def mark(function: Callable) -> Callable:
         vars(function)["faults"] = names
         return function
+
     return mark
 
 
@@ -58,7 +62,11 @@ def _mark(function: Any, name: str) -> Any:
 
 def faults_of(steps: Iterable[Any], definitions: Iterable[Any]) -> list[str]:
     """Return the names of the faults that a scenario's ``steps`` inject, including deferred ones."""
-    return [name for _, _, _, definition in _matched_steps(steps, tuple(definitions)) for name in injected_faults(definition)]
+    return [
+        name
+        for _, _, _, definition in _matched_steps(steps, tuple(definitions))
+        for name in injected_faults(definition)
+    ]
 
 
 def matches(definition: Any, kind: str, text: str) -> bool:
@@ -98,6 +106,7 @@ def _fault_capabilities(definition: Any) -> Iterator[str]:
     """Yield the capabilities that the faults of the step ``definition`` require, whatever their parameters."""
     from fenceline.faults import FAULTS
     from fenceline.faults.compatibility import topology_needs
+
     for name in injected_faults(definition):
         yield from topology_needs(FAULTS[name])
 
@@ -120,13 +129,19 @@ def topology_of(steps: Iterable[Any], project_folders: Sequence[Path] = ()) -> T
                 changes = parse_yaml(step.docstring or "")
             except yaml.YAMLError as error:
                 raise TopologyError(f"the changes to the topology {match[1]!r} are not YAML: {error}") from error
-        topology = load_with_overrides(match[1], project_folders, changes if isinstance(changes, dict) else None, "the scenario")
+        topology = load_with_overrides(
+            match[1], project_folders, changes if isinstance(changes, dict) else None, "the scenario"
+        )
         if match[2] not in topology.services:
-            raise TopologyError(f"the topology {match[1]!r} has no service {match[2]!r}; it has "
-                                f"{', '.join(topology.services) or 'none'}")
+            raise TopologyError(
+                f"the topology {match[1]!r} has no service {match[2]!r}; it has "
+                f"{', '.join(topology.services) or 'none'}"
+            )
         if topology.stack.start == "never":
-            raise TopologyError(f"the topology {match[1]!r} never starts its cluster software (stack.start): nothing "
-                                "answers there; it is for `fenceline up`")
+            raise TopologyError(
+                f"the topology {match[1]!r} never starts its cluster software (stack.start): nothing "
+                "answers there; it is for `fenceline up`"
+            )
         return topology
     return None
 
@@ -166,7 +181,9 @@ def _nothing_to_heal(definition: Any, faults: frozenset[str] | None) -> str | No
     return f"this step has nothing to heal in this scenario: it is for {' or '.join(heals)}"
 
 
-def capability_problems(path: Path, feature: Any, definitions: Iterable[Any], project_folders: Sequence[Path] = ()) -> Iterator[str]:
+def capability_problems(
+    path: Path, feature: Any, definitions: Iterable[Any], project_folders: Sequence[Path] = ()
+) -> Iterator[str]:
     """Yield a message for each invalid topology of ``feature``, and each step that its topology does not support.
 
     Every Examples row is checked. ``project_folders`` are the project's topology folders.
@@ -183,12 +200,17 @@ def capability_problems(path: Path, feature: Any, definitions: Iterable[Any], pr
                 continue
             if topology is None:
                 continue
-            candidates = static_contexts(topology, next(match[2] for step in steps if (match := _GIVEN.match(step.name))))
+            candidates = static_contexts(
+                topology, next(match[2] for step in steps if (match := _GIVEN.match(step.name)))
+            )
             matched = list(_matched_steps(steps, definitions))
             faults = _all_injected_faults(matched)
             for step, kind, text, definition in matched:
                 required = {*required_capabilities(definition, text), *_fault_capabilities(definition)}
-                problem = (missing_capabilities_reason(topology, required)
-                           or _unknown_reference(definition, text, candidates) or _nothing_to_heal(definition, faults))
+                problem = (
+                    missing_capabilities_reason(topology, required)
+                    or _unknown_reference(definition, text, candidates)
+                    or _nothing_to_heal(definition, faults)
+                )
                 if problem:
                     yield f"{path}:{step.line_number}: {kind.capitalize()} {text}: {problem}"

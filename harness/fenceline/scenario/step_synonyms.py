@@ -5,32 +5,42 @@ from __future__ import annotations
 import re
 
 #: (pattern of a paraphrase, the step's real text), with X for names and numbers.
-_PARAPHRASES = tuple((re.compile(pattern), step_text) for pattern, step_text in (
-    (r"X (loses (its )?power|is (powered|turned|switched) off|crashes|dies|fails|is killed|goes down)",
-     "the power of X is cut"),
-    (r"X (crashes|dies|fails|is killed)", "the process of X is killed"),
-    (r"the power of X is (restored|back|switched on)|X (comes back|returns|is (powered|turned) on|is started|boots)",
-     "X is switched on"),
-    (r"X (reboots|restarts|is restarted)", "X is rebooted"),
-    (r"X is (frozen|paused|suspended|live-migrated|migrated)( for X)?", r"X hangs\2"),
-    (r"the (cable|link|interface|card|clients' network) of X is (pulled|unplugged|cut|lost)", "the X of X is cut"),
-    (r"the (network|switch|ring|heartbeat|link|cluster)( between X and X)? "
-     r"(splits|breaks|fails|is (cut|lost|partitioned|split))", "X and X don't hear each other any more on the X"),
-    (r"the X is (cut|lost|partitioned|split)", "X and X don't hear each other any more on the X"),
-    (r"the X of X is (healed|mended|back|repaired)", "the X of X is restored"),
-    (r"X is (lost|unreachable)", "all networks of X are cut"),
-    (r"X (fails over|moves|migrates|switches|relocates|is moved) to X( within X)?", r"X relocates to X\2"),
-    (r"X (runs|is running|is) on X within X", "X relocates to X within X"),
-    (r"X (runs|is running|is|remains|keeps running) on X( for X)?", "X stays on X for X"),
-    (r"X (does not move|stays where it is|keeps running|is still running)( for X)?", "X was not interrupted"),
-    (r"X is (available|up|reachable|running|back)( again)?( within X)?", "X answers within X"),
-    (r"(X|the service) is (down|unavailable|not available)( for X)?", "X does not answer for X"),
-    (r"the (constraint|move|failures?|ban)( of X)? (is|are) (cleared|cleaned up|removed)", "all faults are healed"),
-    (r"(exactly |only |at most |no more than )?one X fenced( within X)?", "somebody is fenced within X"),
-    (r"no data (is|was) lost|no records? of X (is|are|was|were) lost", "no acknowledged record of X is lost"),
-    (r"X (has|keeps) quorum|X is quorate", "the surviving partition has quorum"),
-    (r"X is (shot|reset|stonithed)( within X)?", "X is fenced within X"),
-))
+_PARAPHRASES = tuple(
+    (re.compile(pattern), step_text)
+    for pattern, step_text in (
+        (
+            r"X (loses (its )?power|is (powered|turned|switched) off|crashes|dies|fails|is killed|goes down)",
+            "the power of X is cut",
+        ),
+        (r"X (crashes|dies|fails|is killed)", "the process of X is killed"),
+        (
+            r"the power of X is (restored|back|switched on)|X (comes back|returns|is (powered|turned) on|is started|boots)",
+            "X is switched on",
+        ),
+        (r"X (reboots|restarts|is restarted)", "X is rebooted"),
+        (r"X is (frozen|paused|suspended|live-migrated|migrated)( for X)?", r"X hangs\2"),
+        (r"the (cable|link|interface|card|clients' network) of X is (pulled|unplugged|cut|lost)", "the X of X is cut"),
+        (
+            r"the (network|switch|ring|heartbeat|link|cluster)( between X and X)? "
+            r"(splits|breaks|fails|is (cut|lost|partitioned|split))",
+            "X and X don't hear each other any more on the X",
+        ),
+        (r"the X is (cut|lost|partitioned|split)", "X and X don't hear each other any more on the X"),
+        (r"the X of X is (healed|mended|back|repaired)", "the X of X is restored"),
+        (r"X is (lost|unreachable)", "all networks of X are cut"),
+        (r"X (fails over|moves|migrates|switches|relocates|is moved) to X( within X)?", r"X relocates to X\2"),
+        (r"X (runs|is running|is) on X within X", "X relocates to X within X"),
+        (r"X (runs|is running|is|remains|keeps running) on X( for X)?", "X stays on X for X"),
+        (r"X (does not move|stays where it is|keeps running|is still running)( for X)?", "X was not interrupted"),
+        (r"X is (available|up|reachable|running|back)( again)?( within X)?", "X answers within X"),
+        (r"(X|the service) is (down|unavailable|not available)( for X)?", "X does not answer for X"),
+        (r"the (constraint|move|failures?|ban)( of X)? (is|are) (cleared|cleaned up|removed)", "all faults are healed"),
+        (r"(exactly |only |at most |no more than )?one X fenced( within X)?", "somebody is fenced within X"),
+        (r"no data (is|was) lost|no records? of X (is|are|was|were) lost", "no acknowledged record of X is lost"),
+        (r"X (has|keeps) quorum|X is quorate", "the surviving partition has quorum"),
+        (r"X is (shot|reset|stonithed)( within X)?", "X is fenced within X"),
+    )
+)
 
 
 def _fill_groups(step_text: str, match: re.Match[str]) -> str:
@@ -39,5 +49,4 @@ def _fill_groups(step_text: str, match: re.Match[str]) -> str:
 
 def equivalent_steps(text: str) -> set[str]:
     """Return the real step texts that ``text`` may mean. Both have X in place of names and numbers."""
-    return {_fill_groups(step_text, match)
-            for pattern, step_text in _PARAPHRASES if (match := pattern.fullmatch(text))}
+    return {_fill_groups(step_text, match) for pattern, step_text in _PARAPHRASES if (match := pattern.fullmatch(text))}

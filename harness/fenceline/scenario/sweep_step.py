@@ -68,10 +68,18 @@ def arm_sweep(context: Any, first: str, last: str, max_points: int, action: Call
         FaultError: If ``first`` or ``last`` is not an event that a step can wait for.
     """
     if not context.clock.is_repeatable:
-        raise ClusterError("at every moment: this step needs deterministic runs, which only machines in virtual time have: choose another --driver, and tag the scenario for it")
+        raise ClusterError(
+            "at every moment: this step needs deterministic runs, which only machines in virtual time have: choose another --driver, and tag the scenario for it"
+        )
     if context.span is not None:
         raise ClusterError("a scenario can have only one step that runs at every moment")
-    context.span = SweepRange(anchor_predicate(first, context.node), anchor_predicate(last, context.node), (first, last), context.clock.now_ns(), max_points)
+    context.span = SweepRange(
+        anchor_predicate(first, context.node),
+        anchor_predicate(last, context.node),
+        (first, last),
+        context.clock.now_ns(),
+        max_points,
+    )
     point = context.run.info.point_ns
     if point is not None:
         context.anchors.after_event(lambda event: event.t_ns == point, ACTION_DELAY_S, action, what)

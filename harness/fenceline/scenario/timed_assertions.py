@@ -39,16 +39,22 @@ class TimedAssertions:
             AssertionError: If the event did not occur, or occurred too late.
         """
         try:
-            event, _ = self._log.wait_for(predicate, max(0.0, within - self._elapsed_s()), what, since_ns or self.begin_ns)
+            event, _ = self._log.wait_for(
+                predicate, max(0.0, within - self._elapsed_s()), what, since_ns or self.begin_ns
+            )
         except Timeout:
-            raise self._timeout_error(f"{what}: not within {within:g} s of the fault", within,
-                             self._event_waiter(predicate, what)) from None
+            raise self._timeout_error(
+                f"{what}: not within {within:g} s of the fault", within, self._event_waiter(predicate, what)
+            ) from None
         elapsed_s = (event.t_ns - self.begin_ns) / 1e9
         if elapsed_s > within:
             message = f"{what}: too late, after {elapsed_s:.1f} s; {within:g} s were allowed"
             raise self._lateness_error(message, within, event.t_ns)
-        self._cluster.progress(f"{what}: {elapsed_s:.2f} s after the fault" if elapsed_s >= 0 else
-                               f"{what}: {-elapsed_s:.2f} s before the fault was over")
+        self._cluster.progress(
+            f"{what}: {elapsed_s:.2f} s after the fault"
+            if elapsed_s >= 0
+            else f"{what}: {-elapsed_s:.2f} s before the fault was over"
+        )
         return event
 
     def expect_no_event(self, predicate: Callable[[Event], bool], seconds: float, what: str) -> None:
@@ -71,11 +77,13 @@ class TimedAssertions:
             AssertionError: If it did not.
             Undecided: If it is true, but was first checked after the deadline.
         """
+
         def is_true() -> bool:
             try:
                 return condition()
             except FencelineError:
                 return False  # a cluster may not report its state during a failover
+
         first_check_s = self._elapsed_s()
         try:
             self._cluster.poll(is_true, max(0.0, within - first_check_s), what, DeadlineMissed)
@@ -95,6 +103,7 @@ class TimedAssertions:
         def is_violated() -> bool:
             results[:] = [check()]
             return results[0].verdict is Verdict.FAIL
+
         what = f"a violation of the invariant {invariant!r}"
         try:
             # back off: each poll judges the whole log, and ten per second would use more CPU than the cluster
@@ -109,12 +118,16 @@ class TimedAssertions:
         # an outage starts at the last good reply, before the fault
         elapsed_s = max(0.0, (at_ns - self.begin_ns) / 1e9)
         if elapsed_s > within:
-            raise self._lateness_error(f"waited for {what}: it came too late, after {elapsed_s:.1f} s; {within:g} s were allowed",
-                                within, at_ns)
+            raise self._lateness_error(
+                f"waited for {what}: it came too late, after {elapsed_s:.1f} s; {within:g} s were allowed",
+                within,
+                at_ns,
+            )
         self._cluster.progress(f"{invariant}: violated {elapsed_s:.2f} s after the fault")
 
-    def expect_quiet_period(self, predicate: Callable[[int], Callable[[Event], bool]], within: float, quiet: float,
-                what: str) -> float:
+    def expect_quiet_period(
+        self, predicate: Callable[[int], Callable[[Event], bool]], within: float, quiet: float, what: str
+    ) -> float:
         """Assert that a period of ``quiet`` seconds without a matching event starts within ``within`` seconds.
 
         ``predicate`` makes the event predicate from the start of the period, in nanoseconds.
@@ -146,8 +159,11 @@ class TimedAssertions:
         try:
             self._cluster.waits.healthy(max(0.0, within - first_check_s))
         except ClusterError as error:
-            raise self._timeout_error(error.message, within, self._condition_waiter(
-                lambda: not self._cluster.problems(), "the cluster is healthy")) from error
+            raise self._timeout_error(
+                error.message,
+                within,
+                self._condition_waiter(lambda: not self._cluster.problems(), "the cluster is healthy"),
+            ) from error
         return self._check_deadline(first_check_s, within, "the cluster is healthy")
 
     def expect_next_event(self, predicate: Callable[[Event], bool], within: float, what: str) -> None:
@@ -170,9 +186,13 @@ class TimedAssertions:
             AssertionError: If none does.
             Undecided: If the host's load could explain the delay.
         """
-        self.expect_next_event(good_reply(service, self.begin_ns, node), 2.0, f"{service} answered{f' by {node}' if node else ''}")
+        self.expect_next_event(
+            good_reply(service, self.begin_ns, node), 2.0, f"{service} answered{f' by {node}' if node else ''}"
+        )
 
-    def expect_no_next_event(self, predicate: Callable[[int], Callable[[Event], bool]], seconds: float, what: str) -> None:
+    def expect_no_next_event(
+        self, predicate: Callable[[int], Callable[[Event], bool]], seconds: float, what: str
+    ) -> None:
         """Assert that no event satisfies ``predicate(begin_ns)`` in the next ``seconds``.
 
         Raises:
@@ -196,10 +216,15 @@ class TimedAssertions:
         """
         elapsed_s = self._elapsed_s()
         if first_check_s > within:
-            raise Undecided(f"{what}: true {elapsed_s:.1f} s after the fault, but it is unknown whether it was true within {within:g} s, because the earlier steps took longer than that: move this step up")
+            raise Undecided(
+                f"{what}: true {elapsed_s:.1f} s after the fault, but it is unknown whether it was true within {within:g} s, because the earlier steps took longer than that: move this step up"
+            )
         if elapsed_s > within:
-            raise self._lateness_error(f"{what}: seen only after {elapsed_s:.1f} s; {within:g} s were allowed", within,
-                                self._log.clock.now_ns())
+            raise self._lateness_error(
+                f"{what}: seen only after {elapsed_s:.1f} s; {within:g} s were allowed",
+                within,
+                self._log.clock.now_ns(),
+            )
         self._cluster.progress(f"{what}: {elapsed_s:.2f} s after the fault")
         return elapsed_s
 
@@ -210,10 +235,18 @@ class TimedAssertions:
         """
         elapsed_s, cpu_wait_s = (end_ns - self.begin_ns) / 1e9, host_delay_s(self._log.events(), self.begin_ns, end_ns)
         if elapsed_s - cpu_wait_s <= within:
-            return Undecided(f"{message}; but for {cpu_wait_s:.1f} s of {elapsed_s:.1f} s the machines waited for a CPU of the host")
-        return DeadlineMissed(f"{message} (the host took {cpu_wait_s:.1f} s of {elapsed_s:.1f} s)" if cpu_wait_s >= NEGLIGIBLE_S else message)
+            return Undecided(
+                f"{message}; but for {cpu_wait_s:.1f} s of {elapsed_s:.1f} s the machines waited for a CPU of the host"
+            )
+        return DeadlineMissed(
+            f"{message} (the host took {cpu_wait_s:.1f} s of {elapsed_s:.1f} s)"
+            if cpu_wait_s >= NEGLIGIBLE_S
+            else message
+        )
 
-    def _timeout_error(self, message: str, within: float, wait: Callable[[float], bool]) -> FencelineError | AssertionError:
+    def _timeout_error(
+        self, message: str, within: float, wait: Callable[[float], bool]
+    ) -> FencelineError | AssertionError:
         """Like ``_lateness_error``, for something that has not happened yet.
 
         While the host's load could still explain the delay, keep waiting with ``wait(seconds)``, up to twice the
@@ -231,6 +264,7 @@ class TimedAssertions:
             except Timeout:
                 return False
             return True
+
         return wait
 
     def _condition_waiter(self, condition: Callable[[], bool], what: str) -> Callable[[float], bool]:
@@ -240,4 +274,5 @@ class TimedAssertions:
             except DeadlineMissed:
                 return False
             return True
+
         return wait

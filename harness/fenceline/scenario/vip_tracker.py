@@ -21,8 +21,11 @@ class VipTracker:
         A paused node does not count, but holds the address again when it resumes.
         """
         events = self._log.events()
-        self._changes += [event for event in events[self._seen:] if event.kind in _KINDS and (
-            event.kind != "address" or event.data["ip"] == self._vip)]
+        self._changes += [
+            event
+            for event in events[self._seen :]
+            if event.kind in _KINDS and (event.kind != "address" or event.data["ip"] == self._vip)
+        ]
         self._seen = len(events)
         holders, paused = dict[str | None, None](), set[str | None]()
         for event in self._changes:

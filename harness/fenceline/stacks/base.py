@@ -119,8 +119,12 @@ class SwitchesServices(Protocol):
 
 
 #: {capability name: the protocol that a stack with this optional ability implements}
-ABILITIES: Mapping[str, type] = {"ban": BansNodes, "configuration": HasProperties, "node maintenance": MaintainsNodes,
-                                 "service switch": SwitchesServices}
+ABILITIES: Mapping[str, type] = {
+    "ban": BansNodes,
+    "configuration": HasProperties,
+    "node maintenance": MaintainsNodes,
+    "service switch": SwitchesServices,
+}
 
 
 def require_ability(stack: Any, ability: str) -> Any:
@@ -153,8 +157,9 @@ class SessionStack(ABC):
         slowdown: How many times slower than real hardware the machines are.
     """
 
-    def __init__(self, topology: Topology, sessions: Mapping[str, Session], is_reachable: Callable[[str], bool],
-                 slowdown: float) -> None:
+    def __init__(
+        self, topology: Topology, sessions: Mapping[str, Session], is_reachable: Callable[[str], bool], slowdown: float
+    ) -> None:
         self.topology = topology
         self.daemons = stack_daemons(topology)
         self._sessions = sessions
@@ -208,7 +213,9 @@ class SessionStack(ABC):
         """Return None: most stacks do not count configuration changes."""
         return None
 
-    def _query_members(self, query: Callable[[str], _StatusT], node: str | None, error_message: str) -> tuple[dict[str, _StatusT], str]:
+    def _query_members(
+        self, query: Callable[[str], _StatusT], node: str | None, error_message: str
+    ) -> tuple[dict[str, _StatusT], str]:
         """Query all reachable members, and choose the member whose view counts.
 
         Returns:
@@ -226,7 +233,9 @@ class SessionStack(ABC):
                     statuses[name] = query(name)
                 except FencelineError as error:
                     failed[name] = error
-        seen_by = node or next((name for name, status in statuses.items() if status.running), next(iter(statuses), None))
+        seen_by = node or next(
+            (name for name, status in statuses.items() if status.running), next(iter(statuses), None)
+        )
         if seen_by not in statuses:
             raise self._no_answer_error(error_message, failed)
         return statuses, seen_by
@@ -238,8 +247,11 @@ class SessionStack(ABC):
         parsed is a failure of the harness, so it gives a plain ``ClusterError``.
         """
         unreachable = [name for name, error in failed.items() if not self._is_stack_failure(name, error)]
-        silent = () if any(isinstance(error, UnreadableOutput) for error in failed.values()) else tuple(
-            name for name in failed if name not in unreachable)
+        silent = (
+            ()
+            if any(isinstance(error, UnreadableOutput) for error in failed.values())
+            else tuple(name for name in failed if name not in unreachable)
+        )
         detail = "\n".join(error.message for error in failed.values())
         return ClusterSilent(message, detail, silent, tuple(unreachable)) if silent else ClusterError(message, detail)
 
@@ -254,7 +266,12 @@ class SessionStack(ABC):
         return True
 
 
-def make_stack(topology: Topology, sessions: Mapping[str, Session], bmc_password: str,
-               is_reachable: Callable[[str], bool], slowdown: float = 1.0) -> Stack:
+def make_stack(
+    topology: Topology,
+    sessions: Mapping[str, Session],
+    bmc_password: str,
+    is_reachable: Callable[[str], bool],
+    slowdown: float = 1.0,
+) -> Stack:
     """Create the stack that ``topology`` names. See ``SessionStack`` for the arguments."""
     return topology.stack.make(topology, sessions, bmc_password, is_reachable, slowdown)

@@ -74,8 +74,12 @@ def packet_kinds(topology: Topology) -> frozenset[str]:
 def capabilities_of(topology: Topology) -> frozenset[str]:
     """Return the capabilities of ``topology``."""
     names = set(topology.stack.abilities)
-    if any(kind.restarts(service.daemon.agent) for service in topology.services.values() if service.daemon
-           for kind in DAEMON_KINDS.values()):
+    if any(
+        kind.restarts(service.daemon.agent)
+        for service in topology.services.values()
+        if service.daemon
+        for kind in DAEMON_KINDS.values()
+    ):
         names.add("restart")
     if topology.stack.has_leader:
         names.add("DC")
@@ -97,9 +101,12 @@ def capabilities_of(topology: Topology) -> frozenset[str]:
         names.add("client")
     for name, service in topology.services.items():
         names |= _service_capabilities(topology, name, service)
-    return frozenset(names | {f"daemon {name}" for name in stack_daemons(topology)}
-                     | {f"component {name}" for name in components(topology)}
-                     | {f"packets {kind}" for kind in packet_kinds(topology)})
+    return frozenset(
+        names
+        | {f"daemon {name}" for name in stack_daemons(topology)}
+        | {f"component {name}" for name in components(topology)}
+        | {f"packets {kind}" for kind in packet_kinds(topology)}
+    )
 
 
 def _service_capabilities(topology: Topology, name: str, service: Service) -> set[str]:
@@ -123,5 +130,7 @@ def missing_capabilities_reason(topology: Topology, needed: Iterable[str]) -> st
     missing = sorted(set(needed) - available)
     if not missing:
         return None
-    return (f"the {topology.stack.kind} stack of the topology {topology.name!r} offers no {', no '.join(missing)}; "
-            f"it offers {', '.join(sorted(available))}")
+    return (
+        f"the {topology.stack.kind} stack of the topology {topology.name!r} offers no {', no '.join(missing)}; "
+        f"it offers {', '.join(sorted(available))}"
+    )

@@ -71,7 +71,11 @@ class ClusterState:
         """
         resources = self.parts(service)
         nodes = {node for resource in resources for node in resource.nodes}
-        if not resources or len(nodes) != 1 or not all(resource.active and not resource.failed for resource in resources):
+        if (
+            not resources
+            or len(nodes) != 1
+            or not all(resource.active and not resource.failed for resource in resources)
+        ):
             return None
         node = nodes.pop()
         return node if node in self.online() else None
@@ -81,7 +85,11 @@ class ClusterState:
         nodes_by_resource: dict[str, set[str]] = {}
         for resource in self.parts(service):
             nodes_by_resource.setdefault(resource.name, set()).update(resource.nodes)
-        return tuple(node for node in self.online() if nodes_by_resource and all(node in nodes for nodes in nodes_by_resource.values()))
+        return tuple(
+            node
+            for node in self.online()
+            if nodes_by_resource and all(node in nodes for nodes in nodes_by_resource.values())
+        )
 
     def parts(self, service: str) -> tuple[ResourceState, ...]:
         """Return the resources of ``service``."""
@@ -89,8 +97,14 @@ class ClusterState:
 
     def holder(self, remote: str) -> str | None:
         """Return the member that holds the connection to the remote node ``remote``, or None until it is connected."""
-        return next((resource.nodes[0] for resource in self.resources
-                     if resource.name == remote and resource.active and not resource.failed and len(resource.nodes) == 1), None)
+        return next(
+            (
+                resource.nodes[0]
+                for resource in self.resources
+                if resource.name == remote and resource.active and not resource.failed and len(resource.nodes) == 1
+            ),
+            None,
+        )
 
     def as_dict(self) -> dict[str, Any]:
         """Return the snapshot as data for the event log."""

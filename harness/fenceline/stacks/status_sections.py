@@ -23,5 +23,8 @@ def parse_addresses(lines: Iterable[str]) -> frozenset[str]:
 
 def listening_ports(lines: list[str]) -> frozenset[int]:
     """Return the listening TCP ports in the output of ``SOCKETS_COMMAND``."""
-    return frozenset(int(fields[1].rpartition(":")[2], 16) for line in lines[1:]
-                     if len(fields := line.split(None, 4)) > 3 and fields[3] == "0A")
+    return frozenset(
+        int(fields[1].rpartition(":")[2], 16)
+        for line in lines[1:]
+        if len(fields := line.split(None, 4)) > 3 and fields[3] == "0A"
+    )

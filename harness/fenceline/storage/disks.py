@@ -20,8 +20,9 @@ _FIXED_TIMESTAMP = 1_700_000_000  # Unix time given to all files, so that images
 FIRST_DISK = "c"  # the drive letter after the root and seed disks
 
 
-def initial_content(topology: Topology, volume: str, folder: Path,
-            files: Mapping[str, str] = MappingProxyType({})) -> dict[str, str | Path | None]:
+def initial_content(
+    topology: Topology, volume: str, folder: Path, files: Mapping[str, str] = MappingProxyType({})
+) -> dict[str, str | Path | None]:
     """Return the initial content of the disk ``volume``, in the form that ``make_disk`` takes.
 
     It consists of an index.html that names the disk, ``files``, and the database or export directory that a service
@@ -30,7 +31,10 @@ def initial_content(topology: Topology, volume: str, folder: Path,
     entries: dict[str, str | Path | None] = {"index.html": f"{topology.name}: {volume}\n", **files}
     if tables.has_database(topology, volume):
         entries[tables.DATA] = tables.data_path(folder)
-    if any(service.export and volume in service.required_filesystem.disks.values() for service in topology.services.values()):
+    if any(
+        service.export and volume in service.required_filesystem.disks.values()
+        for service in topology.services.values()
+    ):
         entries[EXPORT_DIRECTORY] = None
     return entries
 
@@ -43,13 +47,14 @@ def clustered_mkfs(cluster: str, name: str, filesystem: str, journals: int, devi
     command = {
         "gfs2": f"mkfs.gfs2 -q -O -p lock_dlm -t {cluster}:{name} -j {journals} -J 8 {device}",
         "ocfs2": f"mkfs.ocfs2 -q -x -F --cluster-stack=pcmk --cluster-name={cluster} -N {journals} -T mail -b 4096 "
-                 f"-C 4096 -J size=8M -L {name[:16]} {device}",
+        f"-C 4096 -J size=8M -L {name[:16]} {device}",
     }[filesystem]
     return f"blkid -p {device} >/dev/null || {command} </dev/null"
 
 
-def make_disk(path: Path, size: int, filesystem: str | None, label: str,
-              content: Mapping[str, str | Path | None]) -> Path:
+def make_disk(
+    path: Path, size: int, filesystem: str | None, label: str, content: Mapping[str, str | Path | None]
+) -> Path:
     """Create a sparse raw disk image at ``path`` and return the path.
 
     Args:
@@ -70,13 +75,30 @@ def make_disk(path: Path, size: int, filesystem: str | None, label: str,
         # Lazy initialization would write in the background for minutes and disturb measurements. The fixed UUID and
         # hash seed make the same content give the same image.
         fixed_uuid = str(uuid.uuid5(uuid.NAMESPACE_DNS, f"{label}.fenceline"))
-        _run_e2fsprogs([f"mkfs.{filesystem}", "-q", "-F", "-L", label[:16], "-U", fixed_uuid, "-E",
-                    f"lazy_itable_init=0,lazy_journal_init=0,hash_seed={fixed_uuid}", "-d", str(folder), str(path)],
-                   f"{label} ({size} bytes)")
+        _run_e2fsprogs(
+            [
+                f"mkfs.{filesystem}",
+                "-q",
+                "-F",
+                "-L",
+                label[:16],
+                "-U",
+                fixed_uuid,
+                "-E",
+                f"lazy_itable_init=0,lazy_journal_init=0,hash_seed={fixed_uuid}",
+                "-d",
+                str(folder),
+                str(path),
+            ],
+            f"{label} ({size} bytes)",
+        )
         # mkfs copies the times of the host's files, whose ctime cannot be set.
         names = ["/", *(_debugfs_name(file.relative_to(folder), label) for file in folder.rglob("*"))]
-        _run_e2fsprogs(["debugfs", "-w", "-f", "-", str(path)], label,
-                   "".join(f'sif "{name}" {time}time @{_FIXED_TIMESTAMP}\n' for name in names for time in "acm"))
+        _run_e2fsprogs(
+            ["debugfs", "-w", "-f", "-", str(path)],
+            label,
+            "".join(f'sif "{name}" {time}time @{_FIXED_TIMESTAMP}\n' for name in names for time in "acm"),
+        )
     return path
 
 
@@ -86,8 +108,13 @@ def _fill(folder: Path, label: str, content: Mapping[str, str | Path | None]) ->
             if source is None:
                 confined(folder, name).mkdir()
             elif isinstance(source, Path):
-                done = subprocess.run(["cp", "-a", "--sparse=always", str(source), str(confined(folder, name))],
-                                      capture_output=True, text=True, check=False, timeout=120)
+                done = subprocess.run(
+                    ["cp", "-a", "--sparse=always", str(source), str(confined(folder, name))],
+                    capture_output=True,
+                    text=True,
+                    check=False,
+                    timeout=120,
+                )
                 if done.returncode:
                     raise HostError(f"the content of {label} can't be copied: {done.stderr.strip()}")
             else:
@@ -105,7 +132,14 @@ def _debugfs_name(path: Path, label: str) -> str:
 
 
 def _run_e2fsprogs(command: list[str], subject: str, stdin: str = "") -> None:
-    done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False, timeout=120,
-                          env={**os.environ, "E2FSPROGS_FAKE_TIME": str(_FIXED_TIMESTAMP)})
+    done = subprocess.run(
+        command,
+        input=stdin,
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=120,
+        env={**os.environ, "E2FSPROGS_FAKE_TIME": str(_FIXED_TIMESTAMP)},
+    )
     if done.returncode:
         raise HostError(f"{command[0]} of {subject} failed: {done.stderr.strip()}")

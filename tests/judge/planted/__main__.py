@@ -65,8 +65,19 @@ def choose_span(scene: Scene, plant: Plant, random: Random) -> Scene:
     """Choose a random span for ``plant``: short or long, and before, during or after a fault, or at the end."""
     history = scene.history
     ready_ns = history.ready_ns() or history.start_ns
-    marks = sorted({ready_ns, history.end_ns, *(event.t_ns for event in history.events_of(
-        "fault.begin", "fault.healed", "healing", "whole", "power.off", "power.on") if event.t_ns > ready_ns)})
+    marks = sorted(
+        {
+            ready_ns,
+            history.end_ns,
+            *(
+                event.t_ns
+                for event in history.events_of(
+                    "fault.begin", "fault.healed", "healing", "whole", "power.off", "power.on"
+                )
+                if event.t_ns > ready_ns
+            ),
+        }
+    )
     phase = random.randrange(len(marks) - 1) if len(marks) > 1 else 0
     begin_ns = random.randint(marks[phase], marks[min(phase + 1, len(marks) - 1)])
     seconds = plant.least_s * (plant.most_s / plant.least_s) ** random.random()
@@ -98,8 +109,9 @@ def main() -> int:
     parser.add_argument("--draws", type=int, default=2, help="times of each run for each plant")
     parser.add_argument("--only", default="", help="a part of the promise's or the plant's name")
     args = parser.parse_args()
-    folders = [path for base in args.runs for path in ([base] if (base / "events.jsonl").exists()
-                                                       else sorted(base.iterdir()))]
+    folders = [
+        path for base in args.runs for path in ([base] if (base / "events.jsonl").exists() else sorted(base.iterdir()))
+    ]
     counts: dict[str, Counter] = defaultdict(Counter)
     runs = 0
     for folder in folders:
@@ -115,9 +127,14 @@ def main() -> int:
             continue
         runs += 1
         for change in HARMLESS if not args.only else ():
-            judgement = judge(change(scene.at(scene.begin_ns, None, Random(f"{args.seed} {folder.name}"))), scene.topology)
+            judgement = judge(
+                change(scene.at(scene.begin_ns, None, Random(f"{args.seed} {folder.name}"))), scene.topology
+            )
             if not judgement.is_clean:
-                print(f"false alarm: {change.__name__}: {folder.name}: {judgement.verdict}: {judgement.reason}", flush=True)
+                print(
+                    f"false alarm: {change.__name__}: {folder.name}: {judgement.verdict}: {judgement.reason}",
+                    flush=True,
+                )
         for defect in PLANTS:
             if args.only not in f"{defect.invariants[0]}: {defect.name}":
                 continue
@@ -125,16 +142,22 @@ def main() -> int:
                 kind = "missed" if answer.whole is Verdict.PASS else "elsewhere" if answer.is_missed else "caught"
                 counts[defect.name][kind] += 1
                 if answer.is_missed:
-                    begin, end = ((ns - scene.history.start_ns) / SECOND for ns in (
-                        answer.context.begin_ns, answer.context.until_ns))
-                    print(f"{kind}: {defect.invariants[0]}: {defect.name}: {folder.name} {begin:.3f} to {end:.3f} s",
-                          flush=True)
+                    begin, end = (
+                        (ns - scene.history.start_ns) / SECOND
+                        for ns in (answer.context.begin_ns, answer.context.until_ns)
+                    )
+                    print(
+                        f"{kind}: {defect.invariants[0]}: {defect.name}: {folder.name} {begin:.3f} to {end:.3f} s",
+                        flush=True,
+                    )
     print(f"\n{runs} runs, {sum(sum(tally.values()) for tally in counts.values())} plants\n")
     print(f"{'promise':<30} {'plant':<42} caught  elsewhere  missed")
     for defect in PLANTS:
         count = counts[defect.name]
-        print(f"{defect.invariants[0]:<30} {defect.name:<42} {count['caught']:>6}  {count['elsewhere']:>9}  "
-              f"{count['missed']:>6}")
+        print(
+            f"{defect.invariants[0]:<30} {defect.name:<42} {count['caught']:>6}  {count['elsewhere']:>9}  "
+            f"{count['missed']:>6}"
+        )
     return 1 if any(count["missed"] or count["elsewhere"] for count in counts.values()) else 0
 
 

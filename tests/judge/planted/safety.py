@@ -30,14 +30,29 @@ def _taken_early(scene: Scene, kind: str) -> Made:
         for service in scene.topology.services.values():
             for key in keys_of(service) if service.active == "one" else ():
                 held = scene.history.facts.get(key, ())
-                old = next((interval for interval in held if interval.node == cut.node and interval.end and interval.end.event is cut), None)
-                new = next((interval for interval in held if interval.node != cut.node and interval.start.latest_ns > cut.t_ns), None)
+                old = next(
+                    (
+                        interval
+                        for interval in held
+                        if interval.node == cut.node and interval.end and interval.end.event is cut
+                    ),
+                    None,
+                )
+                new = next(
+                    (
+                        interval
+                        for interval in held
+                        if interval.node != cut.node and interval.start.latest_ns > cut.t_ns
+                    ),
+                    None,
+                )
                 if key[0] != kind or key[1] in scene.topology.cluster_mountpoints or not old or not new:
                     continue
                 early_ns = cut.t_ns - scene.random.randrange(SECOND // 5, 2 * SECOND)
                 if old.start.latest_ns < early_ns - SECOND:
-                    return [replace(event, t_ns=early_ns) if event is new.start.event else event
-                            for event in scene.events]
+                    return [
+                        replace(event, t_ns=early_ns) if event is new.start.event else event for event in scene.events
+                    ]
     return None
 
 
@@ -55,8 +70,13 @@ def taken_before_the_fencing(scene: Scene) -> Made:
 def released_after_the_takeover(scene: Scene) -> Made:
     for key, held in scene.history.intervals_by_key("mount"):
         for old, new in zip(held, held[1:], strict=False):
-            if (old.node != new.node and old.end and old.end.event and old.end.event.kind == "mount"
-                    and key[1] not in scene.topology.cluster_mountpoints):
+            if (
+                old.node != new.node
+                and old.end
+                and old.end.event
+                and old.end.event.kind == "mount"
+                and key[1] not in scene.topology.cluster_mountpoints
+            ):
                 late_ns = new.start.latest_ns + scene.random.randrange(SECOND // 5, 3 * SECOND)
                 return [replace(event, t_ns=late_ns) if event is old.end.event else event for event in scene.events]
     return None
@@ -64,8 +84,12 @@ def released_after_the_takeover(scene: Scene) -> Made:
 
 @plant("single writer", least_s=0.3)
 def second_writer(scene: Scene) -> Made:
-    luns = {part.mountpoint: lun for service in scene.topology.services.values() for part in service.filesystems
-            for lun in part.disks.values()}
+    luns = {
+        part.mountpoint: lun
+        for service in scene.topology.services.values()
+        for part in service.filesystems
+        for lun in part.disks.values()
+    }
     choice = _exclusive(scene, "mount")
     if choice is None or choice[0][1] not in luns:
         return None
@@ -79,8 +103,14 @@ def second_writer(scene: Scene) -> Made:
 def writes_after_its_fencing(scene: Scene) -> Made:
     for cut in scene.history.events_of("power.off"):
         last = [event for event in scene.history.events_of("write") if event.node == cut.node and event.t_ns < cut.t_ns]
-        on_ns = next((event.t_ns for event in scene.history.events_of("power.on") if event.node == cut.node
-                      and event.t_ns > cut.t_ns), scene.history.log_end_ns)
+        on_ns = next(
+            (
+                event.t_ns
+                for event in scene.history.events_of("power.on")
+                if event.node == cut.node and event.t_ns > cut.t_ns
+            ),
+            scene.history.log_end_ns,
+        )
         if last and on_ns - cut.t_ns > SECOND:
             at_ns = cut.t_ns + scene.random.randrange(SECOND // 5, SECOND)
             return add(scene, [scene.tell(at_ns, "storage", cut.node, "write", lun=last[-1].data["lun"], count=1)])
@@ -102,9 +132,24 @@ def second_primary(scene: Scene) -> Made:
 def replicas_of_two_histories(scene: Scene) -> Made:
     disk = pick(scene, scene.topology.storage.drbd)
     node = pick(scene, scene.free())
-    return disk and node and add(scene, [scene.tell(
-        scene.begin_ns, "guest", node, "drbd.helper", resource=disk.name, status=None,
-        helper=scene.random.choice(("initial-split-brain", "split-brain")))])
+    return (
+        disk
+        and node
+        and add(
+            scene,
+            [
+                scene.tell(
+                    scene.begin_ns,
+                    "guest",
+                    node,
+                    "drbd.helper",
+                    resource=disk.name,
+                    status=None,
+                    helper=scene.random.choice(("initial-split-brain", "split-brain")),
+                )
+            ],
+        )
+    )
 
 
 def _long_enough(scene: Scene) -> bool:
@@ -122,11 +167,17 @@ def another_mac_answers(scene: Scene) -> Made:
     choice = _exclusive(scene, "address")
     if choice is None or not _long_enough(scene):
         return None
-    claims = [event for event in scene.history.between(scene.begin_ns, scene.until_ns) if event.kind == "arp"
-              and event.node == choice[1] and event.data["ip"] == choice[0][1]]
+    claims = [
+        event
+        for event in scene.history.between(scene.begin_ns, scene.until_ns)
+        if event.kind == "arp" and event.node == choice[1] and event.data["ip"] == choice[0][1]
+    ]
     # Both nodes answer ARP requests, so they are seen to answer alternately.
-    return len(claims) > 2 and add(scene, (scene.claim(event.t_ns + 1_000_000, choice[2], choice[0][1])
-                                            for event in claims[:-1])) or None
+    return (
+        len(claims) > 2
+        and add(scene, (scene.claim(event.t_ns + 1_000_000, choice[2], choice[0][1]) for event in claims[:-1]))
+        or None
+    )
 
 
 @plant("single VIP owner")
@@ -162,8 +213,10 @@ def taken_from_a_node_that_only_hangs(scene: Scene) -> Made:
 
 
 def _fence_request(scene: Scene, node: str, action: str = "off") -> list[Event]:
-    return [scene.tell(scene.begin_ns, "bmc", node, "bmc.request", action=action, **{"from": "10.0.0.12"}),
-            scene.tell(scene.begin_ns + 10_000_000, "bmc", node, "bmc.done", action=action, ok=True, error=None)]
+    return [
+        scene.tell(scene.begin_ns, "bmc", node, "bmc.request", action=action, **{"from": "10.0.0.12"}),
+        scene.tell(scene.begin_ns + 10_000_000, "bmc", node, "bmc.done", action=action, ok=True, error=None),
+    ]
 
 
 def _stopped(scene: Scene, node: str, why: str = "fence") -> list[Event]:
@@ -172,17 +225,29 @@ def _stopped(scene: Scene, node: str, why: str = "fence") -> list[Event]:
     others = [member for member in scene.topology.cluster_nodes if member != node]
     new = _fence_request(scene, node) if why == "fence" else []
     new.append(scene.tell(begin_ns, "machine", node, "power.off", why=why))
-    new += [scene.tell(begin_ns + SECOND, "guest", member, "quorum", quorate=True, members=others, ring=99)
-            for member in others]
+    new += [
+        scene.tell(begin_ns + SECOND, "guest", member, "quorum", quorate=True, members=others, ring=99)
+        for member in others
+    ]
     if on_ns is not None:
         new.append(scene.tell(on_ns, "machine", node, "power.on"))
         new.append(scene.tell(on_ns + SECOND // 2, "guest", node, "agent.start"))
-        new += [scene.tell(on_ns + SECOND, "guest", member, "quorum", quorate=True, ring=103,
-                           members=scene.topology.cluster_nodes) for member in scene.topology.cluster_nodes]
+        new += [
+            scene.tell(
+                on_ns + SECOND, "guest", member, "quorum", quorate=True, ring=103, members=scene.topology.cluster_nodes
+            )
+            for member in scene.topology.cluster_nodes
+        ]
     until_ns = None if on_ns is None else on_ns + SECOND // 2
     its = ("guest", "client", "storage", "wire", "stack")
-    gone = scene.but(lambda event: event.node == node and event.source in its and event.t_ns > begin_ns
-                     and (until_ns is None or event.t_ns < until_ns))
+    gone = scene.but(
+        lambda event: (
+            event.node == node
+            and event.source in its
+            and event.t_ns > begin_ns
+            and (until_ns is None or event.t_ns < until_ns)
+        )
+    )
     return [*gone, *new]
 
 
@@ -214,8 +279,14 @@ def another_node_is_cut(scene: Scene) -> Made:
     if not _fences(scene) or len(some) < 2 or scene.history.first_fault_ns() is None:
         return None
     asked, cut = scene.random.sample(some, 2)
-    return [replace(event, node=asked) if event.kind.startswith("bmc.") and event.data.get("action") == "off"
-            and scene.begin_ns <= event.t_ns <= scene.begin_ns + SECOND else event for event in _stopped(scene, cut)]
+    return [
+        replace(event, node=asked)
+        if event.kind.startswith("bmc.")
+        and event.data.get("action") == "off"
+        and scene.begin_ns <= event.t_ns <= scene.begin_ns + SECOND
+        else event
+        for event in _stopped(scene, cut)
+    ]
 
 
 @plant("healthy cluster fences nobody", least_s=4.0)
@@ -256,8 +327,14 @@ def a_machine_ends_by_itself(scene: Scene) -> Made:
 @plant("one fault, one fencing", "fenced only for cause", least_s=2.0, most_s=4.0)
 def shot_again_while_it_boots(scene: Scene) -> Made:
     for cut in scene.history.events_of("power.off"):
-        on = next((event for event in scene.history.events_of("power.on") if event.node == cut.node
-                   and event.t_ns > cut.t_ns), None)
+        on = next(
+            (
+                event
+                for event in scene.history.events_of("power.on")
+                if event.node == cut.node and event.t_ns > cut.t_ns
+            ),
+            None,
+        )
         if is_fencing(cut) and on and _fences(scene):
             return _stopped(scene.at(on.t_ns + SECOND // 4, on.t_ns + 4 * SECOND, scene.random), cut.node)
     return None
@@ -266,10 +343,15 @@ def shot_again_while_it_boots(scene: Scene) -> Made:
 @plant("one fault, one fencing", "fenced only for cause", least_s=4.0)
 def fenced_once_more(scene: Scene) -> Made:
     """A node that was fenced and has rejoined is fenced again, without a new fault."""
-    done = [event for event in scene.history.events_of("power.off") if is_fencing(event) and event.t_ns < scene.begin_ns]
+    done = [
+        event for event in scene.history.events_of("power.off") if is_fencing(event) and event.t_ns < scene.begin_ns
+    ]
     faults = [event.t_ns for event in scene.history.events_of("fault.begin")]
-    node = pick(scene, {event.node for event in done if not any(event.t_ns < ns < scene.begin_ns for ns in faults)}
-                 & set(_idle(scene)))
+    node = pick(
+        scene,
+        {event.node for event in done if not any(event.t_ns < ns < scene.begin_ns for ns in faults)}
+        & set(_idle(scene)),
+    )
     return node and _stopped(scene, node)
 
 
@@ -294,14 +376,27 @@ def kept_without_quorum(scene: Scene) -> Made:
     """The owner of the services loses quorum, and keeps them for longer than allowed."""
     settings = scene.topology.stack.quorum
     choice = pick(scene, (pair for kind in ("mount", "address") for pair in scene.pairs(kind, one_only=False)))
-    if (choice is None or not scene.up(choice[1]) or settings.without_quorum not in ("stop", "suicide")
-            or scene.until_ns - scene.begin_ns < (settings.stop_within + 1) * SECOND):
+    if (
+        choice is None
+        or not scene.up(choice[1])
+        or settings.without_quorum not in ("stop", "suicide")
+        or scene.until_ns - scene.begin_ns < (settings.stop_within + 1) * SECOND
+    ):
         return None
     owner, members = choice[1], list(scene.topology.cluster_nodes)
     # A lone node of three or more that claims quorum is a violation too.
     claims = len(members) > 2 and settings.policy == "majority" and not settings.last_man_standing
-    new = [scene.tell(scene.begin_ns, "guest", owner, "quorum", members=[owner], ring=99,
-                      quorate=claims and scene.random.random() < 0.5)]
+    new = [
+        scene.tell(
+            scene.begin_ns,
+            "guest",
+            owner,
+            "quorum",
+            members=[owner],
+            ring=99,
+            quorate=claims and scene.random.random() < 0.5,
+        )
+    ]
     if scene.end_ns is not None:
         new.append(scene.tell(scene.end_ns, "guest", owner, "quorum", quorate=True, members=members, ring=103))
     return [*scene.but(lambda event: event.kind == "quorum" and event.node == owner and scene.within(event)), *new]

@@ -61,35 +61,57 @@ class Scene:
 
     def up(self, node: str) -> bool:
         """Return whether ``node`` was running and its agent reported throughout the span."""
-        if not any(piece.start.latest_ns < self.begin_ns and (piece.end is None or piece.end.latest_ns > self.until_ns)
-                   and any(event.node == node and event.source == "guest"
-                           for event in self.history.between(piece.start.latest_ns, self.begin_ns))
-                   for piece in self.history.running_intervals(node)):
+        if not any(
+            piece.start.latest_ns < self.begin_ns
+            and (piece.end is None or piece.end.latest_ns > self.until_ns)
+            and any(
+                event.node == node and event.source == "guest"
+                for event in self.history.between(piece.start.latest_ns, self.begin_ns)
+            )
+            for piece in self.history.running_intervals(node)
+        ):
             return False
-        return not any(event.node == node and self.begin_ns <= event.t_ns <= self.until_ns
-                       for event in self.history.events_of("agent.start"))
+        return not any(
+            event.node == node and self.begin_ns <= event.t_ns <= self.until_ns
+            for event in self.history.events_of("agent.start")
+        )
 
     def held(self, key: Key) -> list[str]:
         """Return the nodes that held ``key`` throughout the span."""
         return [interval.node for interval in self.history.facts.get(key, ()) if self._lasts(interval)]
 
     def _lasts(self, interval: Interval) -> bool:
-        return interval.start.latest_ns < self.begin_ns and (interval.end is None or interval.end.latest_ns > self.until_ns)
+        return interval.start.latest_ns < self.begin_ns and (
+            interval.end is None or interval.end.latest_ns > self.until_ns
+        )
 
     def free(self, *keys: Key) -> list[str]:
         """Return the nodes that were up and quorate throughout the span, and never held any of ``keys``."""
+
         def touches(interval: Interval) -> bool:
-            return interval.start.latest_ns <= self.until_ns and (interval.end is None or interval.end.latest_ns >= self.begin_ns)
+            return interval.start.latest_ns <= self.until_ns and (
+                interval.end is None or interval.end.latest_ns >= self.begin_ns
+            )
 
         taken = {interval.node for key in keys for interval in self.history.facts.get(key, ()) if touches(interval)}
-        return [node for node in self.topology.cluster_nodes if node not in taken and self.up(node)
-                and any(interval.value and self._lasts(interval) for interval in self.history.quorum.get(node, ()))]
+        return [
+            node
+            for node in self.topology.cluster_nodes
+            if node not in taken
+            and self.up(node)
+            and any(interval.value and self._lasts(interval) for interval in self.history.quorum.get(node, ()))
+        ]
 
     def exclusive_keys(self) -> list[Key]:
         """Return the keys that only one node may hold."""
-        return [key for service in self.topology.services.values() for key in keys_of(service)
-                if service.active == "one" and key[1] not in self.topology.cluster_mountpoints
-                and not (key[0] == "listen" and self.topology.stack.runs_everywhere)]
+        return [
+            key
+            for service in self.topology.services.values()
+            for key in keys_of(service)
+            if service.active == "one"
+            and key[1] not in self.topology.cluster_mountpoints
+            and not (key[0] == "listen" and self.topology.stack.runs_everywhere)
+        ]
 
     def pairs(self, kind: str, one_only: bool = True) -> Iterator[tuple[Key, str, str]]:
         """Return (key, its holder, a running node without it) for each resource of this ``kind``.
@@ -105,8 +127,11 @@ class Scene:
 
     def served(self, service: str) -> bool:
         """Return whether clients were answered throughout the span, which shows that no fault prevented that."""
-        replies = [event for event in self.history.between(self.begin_ns - SECOND, self.until_ns)
-                   if event.kind == "reply" and event.data.get("service") == service]
+        replies = [
+            event
+            for event in self.history.between(self.begin_ns - SECOND, self.until_ns)
+            if event.kind == "reply" and event.data.get("service") == service
+        ]
         return bool(replies) and all(event.data["ok"] for event in replies) and not self.expects(service)
 
     def expects(self, service: str) -> bool:
@@ -119,18 +144,31 @@ class Scene:
             if record.begin.t_ns > self.until_ns:
                 continue
             cost = record.impact
-            others = cost.lost | cost.left | cost.unfit | cost.victims | {ineligible for _, ineligible in cost.unfit_for}
-            rest = replace(cost, lost=_NONE, left=_NONE, unfit=_NONE, victims=_NONE, unfit_for=_NONE,
-                           unfenceable=_NONE, devices_out=_NONE, disarmed=_NONE)
+            others = (
+                cost.lost | cost.left | cost.unfit | cost.victims | {ineligible for _, ineligible in cost.unfit_for}
+            )
+            rest = replace(
+                cost,
+                lost=_NONE,
+                left=_NONE,
+                unfit=_NONE,
+                victims=_NONE,
+                unfit_for=_NONE,
+                unfenceable=_NONE,
+                devices_out=_NONE,
+                disarmed=_NONE,
+            )
             if rest != Impact() or node in others or not others <= set(self.topology.cluster_nodes):
                 return False
         return True
 
     def quiet(self) -> bool:
         """Return whether all faults ended so long before the span that they explain nothing."""
-        return all(record.begin.t_ns > self.until_ns or (record.ended_ns is not None and record.ended_ns
-                                                         < self.begin_ns - LONG_NS)
-                   for record in fault_records(self.history))
+        return all(
+            record.begin.t_ns > self.until_ns
+            or (record.ended_ns is not None and record.ended_ns < self.begin_ns - LONG_NS)
+            for record in fault_records(self.history)
+        )
 
     # -- building events --
 
@@ -146,15 +184,18 @@ class Scene:
             "mount": {"mountpoint": value, "source": "/dev/sda", "fstype": "ext4", "mounted": present},
             "address": {"ip": value, "device": "eth1", "present": present},
             "listen": {"port": value, "present": present},
-            "primary": {"resource": value, "role": "Primary" if present else "Secondary"}}[kind]
+            "primary": {"resource": value, "role": "Primary" if present else "Secondary"},
+        }[kind]
         return self.tell(t_ns, "guest", node, "drbd.role" if kind == "primary" else kind, **data)
 
     def holds(self, node: str, *keys: Key) -> list[Event]:
         """Report that ``node`` holds ``keys`` during the span, acquiring them in order."""
         events = [self.fact(self.begin_ns + index * 10_000_000, node, key, True) for index, key in enumerate(keys)]
         if self.end_ns is not None:
-            events += [self.fact(self.end_ns + index * 10_000_000, node, key, False)
-                      for index, key in enumerate(reversed(keys))]
+            events += [
+                self.fact(self.end_ns + index * 10_000_000, node, key, False)
+                for index, key in enumerate(reversed(keys))
+            ]
         return events
 
     def claim(self, t_ns: int, node: str | None, ip: str, how: str = "reply") -> Event:
@@ -162,7 +203,9 @@ class Scene:
         address = "00:16:3e:00:00:66"
         if node:
             ways = self.topology.networks_with("service")
-            address = mac(self.topology, node, next(network for network in ways if network in self.topology.networks_of(node)))
+            address = mac(
+                self.topology, node, next(network for network in ways if network in self.topology.networks_of(node))
+            )
         return self.tell(t_ns, "wire", node, "arp", ip=ip, mac=address, how=how)
 
     def every(self, seconds: float) -> range:
@@ -202,8 +245,11 @@ def stretched(events: list[Event], kind: str, seconds: float) -> list[Event]:
     """
     place = next(index for index, event in enumerate(events) if event.kind == kind) + 1
     at_ns, more_ns = events[place - 1].t_ns, round(seconds * SECOND)
-    last = {(event.kind, event.data.get("service"), event.data.get("ip"), event.kind == "tick" and event.node): event
-            for event in events[:place] if event.kind in STEADY}
+    last = {
+        (event.kind, event.data.get("service"), event.data.get("ip"), event.kind == "tick" and event.node): event
+        for event in events[:place]
+        if event.kind in STEADY
+    }
     extended = [*events[:place], *(moved(event, more_ns) for event in events[place:])]
     for event in last.values():
         pause_ns = STEADY[event.kind]
@@ -251,8 +297,10 @@ def plant(*invariants: str, least_s: float = 0.5, most_s: float = 20.0) -> Calla
 
     It must do so under any active fault, or else check itself that no fault justifies it.
     """
+
     def mark(make: Callable[[Scene], Made]) -> None:
         PLANTS.append(Plant(invariants, make.__name__.replace("_", " "), make, least_s, most_s))
+
     return mark
 
 

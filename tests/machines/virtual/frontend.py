@@ -65,9 +65,10 @@ class Frontend:
             except BlockingIOError:
                 return False
             return True
+
         self.calendar.serve(there, "the test")
         self.socket.setblocking(True)
-        return got[0][_HEADER.size:]
+        return got[0][_HEADER.size :]
 
     def offer(self, ring: int, *buffers: tuple[int, int, bool], kick: bool = True) -> int:
         """Make a chain of (address, length, device-writable) available, and return its head."""
@@ -75,8 +76,9 @@ class Frontend:
         self._next[ring] += len(buffers)
         for number, (address, length, writable) in enumerate(buffers, first):
             flags = (2 if writable else 0) | (1 if number < first + len(buffers) - 1 else 0)
-            struct.pack_into("<QIHH", self.memory, base + 16 * (number % ENTRIES), address, length, flags,
-                             (number + 1) % ENTRIES)
+            struct.pack_into(
+                "<QIHH", self.memory, base + 16 * (number % ENTRIES), address, length, flags, (number + 1) % ENTRIES
+            )
         at = base + 0x400
         struct.pack_into("<H", self.memory, at + 4 + 2 * (self._available[ring] % ENTRIES), first % ENTRIES)
         self._available[ring] += 1
@@ -95,10 +97,10 @@ class Frontend:
         return found
 
     def put(self, address: int, data: bytes) -> None:
-        self.memory[address:address + len(data)] = data
+        self.memory[address : address + len(data)] = data
 
     def get(self, address: int, length: int) -> bytes:
-        return self.memory[address:address + length]
+        return self.memory[address : address + length]
 
     def _answer(self) -> None:
         while True:
@@ -109,7 +111,7 @@ class Frontend:
             if not data:
                 return
             request, _, size = _HEADER.unpack_from(data)
-            self.calls.append((request, data[_HEADER.size:_HEADER.size + size]))
+            self.calls.append((request, data[_HEADER.size : _HEADER.size + size]))
             self.mine.sendall(_HEADER.pack(request, 5, 8) + bytes(8))
 
     def close(self) -> None:

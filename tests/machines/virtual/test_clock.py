@@ -35,8 +35,11 @@ def test_threads_take_turns_in_the_order_of_their_time(clock):
         for _ in range(3):
             clock.sleep(seconds)
             seen.append((name, clock.now()))
-    threads = [clock.thread(lambda name=name, seconds=seconds: work(name, seconds), name)
-               for name, seconds in (("a", 2.0), ("b", 3.0))]
+
+    threads = [
+        clock.thread(lambda name=name, seconds=seconds: work(name, seconds), name)
+        for name, seconds in (("a", 2.0), ("b", 3.0))
+    ]
     for thread in threads:
         thread.join()
     assert seen == [("a", 2), ("b", 3), ("a", 4), ("b", 6), ("a", 6), ("b", 9)]
@@ -56,8 +59,10 @@ def test_random_bytes_come_from_the_seed_and_do_not_repeat(clock):
 def test_a_notified_thread_continues_at_once_and_others_at_their_timeout(clock):
     flag, other = Flag(clock), Flag(clock)
     found = []
-    threads = [clock.thread(lambda: found.append((flag.wait(10), clock.now())), "told"),
-               clock.thread(lambda: found.append((other.wait(5), clock.now())), "not told")]
+    threads = [
+        clock.thread(lambda: found.append((flag.wait(10), clock.now())), "told"),
+        clock.thread(lambda: found.append((other.wait(5), clock.now())), "not told"),
+    ]
     clock.sleep(1)
     flag.set()
     for thread in threads:
@@ -82,6 +87,7 @@ def test_a_job_of_the_calendar_can_notify(clock):
 def test_what_a_job_raises_is_raised_in_the_main_thread_once(clock):
     def fail():
         raise MachineError("the machine is broken")
+
     clock.calendar.at(5, fail)
     thread = clock.thread(lambda: clock.sleep(10), "another")
     with pytest.raises(MachineError, match="is broken"):
@@ -104,6 +110,7 @@ def test_an_unmanaged_thread_may_not_wait(clock):
             clock.sleep(1)
         except MachineError as error:
             found.append(error.message)
+
     stranger = threading.Thread(target=work, name="stranger")
     stranger.start()
     stranger.join()
@@ -134,9 +141,11 @@ def test_the_same_threads_give_the_same_trace():
                     flag.set()
             flag.wait()
             seen.append((number, "flag"))
+
         threads = [clock.thread(lambda number=number: work(number), str(number)) for number in range(8)]
         for thread in threads:
             thread.join()
         clock.end()
         return seen
+
     assert course() == course()

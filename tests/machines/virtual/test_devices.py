@@ -107,6 +107,7 @@ def test_which_sectors_a_power_cut_spares_comes_from_the_seed(calendar, tmp_path
         assert kept == len(left) and lost + kept == 200
         made.close()
         return left
+
     assert survivors("1") == survivors("1") != survivors("2")
     assert 60 < len(survivors("1")) < 140
 
@@ -250,6 +251,7 @@ def test_a_different_console_byte_changes_the_traffic_checksum(calendar, tmp_pat
         calendar.traffic = 0
         console.write(data)
         return calendar.traffic
+
     assert traffic(b"pid 1234") == traffic(b"pid 1234") != traffic(b"pid 1235")
     console.close()
     guest.close()
@@ -257,8 +259,7 @@ def test_a_different_console_byte_changes_the_traffic_checksum(calendar, tmp_pat
 
 def test_a_console_carries_both_ways_at_its_time(calendar, tmp_path):
     heard = []
-    console = Console(calendar, "node-1.agent", tmp_path / "console",
-                      lambda data: heard.append((calendar.now, data)))
+    console = Console(calendar, "node-1.agent", tmp_path / "console", lambda data: heard.append((calendar.now, data)))
     console.write(b"lost: nobody is there")
     guest = Frontend(console, 2)
     guest.put(guest.at(0), b"hello")

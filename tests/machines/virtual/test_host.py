@@ -42,14 +42,15 @@ class Server:
 
     def reply(self, flags, data=b""):
         target, port, source, source_port = self.key
-        body = struct.pack("!HHIIBBHHH", port, source_port, self.sequence, self.expected, 5 << 4, flags, 1000, 0,
-                           0) + data
+        body = (
+            struct.pack("!HHIIBBHHH", port, source_port, self.sequence, self.expected, 5 << 4, flags, 1000, 0, 0) + data
+        )
         value = checksum(pseudo_header(target, source, TCP, len(body)) + body)
         self.host.send(target, source, TCP, body[:16] + struct.pack("!H", value) + body[18:])
         self.sequence += len(data) + bool(flags & 3)
 
     def take(self, body):
-        sequence, flags, data = *struct.unpack_from("!I", body, 4), body[13], body[(body[12] >> 4) * 4:]
+        sequence, flags, data = *struct.unpack_from("!I", body, 4), body[13], body[(body[12] >> 4) * 4 :]
         self.segments.append((self.host.calendar.now, flags, data))
         self.expected = sequence + len(data) + bool(flags & 3)
         if not self.expect_reply:
@@ -123,8 +124,9 @@ def test_a_sticky_host_changes_its_entry_only_on_an_announcement(calendar):
     calendar.run_until(100 * SECOND)
     assert not heard
     moved = bytes((10, 0, 0, 9))
-    other._emit(b"\xff" * 6, b"\x08\x06", struct.pack("!HHBBH6s4s6s4s", 1, 0x800, 6, 4, 1, other.mac, moved, bytes(6),
-                                                      moved))
+    other._emit(
+        b"\xff" * 6, b"\x08\x06", struct.pack("!HHBBH6s4s6s4s", 1, 0x800, 6, 4, 1, other.mac, moved, bytes(6), moved)
+    )
     calendar.run_until(101 * SECOND)
     router.send_datagram(CLIENT, 1, MOVED, 1, b"x")
     calendar.run_until(102 * SECOND)
@@ -204,8 +206,9 @@ def test_duplicates_are_ignored_and_the_end_is_reported(lan, calendar):
     assert one.read(100) == b"answer" and one.ended and one.read(100) == b""
 
 
-@pytest.mark.parametrize(("flags", "first", "code"), [(0x14, True, errno.ECONNREFUSED),
-                                                      (0x04, False, errno.ECONNRESET)])
+@pytest.mark.parametrize(
+    ("flags", "first", "code"), [(0x14, True, errno.ECONNREFUSED), (0x04, False, errno.ECONNRESET)]
+)
 def test_a_refusal_and_a_reset_are_reported(lan, calendar, flags, first, code):
     _, host, client = lan
     server = Server(host, answers=not first)

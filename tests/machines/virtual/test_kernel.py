@@ -1,5 +1,4 @@
-"""Real kernels in virtual time. These tests need the guest image and the compiled kernel (``fenceline kernel build``).
-"""
+"""Real kernels in virtual time. These tests need the guest image and the compiled kernel (``fenceline kernel build``)."""
 
 from __future__ import annotations
 
@@ -25,8 +24,12 @@ from fenceline.machines.virtual.seeded_random import kernel_seed, seeded_library
 from fenceline.machines.virtual.network.switch import LATENCY, Switch
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(find_kernel() is None or find_image() is None,
-                                                   reason="needs the image and the virtual machines' kernel")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.skipif(
+        find_kernel() is None or find_image() is None, reason="needs the image and the virtual machines' kernel"
+    ),
+]
 _UNIT = """[Unit]
 DefaultDependencies=no
 [Service]
@@ -46,8 +49,14 @@ def folder():
 class World:
     """Two guests on a switch. ``said`` has the output of the first guest's script, with its time."""
 
-    def __init__(self, folder: Path, script: str, seed: int = 1, work: WorkCosts = PROFILES["free"],
-                 cpus: list[int] | None = None) -> None:
+    def __init__(
+        self,
+        folder: Path,
+        script: str,
+        seed: int = 1,
+        work: WorkCosts = PROFILES["free"],
+        cpus: list[int] | None = None,
+    ) -> None:
         folder.mkdir()
         self.calendar = Calendar(folder / "clock", EPOCH)
         self.calendar.lookahead, self.calendar.stretch = LATENCY - 1, STRETCH
@@ -64,15 +73,30 @@ class World:
             guest.write(folder / f"{name}.seed")
             home = folder / name
             home.mkdir()
-            devices = [Disk(self.calendar, f"{name}.vda", home / "vda", Medium(image.rootfs)),
-                       Disk(self.calendar, f"{name}.vdb", home / "vdb", Medium(folder / f"{name}.seed")),
-                       NetworkCard(self.calendar, f"{name}.lan", home / "lan", switch, f"52:54:00:00:00:0{number}"),
-                       Console(self.calendar, f"{name}.hvc0", home / "hvc0", self._heard)]
-            self.kernels.append(KernelProcess(self.calendar, find_kernel().binary, name, number, home, home / "console",
-                                       devices, 256 << 20, work=work))
+            devices = [
+                Disk(self.calendar, f"{name}.vda", home / "vda", Medium(image.rootfs)),
+                Disk(self.calendar, f"{name}.vdb", home / "vdb", Medium(folder / f"{name}.seed")),
+                NetworkCard(self.calendar, f"{name}.lan", home / "lan", switch, f"52:54:00:00:00:0{number}"),
+                Console(self.calendar, f"{name}.hvc0", home / "hvc0", self._heard),
+            ]
+            self.kernels.append(
+                KernelProcess(
+                    self.calendar,
+                    find_kernel().binary,
+                    name,
+                    number,
+                    home,
+                    home / "console",
+                    devices,
+                    256 << 20,
+                    work=work,
+                )
+            )
         for kernel in self.kernels:
-            kernel.power_on({"LD_PRELOAD": str(seeded_library()),
-                             "FENCELINE_SEED": str(kernel_seed(seed, kernel.name, 1))}, lambda: None)
+            kernel.power_on(
+                {"LD_PRELOAD": str(seeded_library()), "FENCELINE_SEED": str(kernel_seed(seed, kernel.name, 1))},
+                lambda: None,
+            )
 
     def _heard(self, data: bytes) -> None:
         self.said.append((self.calendar.now, data.decode(errors="replace")))
@@ -99,6 +123,7 @@ def test_two_guests_communicate_with_the_same_trace_each_time(folder):
             return world.calendar.steps, world.calendar.digest, world.said
         finally:
             world.close()
+
     steps, digest, said = course("a")
     text = "".join(part for _, part in said)
     assert "10 packets transmitted, 10 received, 0% packet loss" in text
@@ -108,8 +133,10 @@ def test_two_guests_communicate_with_the_same_trace_each_time(folder):
 
 
 def test_only_flushed_data_survives_a_power_cut(folder):
-    script = ("if [ -e /root/kept ]; then ls /root/kept /root/lost; echo looked; else "
-              "echo a >/root/kept; sync; sleep 1; echo b >/root/lost; echo written; fi\n")
+    script = (
+        "if [ -e /root/kept ]; then ls /root/kept /root/lost; echo looked; else "
+        "echo a >/root/kept; sync; sleep 1; echo b >/root/lost; echo written; fi\n"
+    )
     world = World(folder / "a", script)
     try:
         world.until("written", 30)
@@ -126,8 +153,11 @@ def test_only_flushed_data_survives_a_power_cut(folder):
 
 def test_a_machine_paused_while_busy_resumes_with_its_overdue_timers(folder):
     """Regression: a pause in a system call or an interrupt, with long overdue timers, made the kernel report a BUG."""
-    world = World(folder / "a", "(sleep 1; echo woke) & for n in 1 2 3; do dd if=/proc/kallsyms bs=64 of=/dev/null; "
-                                "done 2>/dev/null; wait; echo the end\n")
+    world = World(
+        folder / "a",
+        "(sleep 1; echo woke) & for n in 1 2 3; do dd if=/proc/kallsyms bs=64 of=/dev/null; "
+        "done 2>/dev/null; wait; echo the end\n",
+    )
     try:
         one = world.kernels[0]
         for _ in range(20):
@@ -174,6 +204,7 @@ def test_a_fork_has_its_price(folder):
             return int(re.search(r"forks (\d+)", "".join(text for _, text in world.said))[1])
         finally:
             world.close()
+
     free = took("a", PROFILES["free"])
     # Ten forks, and one for the final reading of the time.
     assert took("b", replace(PROFILES["free"], fork=3_000_000)) - free == pytest.approx(33_000_000, rel=0.05)
@@ -199,6 +230,7 @@ END
             return re.search(r"counted (\d+) (\d+)", "".join(text for _, text in world.said)).groups()
         finally:
             world.close()
+
     first, passed = counted("a")
     assert 2 * SECOND <= int(passed) < 2.1 * SECOND
     assert counted("b") == (first, passed)
@@ -266,6 +298,7 @@ def test_parallel_guests_have_the_same_trace_on_one_cpu_as_on_two(folder):
             return world.calendar.steps, world.calendar.digest, world.calendar.traffic, world.said
         finally:
             world.close()
+
     alone = course("a", [])
     assert "100 packets transmitted, 100 received" in "".join(part for _, part in alone[-1])
     assert course("b", sorted(os.sched_getaffinity(0))[-1:]) == alone

@@ -51,8 +51,9 @@ def cards(fabric):
 
 @pytest.fixture
 def cluster(fabric, clock):
-    return SimpleNamespace(fabric=fabric, topology=fabric.topology, clock=clock, log=EventLog(clock=clock),
-                           faults=Faults())
+    return SimpleNamespace(
+        fabric=fabric, topology=fabric.topology, clock=clock, log=EventLog(clock=clock), faults=Faults()
+    )
 
 
 def sent(clock, cards, number=400, every=0.005):
@@ -64,6 +65,7 @@ def sent(clock, cards, number=400, every=0.005):
     def deliver(frame):
         if frame.data[12:14] == MINE:
             late.append((int.from_bytes(frame.data[14:18], "big"), clock.now_ns()))
+
     other.deliver = deliver
     for count in range(number):
         begun[count] = clock.now_ns()

@@ -82,14 +82,17 @@ def test_a_machine_answers_arp_where_its_cable_is_in(fabric, cards, clock):
 
 
 def test_lost_links_are_lost_one_way_and_counted_on_both_ends(fabric, cards, clock):
-    watches = [Watch(fabric.tap("rs-01", "service"), fabric.mac("rs-01", "service"), fabric.mac("rs-02", "service")),
-               Watch(fabric.tap("rs-02", "service"), fabric.mac("rs-01", "service")),
-               Watch(fabric.tap("rs-01", "service"), fabric.mac("rs-02", "service"))]
+    watches = [
+        Watch(fabric.tap("rs-01", "service"), fabric.mac("rs-01", "service"), fabric.mac("rs-02", "service")),
+        Watch(fabric.tap("rs-02", "service"), fabric.mac("rs-01", "service")),
+        Watch(fabric.tap("rs-01", "service"), fabric.mac("rs-02", "service")),
+    ]
 
     def talk():
         for _ in range(100):
             cards[0].say()
             cards[1].say()
+
     assert fabric.count_frames(watches, 1.0, talk) == [100, 100, 100]
     fabric.drop_frames("split", [("service", "rs-01", "rs-02")])
     assert fabric.has_rules("split") and not fabric.has_rules("spl")
@@ -129,8 +132,12 @@ def test_a_bmc_receives_datagrams_and_replies(fabric, clock):
     own = str(bmc_address(fabric.topology, "rs-01"))
     sock, poller = fabric.udp_socket(own, 623), clock.poller()
     poller.add(sock, print, selectors.EVENT_READ)
-    peer = Host(clock.calendar, fabric.switches["management"], "52:54:00:00:00:77",
-                [str(address(fabric.topology, "rs-01", "management"))])
+    peer = Host(
+        clock.calendar,
+        fabric.switches["management"],
+        "52:54:00:00:00:77",
+        [str(address(fabric.topology, "rs-01", "management"))],
+    )
     heard = []
     peer.listen(peer.addresses[0], 4000, lambda *what: heard.append(what))
     peer.send_datagram(peer.addresses[0], 4000, own, 623, b"ping")
@@ -176,7 +183,9 @@ def test_an_agents_line_is_read_as_it_comes_and_ends_with_its_machine(clock):
 
 
 def test_a_capture_has_virtual_timestamps_and_rotates_when_full(fabric, cards, clock, tmp_path):
-    capture = PcapFile(clock.calendar, fabric.switches["service"], tmp_path / "made" / "s.pcap", snap_length=40, size=200)
+    capture = PcapFile(
+        clock.calendar, fabric.switches["service"], tmp_path / "made" / "s.pcap", snap_length=40, size=200
+    )
     clock.sleep(1.5)
     for _ in range(4):
         cards[0].say()
@@ -199,8 +208,19 @@ class Line:
         self.said.append(json.loads(data))
 
     def answer(self, number, status=0, out=b"", err=b""):
-        self.line.feed((json.dumps({"id": number, "status": status, "out": base64.b64encode(out).decode(),
-                                     "err": base64.b64encode(err).decode()}) + "\n").encode())
+        self.line.feed(
+            (
+                json.dumps(
+                    {
+                        "id": number,
+                        "status": status,
+                        "out": base64.b64encode(out).decode(),
+                        "err": base64.b64encode(err).decode(),
+                    }
+                )
+                + "\n"
+            ).encode()
+        )
 
 
 def test_a_command_waits_for_the_machine_and_returns_its_result(clock):
@@ -250,6 +270,7 @@ def test_the_guest_shell_survives_a_failure_to_start_a_thread(monkeypatch):
 
     def refuse(self):
         raise RuntimeError("can't start new thread")
+
     monkeypatch.setattr(shell.threading.Thread, "start", refuse)
     with near, far:
         near.sendall(b'{"id": 1, "command": "true", "input": null}\n{"id": 2, "command": "true", "input": null}\n')
@@ -262,25 +283,33 @@ def test_the_guest_shell_survives_a_failure_to_start_a_thread(monkeypatch):
 def test_the_guest_shell_runs_commands(tmp_path):
     """The real program, on a pseudo terminal."""
     import pty
+
     ours, theirs = pty.openpty()
     import tty
+
     tty.setraw(theirs)
     program = Path(console_session.__file__).with_name("shell.py")
     process = subprocess.Popen([sys.executable, str(program), os.ttyname(theirs)])
     try:
         with os.fdopen(ours, "rb+", buffering=0) as line:
+
             def hear():
                 data = b""
                 while not data.endswith(b"\n"):
                     data += line.read(1)
                 return json.loads(data)
+
             assert hear() == {"id": 0}
             for number, command in ((1, "cat; echo err >&2; exit 3"), (2, "echo $LOGNAME")):
                 line.write((json.dumps({"id": number, "command": command, "input": "in"}) + "\n").encode())
                 said = hear()
                 expected = (1, 3, b"in", b"err\n") if number == 1 else (2, 0, b"root\n", b"")
-                assert (said["id"], said["status"], base64.b64decode(said["out"]), base64.b64decode(said["err"])) == \
-                    expected
+                assert (
+                    said["id"],
+                    said["status"],
+                    base64.b64decode(said["out"]),
+                    base64.b64decode(said["err"]),
+                ) == expected
     finally:
         process.kill()
         process.wait()
@@ -295,10 +324,16 @@ def test_random_numbers_come_from_the_seed(tmp_path, monkeypatch):
     def drawn(seed):
         code = "import ctypes; b = ctypes.create_string_buffer(16); ctypes.CDLL(None).getrandom(b, 16, 0); print(b.raw)"
         environment = {"LD_PRELOAD": str(library), "FENCELINE_SEED": str(seed)}
-        return subprocess.run([sys.executable, "-c", code], env=environment, capture_output=True, text=True,
-                              check=True).stdout
+        return subprocess.run(
+            [sys.executable, "-c", code], env=environment, capture_output=True, text=True, check=True
+        ).stdout
+
     assert drawn(1) == drawn(1) != drawn(2)
-    assert seeded_random.kernel_seed(1, "rs-01", 1) != seeded_random.kernel_seed(1, "rs-01", 2) != seeded_random.kernel_seed(2, "rs-01", 1)
+    assert (
+        seeded_random.kernel_seed(1, "rs-01", 1)
+        != seeded_random.kernel_seed(1, "rs-01", 2)
+        != seeded_random.kernel_seed(2, "rs-01", 1)
+    )
 
 
 def test_a_simulation_stays_on_one_cpu_until_it_ends(fabric, clock):
@@ -332,8 +367,10 @@ def test_zombies_of_an_earlier_simulation_do_not_occupy_a_cpu(fabric, clock, mon
     """Regression: a simulation avoided its predecessor's CPU, whose processes had exited but were not yet reaped."""
     free, taken = sorted(os.sched_getaffinity(0))[:2]
     code = "import os, sys; os.sched_setaffinity(0, {int(sys.argv[1])}); print(flush=True); sys.stdin.read()"
-    *ended, other = [subprocess.Popen([sys.executable, "-c", code, str(cpu)], stdin=subprocess.PIPE,
-                                      stdout=subprocess.PIPE) for cpu in (free, free, taken)]
+    *ended, other = [
+        subprocess.Popen([sys.executable, "-c", code, str(cpu)], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        for cpu in (free, free, taken)
+    ]
     try:
         for one in (*ended, other):
             one.stdout.readline()
@@ -355,11 +392,15 @@ def test_zombies_of_an_earlier_simulation_do_not_occupy_a_cpu(fabric, clock, mon
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
 def test_simulations_that_begin_together_do_not_share_a_cpu():
     """Regression: two pytest workers each looked before the other had chosen, and a suite took twice as long."""
-    world = ("import os, sys; from fenceline.host.process import pin_to_one_cpu; worlds = sys.stdin.readline(); "
-             "os.listdir = lambda _: worlds.split()  # nobody else's\n"
-             "pin_to_one_cpu(); print(*os.sched_getaffinity(0), flush=True); sys.stdin.readline()")
-    worlds = [subprocess.Popen([sys.executable, "-c", world], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-              for _ in range(2)]
+    world = (
+        "import os, sys; from fenceline.host.process import pin_to_one_cpu; worlds = sys.stdin.readline(); "
+        "os.listdir = lambda _: worlds.split()  # nobody else's\n"
+        "pin_to_one_cpu(); print(*os.sched_getaffinity(0), flush=True); sys.stdin.readline()"
+    )
+    worlds = [
+        subprocess.Popen([sys.executable, "-c", world], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        for _ in range(2)
+    ]
     try:
         for one in worlds:
             print(*(other.pid for other in worlds), file=one.stdin, flush=True)
@@ -376,11 +417,17 @@ def test_a_missing_kernel_says_how_to_build_it(monkeypatch, tmp_path):
 
 
 @pytest.mark.skipif(len(os.sched_getaffinity(0)) < 2, reason="one CPU")
-@pytest.mark.parametrize(("name", "said", "others", "workers"), [
-    ("web-iscsi", None, 0, None), ("web-iscsi", True, 0, True), ("web-16", None, 0, True), ("web-16", False, 0, None),
-    ("web-16", None, 1, False)])
-def test_many_machines_run_in_parallel_on_the_spare_cpus(clock, monkeypatch, name, said, others,
-                                                                              workers):
+@pytest.mark.parametrize(
+    ("name", "said", "others", "workers"),
+    [
+        ("web-iscsi", None, 0, None),
+        ("web-iscsi", True, 0, True),
+        ("web-16", None, 0, True),
+        ("web-16", False, 0, None),
+        ("web-16", None, 1, False),
+    ],
+)
+def test_many_machines_run_in_parallel_on_the_spare_cpus(clock, monkeypatch, name, said, others, workers):
     topology, told = load_topology(name).model_copy(update={"side_by_side": said}), []
     monkeypatch.setattr(process, "_pinned_counts", lambda ours: dict.fromkeys(sorted(ours), others))
     monkeypatch.setattr(clock.calendar, "side_by_side", lambda tick, cpus: told.append(cpus))

@@ -75,6 +75,7 @@ def test_a_seed_has_its_own_jitter_and_no_frame_overtakes_another(calendar):
         calendar.run_until(calendar.now + 10**9)
         assert heard(b) == [bytes([number]) for number in range(50)]
         return [when - begun for when, _ in b.received]
+
     assert arrivals(1) == arrivals(1) != arrivals(2)
     assert min(arrivals(1)) > LATENCY
     assert max(arrivals(1)) <= LATENCY + 20_000 + 50 * 15 * NS_PER_BYTE  # the cable is as fast as without
@@ -123,6 +124,7 @@ def test_loss_is_from_the_seed_and_near_its_share(calendar):
             switch.send(a, frame(A, B, number.to_bytes(4, "big")))
         calendar.run_until(calendar.now + 10**9)
         return heard(b)
+
     assert lost(1) == lost(1) != lost(2)
     assert 640 < len(lost(1)) < 760
 
@@ -191,8 +193,12 @@ def test_an_offloaded_checksum_is_filled_in():
 
 
 def test_a_network_between_two_sites_has_its_configured_latency_and_bandwidth():
-    topology = load_with_overrides("web-iscsi", (), {"networks": {"heartbeat": {"line": {
-        "latency": "15ms", "jitter": 0, "bandwidth": "8Mbit"}}}}, "the test")
+    topology = load_with_overrides(
+        "web-iscsi",
+        (),
+        {"networks": {"heartbeat": {"line": {"latency": "15ms", "jitter": 0, "bandwidth": "8Mbit"}}}},
+        "the test",
+    )
     clock = VirtualClock()
     try:
         switches = VirtualFabric(clock, topology).switches
@@ -210,10 +216,15 @@ def test_a_network_between_two_sites_has_its_configured_latency_and_bandwidth():
         make_fabric("uml", None, "0", topology, None, HOST_CLOCK)
 
 
-@pytest.mark.parametrize(("line", "said"), [
-    ({"latency": "0.05ms"}, "latency"),  # a machine that runs ahead would be overtaken
-    ({"bandwidth": 1000}, "1000 is not a bandwidth"), ({"bandwidth": "100M"}, "write for example 100Mbit"),
-    ({"bandwidth": "0Gbit"}, "not a bandwidth")])
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        ({"latency": "0.05ms"}, "latency"),  # a machine that runs ahead would be overtaken
+        ({"bandwidth": 1000}, "1000 is not a bandwidth"),
+        ({"bandwidth": "100M"}, "write for example 100Mbit"),
+        ({"bandwidth": "0Gbit"}, "not a bandwidth"),
+    ],
+)
 def test_a_line_that_makes_no_sense_is_refused(line, said):
     with pytest.raises(TopologyError, match=said):
         load_with_overrides("web-iscsi", (), {"networks": {"heartbeat": {"line": line}}}, "the test")

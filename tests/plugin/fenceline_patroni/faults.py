@@ -37,8 +37,12 @@ class PatroniPaused(OnCluster):
         cluster.stack.command(config.api_command("/config", {"pause": paused or None}, "PATCH"))
 
     def _await_paused(self, cluster: Any, paused: bool) -> dict[str, Any]:
-        waited = cluster.poll(lambda: cluster.stack.state().maintenance is paused, 20,
-                              f"Patroni to report that it is {'paused' if paused else 'not paused'}", FaultError)
+        waited = cluster.poll(
+            lambda: cluster.stack.state().maintenance is paused,
+            20,
+            f"Patroni to report that it is {'paused' if paused else 'not paused'}",
+            FaultError,
+        )
         return {"paused": paused, "after_s": round(waited, 3)}
 
     def confirm(self, cluster: Any, since_ns: int) -> dict[str, Any]:

@@ -9,8 +9,13 @@ from fenceline.judge.registry import invariant
 from fenceline.model.verdict import CheckResult, Verdict
 
 
-@invariant("the lease is waited out", order=310, safety=True, step_text="the lease was waited out",
-         violated_when="the address of a leader that lost its power was taken before its lease could have ended")
+@invariant(
+    "the lease is waited out",
+    order=310,
+    safety=True,
+    step_text="the lease was waited out",
+    violated_when="the address of a leader that lost its power was taken before its lease could have ended",
+)
 def lease_waited_out(history: History) -> CheckResult:
     """Check that the VIP of a powered-off leader is not taken before its lease can have expired.
 
@@ -30,13 +35,25 @@ def lease_waited_out(history: History) -> CheckResult:
             takeovers += 1
             longest_gap_ns = current.start.latest_ns - off.start.earliest_ns
             if longest_gap_ns < minimum_ns:
-                tally.add(Verdict.FAIL, current.start.latest_ns, f"{current.node} took the address {longest_gap_ns / SECOND:.1f} s "
-                          f"after {previous.node} lost its power, whose lease had {minimum_ns / SECOND:g} s at least",
-                          *current.events)
+                tally.add(
+                    Verdict.FAIL,
+                    current.start.latest_ns,
+                    f"{current.node} took the address {longest_gap_ns / SECOND:.1f} s "
+                    f"after {previous.node} lost its power, whose lease had {minimum_ns / SECOND:g} s at least",
+                    *current.events,
+                )
     return tally.result(f"{takeovers} takeovers from a powered-off leader" if takeovers else "no leader lost its power")
 
 
 def _power_cut_that_ended(history: History, held: Interval) -> Interval | None:
     """Return the power-off interval of the node that ``held`` the VIP, if the power cut ended its ownership."""
-    return next((interval for interval in history.power.get(held.node, ()) if interval.value == OFF and held.end is not None
-                 and held.start.earliest_ns <= interval.start.earliest_ns <= held.end.latest_ns), None)
+    return next(
+        (
+            interval
+            for interval in history.power.get(held.node, ())
+            if interval.value == OFF
+            and held.end is not None
+            and held.start.earliest_ns <= interval.start.earliest_ns <= held.end.latest_ns
+        ),
+        None,
+    )

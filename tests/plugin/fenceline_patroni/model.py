@@ -53,11 +53,19 @@ class Patroni(StackModel):
 
     def problems(self, topology: Topology) -> list[str]:
         from fenceline_patroni.validation import problems
+
         return problems(topology)
 
-    def make(self, topology: Topology, sessions: Mapping[str, Any], bmc_password: str,
-             is_reachable: Callable[[str], bool], slowdown: float) -> Any:
+    def make(
+        self,
+        topology: Topology,
+        sessions: Mapping[str, Any],
+        bmc_password: str,
+        is_reachable: Callable[[str], bool],
+        slowdown: float,
+    ) -> Any:
         from fenceline_patroni.stack import PatroniStack
+
         return PatroniStack(topology, sessions, is_reachable, slowdown)
 
 

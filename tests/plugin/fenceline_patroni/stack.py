@@ -34,10 +34,12 @@ class PatroniStack(SessionStack):
         for name, service in self.topology.services.items():
             seed_daemon(seed, name, service)
         # On UML the first watchdog is UML's own, which resets nothing. Use the last one, which is softdog.
-        seed.setup += ["modprobe softdog; mkdir -p /dev/fenceline; for w in /dev/watchdog[0-9]*; do "
-                       "ln -sfn $w /dev/fenceline/watchdog; chown postgres $w; done",
-                       "install -d -o postgres -g postgres /run/postgresql /var/log/patroni /var/lib/patroni",
-                       "install -d -o etcd -g etcd -m 700 /var/lib/etcd/fenceline"]
+        seed.setup += [
+            "modprobe softdog; mkdir -p /dev/fenceline; for w in /dev/watchdog[0-9]*; do "
+            "ln -sfn $w /dev/fenceline/watchdog; chown postgres $w; done",
+            "install -d -o postgres -g postgres /run/postgresql /var/log/patroni /var/lib/patroni",
+            "install -d -o etcd -g etcd -m 700 /var/lib/etcd/fenceline",
+        ]
         # etcd is ready only when a majority has started. Patroni waits for that by itself.
         seed.late += ["systemctl start --no-block etcd.service", "systemctl start --no-block patroni.service"]
 
@@ -50,8 +52,9 @@ class PatroniStack(SessionStack):
         Raises:
             ClusterError: If no member answers.
         """
-        statuses, seen_by = self._query_members(lambda name: self._status(name, within * self._slowdown), node,
-                                       "no member reports the cluster's state")
+        statuses, seen_by = self._query_members(
+            lambda name: self._status(name, within * self._slowdown), node, "no member reports the cluster's state"
+        )
         return status.cluster_state(self.topology, statuses, seen_by)
 
     def _status(self, node: str, within: float = 10.0) -> status.MemberStatus:

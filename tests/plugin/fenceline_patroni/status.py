@@ -13,8 +13,10 @@ from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 from fenceline_patroni.config import API_PORT, ETCD_CLIENT_PORT
 from fenceline_patroni.membership import RUNNING
 
-COMMAND = (f"curl -sm 3 http://127.0.0.1:{API_PORT}/cluster; echo; echo -- health; "
-           f"curl -sm 3 http://127.0.0.1:{ETCD_CLIENT_PORT}/health; echo; {ADDRESSES_COMMAND}")
+COMMAND = (
+    f"curl -sm 3 http://127.0.0.1:{API_PORT}/cluster; echo; echo -- health; "
+    f"curl -sm 3 http://127.0.0.1:{ETCD_CLIENT_PORT}/health; echo; {ADDRESSES_COMMAND}"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,22 +46,40 @@ def parse(node: str, text: str) -> MemberStatus:
     except ValueError as error:
         raise UnreadableOutput(f"{node}: Patroni's answer is no JSON: {error}", cluster_json[:500]) from error
     members = cluster.get("members", [])
-    return MemberStatus("members" in cluster, '"true"' in sections["health"],
-                        next((member["name"] for member in members if member.get("role") in ("leader", "standby_leader")), None),
-                        {member["name"]: member.get("state", "unknown") for member in members}, bool(cluster.get("pause")),
-                        parse_addresses(sections["addresses"].splitlines()))
+    return MemberStatus(
+        "members" in cluster,
+        '"true"' in sections["health"],
+        next((member["name"] for member in members if member.get("role") in ("leader", "standby_leader")), None),
+        {member["name"]: member.get("state", "unknown") for member in members},
+        bool(cluster.get("pause")),
+        parse_addresses(sections["addresses"].splitlines()),
+    )
 
 
 def cluster_state(topology: Topology, statuses: Mapping[str, MemberStatus], seen_by: str) -> ClusterState:
     """Combine the members' ``statuses`` into a cluster state, with the membership as ``seen_by`` sees it."""
     view = statuses[seen_by]
     online = {name for name, state in view.states.items() if state in RUNNING}
-    (name, service), = topology.services.items()
+    ((name, service),) = topology.services.items()
     holders = tuple(node for node, status in statuses.items() if str(service.vip.address) in status.addresses)
     leaders = (view.leader,) if view.leader in online else ()
     return ClusterState(
-        seen_by, view.quorate, view.leader, tuple(MemberState(node, node in online) for node in topology.cluster_nodes),
-        tuple(ResourceState(f"{name}-{kind}", agent, "Started" if nodes else "Stopped", nodes, bool(nodes), False,
-                            not view.paused, name)
-              for kind, agent, nodes in (("vip", "address", holders), ("leader", "patroni", leaders))),
-        maintenance=view.paused)
+        seen_by,
+        view.quorate,
+        view.leader,
+        tuple(MemberState(node, node in online) for node in topology.cluster_nodes),
+        tuple(
+            ResourceState(
+                f"{name}-{kind}",
+                agent,
+                "Started" if nodes else "Stopped",
+                nodes,
+                bool(nodes),
+                False,
+                not view.paused,
+                name,
+            )
+            for kind, agent, nodes in (("vip", "address", holders), ("leader", "patroni", leaders))
+        ),
+        maintenance=view.paused,
+    )

@@ -12,7 +12,15 @@ from typing import Any
 from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.generation.moments import DELAYS_S, Moment, failover_moments
 from fenceline.chaos.profile import Profile, family
-from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule, own_duration_s, resolve_roles, service_of, topology_key
+from fenceline.chaos.schedule import (
+    ACTIVE_NODE_NOW,
+    Action,
+    Schedule,
+    own_duration_s,
+    resolve_roles,
+    service_of,
+    topology_key,
+)
 from fenceline.chaos.step_writer import StepWriter
 from fenceline.chaos.states import State
 from fenceline.chaos.generation.survivability import Survivability, Footprint
@@ -88,8 +96,15 @@ class ScheduleGenerator:
         FaultError: If no fault of the profile applies to the topology.
     """
 
-    def __init__(self, topology: Topology, profile: Profile, service: str | None = None, title: str = "",
-                 changes: dict[str, Any] | None = None, topology_name: str | None = None) -> None:
+    def __init__(
+        self,
+        topology: Topology,
+        profile: Profile,
+        service: str | None = None,
+        title: str = "",
+        changes: dict[str, Any] | None = None,
+        topology_name: str | None = None,
+    ) -> None:
         self.topology, self.profile, self.topology_name = topology, profile, topology_name or topology.name
         self.service = service_of(topology, service)
         self.title, self.changes = title, changes
@@ -102,15 +117,17 @@ class ScheduleGenerator:
         self._impact_cache: dict[str, tuple[tuple, frozenset]] = {}
         self._role_of: dict[str, str] = {}
         node_order = topology.preferred_nodes(self.service)
-        weights = {name: weight for name, weight in profile.weights().items()
-                   if any(self._sample_fault(name, sample, node_order) is not None for sample in chaos_samples(FAULTS[name]))}
+        weights = {
+            name: weight
+            for name, weight in profile.weights().items()
+            if any(self._sample_fault(name, sample, node_order) is not None for sample in chaos_samples(FAULTS[name]))
+        }
         if not weights:
             raise FaultError(f"no fault of the profile {title or 'given'} applies to the topology {topology.name}")
         self.names, self._weights = list(weights), list(weights.values())
 
     def generate(self, seed: int, length_s: float, driver: str = "auto", prefer: HitWeight | None = None) -> Schedule:
-        """Return a schedule of ``length_s`` seconds. With ``prefer``, the choice of actions is guided by its weights.
-        """
+        """Return a schedule of ``length_s`` seconds. With ``prefer``, the choice of actions is guided by its weights."""
         stream = RandomStream(seed, self._key, self.profile.key, "schedule")
         return self._schedule(seed, length_s, driver, self._fill(stream, [], 0.0, length_s, prefer))
 
@@ -118,7 +135,7 @@ class ScheduleGenerator:
         """Return a schedule that starts with some actions of ``base`` and continues differently."""
         stream = RandomStream(seed, base.key, "grow")
         # Keeping all of them would only repeat ``base``.
-        kept = base.actions[:stream.below(max(1, len(base.actions) - 1)) + 1]
+        kept = base.actions[: stream.below(max(1, len(base.actions) - 1)) + 1]
         start_s = max((action.at for action in kept if action.at is not None), default=0.0)
         start_s = round(start_s + stream.between(*self.profile.rest), 1)
         drafts = self._fill(stream, self._drafts_of(kept, base.length), start_s, base.length, prefer)
@@ -135,15 +152,25 @@ class ScheduleGenerator:
         return drafts
 
     def _schedule(self, seed: int, length_s: float, driver: str, drafts: Sequence[_Draft]) -> Schedule:
-        return Schedule(fenceline=self._version, topology=self.topology_name, service=self.service,
-                        changes=self.changes, topology_key=self._key, driver=driver, seed=seed,
-                        profile=self.title or None, ground=self.profile.ground, length=length_s,
-                        actions=_sorted_by_time([draft.action for draft in drafts]))
+        return Schedule(
+            fenceline=self._version,
+            topology=self.topology_name,
+            service=self.service,
+            changes=self.changes,
+            topology_key=self._key,
+            driver=driver,
+            seed=seed,
+            profile=self.title or None,
+            ground=self.profile.ground,
+            length=length_s,
+            actions=_sorted_by_time([draft.action for draft in drafts]),
+        )
 
     # Choosing actions.
 
-    def _fill(self, stream: RandomStream, drafts: list[_Draft], start_s: float, length_s: float,
-                prefer: HitWeight | None) -> list[_Draft]:
+    def _fill(
+        self, stream: RandomStream, drafts: list[_Draft], start_s: float, length_s: float, prefer: HitWeight | None
+    ) -> list[_Draft]:
         all_drafts = list(drafts)
         now_s = start_s or stream.between(*self.profile.rest)
         if not all_drafts and now_s >= length_s > self.profile.rest[0]:  # The schedule would be empty.
@@ -155,8 +182,9 @@ class ScheduleGenerator:
             now_s = round(now_s + stream.between(*self.profile.rest), 1)
         return all_drafts
 
-    def _next_draft(self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float,
-              prefer: HitWeight | None) -> _Draft | None:
+    def _next_draft(
+        self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float, prefer: HitWeight | None
+    ) -> _Draft | None:
         candidates: list[_Draft] = []
         for _ in range(_MAX_ATTEMPTS if prefer is None else 2 * _GUIDED_CANDIDATES):
             draft = self._candidate(stream, drafts, now_s, length_s, prefer is not None)
@@ -169,32 +197,51 @@ class ScheduleGenerator:
         if prefer is None:
             return candidates[0]
         no_node_lost_yet = not any(draft.lost_nodes for draft in drafts)
-        return stream.weighted_choice(candidates, [max(1e-9, prefer(draft.hit)) * (_FIRST_LOSS_WEIGHT if no_node_lost_yet and draft.lost_nodes else 1.0)
-                                        for draft in candidates])
+        return stream.weighted_choice(
+            candidates,
+            [
+                max(1e-9, prefer(draft.hit)) * (_FIRST_LOSS_WEIGHT if no_node_lost_yet and draft.lost_nodes else 1.0)
+                for draft in candidates
+            ],
+        )
 
-    def _choose_timing(self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float, guided: bool) -> dict[str, Any]:
+    def _choose_timing(
+        self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float, guided: bool
+    ) -> dict[str, Any]:
         """Return the timing fields of the next action: ``at``, or ``after`` and ``delay``.
 
         Guided generation may also place the action inside a failover that one of ``drafts`` starts.
         """
-        loss_times_s = [draft.action.at for draft in drafts if draft.lost_nodes and draft.action.at is not None] if guided else []
+        loss_times_s = (
+            [draft.action.at for draft in drafts if draft.lost_nodes and draft.action.at is not None] if guided else []
+        )
         if loss_times_s and stream.happens(_IN_FAILOVER_SHARE):
             # Each phase of the failover is equally likely, however short it is.
-            edges = (0.1, self._detection_s, self._detection_s + _FENCING_S, self._detection_s + _FENCING_S + _TAKEOVER_S)
+            edges = (
+                0.1,
+                self._detection_s,
+                self._detection_s + _FENCING_S,
+                self._detection_s + _FENCING_S + _TAKEOVER_S,
+            )
             phase = stream.below(len(edges) - 1)
-            at_s = round(stream.choice(loss_times_s) + edges[phase] + stream.uniform() * (edges[phase + 1] - edges[phase]), 1)
+            at_s = round(
+                stream.choice(loss_times_s) + edges[phase] + stream.uniform() * (edges[phase + 1] - edges[phase]), 1
+            )
             if at_s < length_s:
                 return {"at": at_s}
         anchored_share = self.profile.anchored and (_ANCHORED_SHARE if guided else self.profile.anchored)
         # An action whose moment never comes would be wasted.
         lost = frozenset().union(*(draft.lost_nodes for draft in drafts))
-        possible_moments = [moment for moment in self._moments if not (guided and moment.loss_of and lost.isdisjoint(moment.loss_of))]
+        possible_moments = [
+            moment for moment in self._moments if not (guided and moment.loss_of and lost.isdisjoint(moment.loss_of))
+        ]
         if drafts and possible_moments and stream.happens(anchored_share):
             return {"after": stream.choice(possible_moments).text, "delay": stream.choice(DELAYS_S)}
         return {"at": now_s}
 
-    def _candidate(self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float,
-                 guided: bool) -> _Draft | None:
+    def _candidate(
+        self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float, guided: bool
+    ) -> _Draft | None:
         name = stream.weighted_choice(self.names, self._weights)
         node_order = tuple(stream.shuffled(self.topology.preferred_nodes(self.service)))
         sample = stream.choice(chaos_samples(FAULTS[name]))
@@ -211,16 +258,20 @@ class ScheduleGenerator:
         parameters = self._parameters(fault)
         on_active_node = self._retargeted_to_active_node(parameters, type(fault))
         # Some steps can only name the active node.
-        if stream.happens(self.profile.moving) or getattr(fault, "on_serving_node", None) or (
-                not self._has_step(name, parameters) and self._has_step(name, on_active_node)):
+        if (
+            stream.happens(self.profile.moving)
+            or getattr(fault, "on_serving_node", None)
+            or (not self._has_step(name, parameters) and self._has_step(name, on_active_node))
+        ):
             parameters = on_active_node
         if guided and (survivor := self._surviving_target(parameters.get("node"), timing, drafts)):
             parameters = parameters | {"node": survivor}
             if getattr(fault, "on_serving_node", None) or not self._has_step(name, parameters):
                 return None
         try:
-            action = Action.model_validate({"fault": name, "with": parameters, **timing,
-                                            **({} if ends_by_itself or stays else {"for": seconds})})
+            action = Action.model_validate(
+                {"fault": name, "with": parameters, **timing, **({} if ends_by_itself or stays else {"for": seconds})}
+            )
             is_retargeted = guided or ACTIVE_NODE_NOW in parameters.values()
             if is_retargeted and any(incompatibility(variant, self.topology) for variant in self._faults(action)):
                 return None
@@ -239,7 +290,9 @@ class ScheduleGenerator:
         state = self._predict_state(timing.get("at"), timing.get("after"), drafts)
         if state not in (State.FENCING, State.TAKING_OVER) or node not in (ACTIVE_NODE_NOW, *lost):
             return None
-        return next((candidate for candidate in self.topology.preferred_nodes(self.service) if candidate not in lost), None)
+        return next(
+            (candidate for candidate in self.topology.preferred_nodes(self.service) if candidate not in lost), None
+        )
 
     def _draft_of(self, action: Action, length_s: float, drafts: Sequence[_Draft]) -> _Draft:
         footprint = self.footprint(action, length_s)
@@ -251,8 +304,7 @@ class ScheduleGenerator:
         return self._step_writer.injection_step(Action.model_construct(fault=name, parameters=parameters)) is not None
 
     def _parameters(self, fault: Any) -> dict[str, Any]:
-        """Return the parameters of ``fault`` for a schedule: without defaults, and with nodes in the topology's order.
-        """
+        """Return the parameters of ``fault`` for a schedule: without defaults, and with nodes in the topology's order."""
         parameters, nodes = {}, list(self.topology.nodes)
         for parameter in dataclasses.fields(fault):
             value = getattr(fault, parameter.name)
@@ -271,7 +323,12 @@ class ScheduleGenerator:
 
     def _varied(self, stream: RandomStream, fault: Any) -> Any:
         """Return ``fault`` with its numeric parameters scaled at random."""
-        step_parameters = {word for says in getattr(fault, "inject_steps", ()) for kind in says.texts for word, _ in says.placeholders(kind)}
+        step_parameters = {
+            word
+            for says in getattr(fault, "inject_steps", ())
+            for kind in says.texts
+            for word, _ in says.placeholders(kind)
+        }
         for name, kind in types_of(type(fault)).items():
             if not isinstance(kind, Number) or isinstance(kind, Count) or name not in step_parameters:
                 continue
@@ -315,10 +372,15 @@ class ScheduleGenerator:
                 if text == ACTIVE_NODE_NOW:
                     return serving
                 return node_by_role.get(text, text.removeprefix("node "))
+
             return name
+
         follows_service = ACTIVE_NODE_NOW in action.parameters.values()
         possible_active_nodes = self.topology.preferred_nodes(self.service) if follows_service else ("",)
-        return [make_fault(action.fault, **resolve_roles(action.fault, action.parameters, node_of(node))) for node in possible_active_nodes]
+        return [
+            make_fault(action.fault, **resolve_roles(action.fault, action.parameters, node_of(node)))
+            for node in possible_active_nodes
+        ]
 
     def _ends_after(self, action: Action) -> float | None:
         return own_duration_s(self._faults(action)[0])  # The duration does not depend on the target.
@@ -329,7 +391,10 @@ class ScheduleGenerator:
             faults = self._faults(action)
             self._impact_cache[key] = (
                 tuple(dict.fromkeys(fault.impact(self.topology) for fault in faults)),
-                frozenset((claim.resource, claim.shared) for fault in faults for claim in claims_of(fault, self.topology)))
+                frozenset(
+                    (claim.resource, claim.shared) for fault in faults for claim in claims_of(fault, self.topology)
+                ),
+            )
         return self._impact_cache[key]
 
     def _is_compatible(self, footprint: Footprint, others: Sequence[Footprint]) -> bool:
@@ -337,7 +402,10 @@ class ScheduleGenerator:
         overlapping = [other for other in others if other.overlaps(footprint)]
         # The time of an anchored action is unknown, so it is counted only against other anchored actions.
         same_timing = [other for other in others if math.isinf(other.recovered_s) is math.isinf(footprint.recovered_s)]
-        if sum(other.begin_s < footprint.end_s and footprint.begin_s < other.end_s for other in same_timing) >= self.profile.at_once:
+        if (
+            sum(other.begin_s < footprint.end_s and footprint.begin_s < other.end_s for other in same_timing)
+            >= self.profile.at_once
+        ):
             return False
         if any(footprint.clashes(other) for other in others):
             return False
@@ -354,17 +422,35 @@ class ScheduleGenerator:
         key = f"{action.fault} {action.parameters}"
         if key not in self._role_of:
             self._role_of[key] = self._predict_role(action)
-        concurrent_faults = tuple(sorted({other.action.fault for other in drafts
-                               if other.action.at is not None and action.at is not None
-                               and other.footprint.begin_s <= action.at < other.footprint.end_s}))
-        return Hit(self._predict_state(action.at, action.after, drafts), action.fault, self._role_of[key], concurrent_faults,
-                   tuple((other.hit.fault, other.hit.role) for other in drafts))
+        concurrent_faults = tuple(
+            sorted(
+                {
+                    other.action.fault
+                    for other in drafts
+                    if other.action.at is not None
+                    and action.at is not None
+                    and other.footprint.begin_s <= action.at < other.footprint.end_s
+                }
+            )
+        )
+        return Hit(
+            self._predict_state(action.at, action.after, drafts),
+            action.fault,
+            self._role_of[key],
+            concurrent_faults,
+            tuple((other.hit.fault, other.hit.role) for other in drafts),
+        )
 
     def _predict_state(self, at_s: float | None, after: str | None, drafts: Sequence[_Draft]) -> State:
         if at_s is None:
             return next((moment.state for moment in self._moments if moment.text == after), State.STEADY)
-        losses = [draft for draft in drafts if draft.lost_nodes and draft.footprint.begin_s <= at_s < draft.footprint.recovered_s
-                 and draft.action.at is not None]
+        losses = [
+            draft
+            for draft in drafts
+            if draft.lost_nodes
+            and draft.footprint.begin_s <= at_s < draft.footprint.recovered_s
+            and draft.action.at is not None
+        ]
         if not losses:
             return State.STEADY
         since_s = at_s - max(draft.footprint.begin_s for draft in losses)

@@ -68,7 +68,9 @@ class Guide:
         parents = [parent for parent in self._corpus if parent.topology == generator.topology_name and parent.actions]
         if parents and stream.happens(MUTATED_SHARE * self._share_known()):
             # A rare state sequence is more likely to lead to new ones.
-            base = stream.weighted_choice(parents, [1.0 / self._sequence_counts[self._sequence_of[parent.key]] for parent in parents])
+            base = stream.weighted_choice(
+                parents, [1.0 / self._sequence_counts[self._sequence_of[parent.key]] for parent in parents]
+            )
             schedule = generator.mutate(base, seed, self.prefer)
         else:
             schedule = generator.generate(seed, length_s, driver, self.prefer)

@@ -40,8 +40,11 @@ def failover_moments(topology: Topology, service: str) -> tuple[Moment, ...]:
     if settings.active != "all":
         standbys = nodes[1:]
         if settings.filesystem is not None:
-            possible += [Moment(f"node {node} starts to mount", State.TAKING_OVER, active_node) for node in standbys
-                      if any(kind.is_block and kind.wire_protocol(topology) for kind in storage_kinds_in(topology))]
+            possible += [
+                Moment(f"node {node} starts to mount", State.TAKING_OVER, active_node)
+                for node in standbys
+                if any(kind.is_block and kind.wire_protocol(topology) for kind in storage_kinds_in(topology))
+            ]
             possible += [Moment(f"node {node} has mounted", State.TAKING_OVER, active_node) for node in standbys]
         if settings.vip is not None:
             possible += [Moment(f"node {node} has the VIP", State.TAKING_OVER, active_node) for node in standbys]

@@ -73,7 +73,10 @@ class Survivability:
         """Return the possible results of ``impact``: itself, and itself plus each fencing that it justifies."""
         if impact not in self._outcomes:
             victims = () if self.topology.fencing.method == "none" else sorted(self.victims(impact))
-            self._outcomes[impact] = (impact, *(impact | common_impacts.machine_lost(self.topology, node) for node in victims))
+            self._outcomes[impact] = (
+                impact,
+                *(impact | common_impacts.machine_lost(self.topology, node) for node in victims),
+            )
         return self._outcomes[impact]
 
     def victims(self, impact: Impact) -> frozenset[str]:
@@ -85,7 +88,9 @@ class Survivability:
     def services_are_required(self, impact: Impact) -> bool:
         """Return whether every service is still required under ``impact``."""
         if impact not in self._required_cache:
-            self._required_cache[impact] = all(exemption_reason(self.topology, name, impact) is None for name in self.topology.services)
+            self._required_cache[impact] = all(
+                exemption_reason(self.topology, name, impact) is None for name in self.topology.services
+            )
         return self._required_cache[impact]
 
     def is_survivable(self, footprints: Sequence[Footprint]) -> bool:
@@ -96,10 +101,15 @@ class Survivability:
         return self._survivable_cache[key]
 
     def _check_all_outcomes(self, footprints: Sequence[Footprint]) -> bool:
-        outcomes_per_action = [tuple(dict.fromkeys(outcome for impact in action.impacts for outcome in self.outcomes(impact))) for action in footprints]
+        outcomes_per_action = [
+            tuple(dict.fromkeys(outcome for impact in action.impacts for outcome in self.outcomes(impact)))
+            for action in footprints
+        ]
         if math.prod(map(len, outcomes_per_action)) > 512:
             return False  # Too many cases to check, and unlikely to be survivable.
-        return all(self.services_are_required(_combined(impacts)) for impacts in itertools.product(*outcomes_per_action))
+        return all(
+            self.services_are_required(_combined(impacts)) for impacts in itertools.product(*outcomes_per_action)
+        )
 
 
 def _combined(impacts: Iterable[Impact]) -> Impact:

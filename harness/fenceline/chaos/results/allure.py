@@ -42,20 +42,32 @@ def write_allure(summary: CampaignSummary, folder: Path) -> Path:
     return results
 
 
-def _result(summary: CampaignSummary, episode: Episode, findings: dict[tuple[str, str], Finding],
-            logger: AllureFileLogger) -> TestResult:
+def _result(
+    summary: CampaignSummary, episode: Episode, findings: dict[tuple[str, str], Finding], logger: AllureFileLogger
+) -> TestResult:
     schedule, outcome = parse_yaml(episode.schedule), episode.outcome
     topology, profile, seed = schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0)
     name = f"chaos.{topology}: {profile}, seed {seed}"
     identity = hashlib.md5(name.encode(), usedforsecurity=False).hexdigest()
     start_ms = round(datetime.fromisoformat(episode.begun).timestamp() * 1000)
     result = TestResult(
-        uuid=uuid4(), name=f"episode {episode.number}: {profile}, seed {seed}", fullName=name, historyId=identity,
-        testCaseId=identity, start=start_ms, stop=start_ms + round(episode.seconds * 1000),
+        uuid=uuid4(),
+        name=f"episode {episode.number}: {profile}, seed {seed}",
+        fullName=name,
+        historyId=identity,
+        testCaseId=identity,
+        start=start_ms,
+        stop=start_ms + round(episode.seconds * 1000),
         parameters=[Parameter("topology", topology), Parameter("profile", profile), Parameter("seed", str(seed))],
-        labels=[Label(LabelType.PARENT_SUITE, f"chaos {summary.name}"), Label(LabelType.SUITE, topology),
-                Label(LabelType.SUB_SUITE, profile), Label(LabelType.EPIC, "chaos"),
-                Label(LabelType.FEATURE, topology), Label(LabelType.STORY, profile)])
+        labels=[
+            Label(LabelType.PARENT_SUITE, f"chaos {summary.name}"),
+            Label(LabelType.SUITE, topology),
+            Label(LabelType.SUB_SUITE, profile),
+            Label(LabelType.EPIC, "chaos"),
+            Label(LabelType.FEATURE, topology),
+            Label(LabelType.STORY, profile),
+        ],
+    )
     result.attachments.append(_attach(episode.schedule.encode(), "schedule", AttachmentType.YAML, logger))
     if outcome is None:
         result.status, result.statusDetails = Status.SKIPPED, StatusDetails(message="it did not finish")
@@ -65,8 +77,12 @@ def _result(summary: CampaignSummary, episode: Episode, findings: dict[tuple[str
     finding = findings.get((topology, outcome.kind)) if outcome.failed else None
     state = None if finding is None else "new" if finding.is_new else "known"
     result.statusDetails = StatusDetails(
-        known=state == "known", message=f"verdict {outcome.verdict}: {outcome.reason}",
-        trace=finding and f"{state}: {finding.kind}\n{finding.count} times in this campaign, seen in {finding.campaign_count} campaigns, first in {finding.first}" + (f"\nreproduced on {finding.confirmation}" if finding.confirmation else ""))
+        known=state == "known",
+        message=f"verdict {outcome.verdict}: {outcome.reason}",
+        trace=finding
+        and f"{state}: {finding.kind}\n{finding.count} times in this campaign, seen in {finding.campaign_count} campaigns, first in {finding.first}"
+        + (f"\nreproduced on {finding.confirmation}" if finding.confirmation else ""),
+    )
     if state is not None:
         result.labels.append(Label(LabelType.TAG, f"{state} finding"))
     if outcome.folder:

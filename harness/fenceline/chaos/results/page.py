@@ -23,14 +23,28 @@ def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path)
         notes.append(f"The campaign is inconclusive: {summary.inconclusive_reason}.")
     rows = [_finding_row(finding, "new" if finding.is_new else "known", folder) for finding in summary.findings]
     rows += [_finding_row(finding, "gone", folder) for finding in summary.vanished]
-    return chaos_page(summary.name, rows, [_episode_line(episode, folder) for episode in summary.episodes],
-                      coverage_svg(counts, states, faults), coverage_text(counts, states, faults),
-                      _times(summary, history), notes)
+    return chaos_page(
+        summary.name,
+        rows,
+        [_episode_line(episode, folder) for episode in summary.episodes],
+        coverage_svg(counts, states, faults),
+        coverage_text(counts, states, faults),
+        _times(summary, history),
+        notes,
+    )
 
 
 def _finding_row(finding: Finding, state: str, folder: Path) -> FindingRow:
-    return FindingRow(state, finding.topology, finding.kind, finding.count, finding.first, finding.last,
-               _link(finding.folder, folder), finding.confirmation)
+    return FindingRow(
+        state,
+        finding.topology,
+        finding.kind,
+        finding.count,
+        finding.first,
+        finding.last,
+        _link(finding.folder, folder),
+        finding.confirmation,
+    )
 
 
 def _link(run_folder: str, folder: Path) -> str:
@@ -40,11 +54,17 @@ def _link(run_folder: str, folder: Path) -> str:
 
 def _episode_line(episode: Episode, folder: Path) -> EpisodeRow:
     schedule, outcome = parse_yaml(episode.schedule), episode.outcome
-    return EpisodeRow(episode.number, schedule["topology"], schedule.get("profile", "by hand"), schedule.get("seed", 0),
-                str(outcome.verdict) if outcome else "UNKNOWN", outcome.reason if outcome else "did not finish",
-                " > ".join(outcome.course) if outcome else "",
-                _link(outcome.folder, folder) if outcome else "",
-                picture_of(Path(outcome.folder), episode.number) if outcome and outcome.folder else "")
+    return EpisodeRow(
+        episode.number,
+        schedule["topology"],
+        schedule.get("profile", "by hand"),
+        schedule.get("seed", 0),
+        str(outcome.verdict) if outcome else "UNKNOWN",
+        outcome.reason if outcome else "did not finish",
+        " > ".join(outcome.course) if outcome else "",
+        _link(outcome.folder, folder) if outcome else "",
+        picture_of(Path(outcome.folder), episode.number) if outcome and outcome.folder else "",
+    )
 
 
 def _times(summary: CampaignSummary, history: ChaosHistory) -> list[tuple[str, list[float], list[float]]]:
@@ -54,10 +74,20 @@ def _times(summary: CampaignSummary, history: ChaosHistory) -> list[tuple[str, l
     series = []
     begun = min((episode.begun for episode in summary.episodes), default="")
     for topology in sorted({topology_of_episode(episode) for episode in summary.episodes}):
-        outcomes = [episode.outcome for episode in summary.episodes
-                if topology_of_episode(episode) == topology and episode.outcome is not None]
+        outcomes = [
+            episode.outcome
+            for episode in summary.episodes
+            if topology_of_episode(episode) == topology and episode.outcome is not None
+        ]
         earlier = history.failovers(topology, begun)
-        series.append((f"{topology}: failover", [seconds for outcome in outcomes for seconds in outcome.failovers_s], earlier))
-        series.append((f"{topology}: without redundancy",
-                      [outcome.redundancy_s for outcome in outcomes if outcome.redundancy_s is not None], []))
+        series.append(
+            (f"{topology}: failover", [seconds for outcome in outcomes for seconds in outcome.failovers_s], earlier)
+        )
+        series.append(
+            (
+                f"{topology}: without redundancy",
+                [outcome.redundancy_s for outcome in outcomes if outcome.redundancy_s is not None],
+                [],
+            )
+        )
     return series

@@ -81,10 +81,13 @@ class CampaignSummary:
         decided = counts[Verdict.PASS] + counts[Verdict.FAIL]
         if decided >= self.required_episodes:
             return None
-        undecided = ", ".join(f"{count} {verdict}" for verdict, count in counts.items()
-                         if verdict not in (Verdict.PASS, Verdict.FAIL))
-        return f"{decided} of {len(self.episodes)} episodes passed or failed; the plan requires at least {self.required_episodes}" + (
-            f" ({undecided})" if undecided else "")
+        undecided = ", ".join(
+            f"{count} {verdict}" for verdict, count in counts.items() if verdict not in (Verdict.PASS, Verdict.FAIL)
+        )
+        return (
+            f"{decided} of {len(self.episodes)} episodes passed or failed; the plan requires at least {self.required_episodes}"
+            + (f" ({undecided})" if undecided else "")
+        )
 
     @property
     def status(self) -> int:
@@ -99,8 +102,13 @@ def topology_of_episode(episode: Episode) -> str:
     return str(parse_yaml(episode.schedule)["topology"])
 
 
-def summarize(name: str, episodes: Sequence[Episode], history: ChaosHistory, required_episodes: int = 1,
-               confirmations: Mapping[FindingKey, str] = MappingProxyType({})) -> CampaignSummary:
+def summarize(
+    name: str,
+    episodes: Sequence[Episode],
+    history: ChaosHistory,
+    required_episodes: int = 1,
+    confirmations: Mapping[FindingKey, str] = MappingProxyType({}),
+) -> CampaignSummary:
     """Summarise a campaign, and add its findings to ``history``.
 
     Args:
@@ -117,14 +125,32 @@ def summarize(name: str, episodes: Sequence[Episode], history: ChaosHistory, req
         history.record_finding(name, topology, kind, len(failures), last_outcome.folder)
     records = history.findings()
     earlier = sorted({campaign for campaign, *_ in records if campaign < name})
-    findings = [replace(_finding(records, *kind, name), confirmation=confirmations.get(kind, "")) for kind in sorted(failures_by_key)]
-    judged = {topology_of_episode(episode) for episode in episodes
-              if episode.outcome is not None and episode.outcome.verdict in (Verdict.PASS, Verdict.FAIL)}
-    previous_keys = [(topology, kind) for campaign, topology, kind, *_ in records
-              if earlier and campaign == earlier[-1] and topology in judged]
-    vanished = [_finding(records, topology, kind, earlier[-1]) for topology, kind in previous_keys if (topology, kind) not in failures_by_key]
-    return CampaignSummary(name, tuple(episodes), tuple(sorted(findings, key=lambda finding: (not finding.is_new, -finding.count))),
-                 tuple(vanished), required_episodes)
+    findings = [
+        replace(_finding(records, *kind, name), confirmation=confirmations.get(kind, ""))
+        for kind in sorted(failures_by_key)
+    ]
+    judged = {
+        topology_of_episode(episode)
+        for episode in episodes
+        if episode.outcome is not None and episode.outcome.verdict in (Verdict.PASS, Verdict.FAIL)
+    }
+    previous_keys = [
+        (topology, kind)
+        for campaign, topology, kind, *_ in records
+        if earlier and campaign == earlier[-1] and topology in judged
+    ]
+    vanished = [
+        _finding(records, topology, kind, earlier[-1])
+        for topology, kind in previous_keys
+        if (topology, kind) not in failures_by_key
+    ]
+    return CampaignSummary(
+        name,
+        tuple(episodes),
+        tuple(sorted(findings, key=lambda finding: (not finding.is_new, -finding.count))),
+        tuple(vanished),
+        required_episodes,
+    )
 
 
 def _finding(records: Iterable[tuple[str, str, str, int, str]], topology: str, kind: str, campaign: str) -> Finding:
@@ -138,15 +164,29 @@ def junit(summary: CampaignSummary) -> str:
 
     FAIL is a failure, BROKEN is an error, and INVALID and UNKNOWN are skipped.
     """
-    suite = ET.Element("testsuite", name=f"fenceline chaos {summary.name}", tests=str(len(summary.episodes)),
-                       failures=str(summary.counts[Verdict.FAIL]), errors=str(summary.counts[Verdict.BROKEN]),
-                       skipped=str(summary.counts[Verdict.INVALID] + summary.counts[Verdict.UNKNOWN]))
-    element_names = {Verdict.FAIL: "failure", Verdict.BROKEN: "error", Verdict.INVALID: "skipped", Verdict.UNKNOWN: "skipped"}
+    suite = ET.Element(
+        "testsuite",
+        name=f"fenceline chaos {summary.name}",
+        tests=str(len(summary.episodes)),
+        failures=str(summary.counts[Verdict.FAIL]),
+        errors=str(summary.counts[Verdict.BROKEN]),
+        skipped=str(summary.counts[Verdict.INVALID] + summary.counts[Verdict.UNKNOWN]),
+    )
+    element_names = {
+        Verdict.FAIL: "failure",
+        Verdict.BROKEN: "error",
+        Verdict.INVALID: "skipped",
+        Verdict.UNKNOWN: "skipped",
+    }
     for episode in summary.episodes:
         schedule = parse_yaml(episode.schedule)
-        case = ET.SubElement(suite, "testcase", classname=f"chaos.{schedule['topology']}",
-                             name=f"episode {episode.number}: {schedule.get('profile', 'by hand')}, "
-                                  f"seed {schedule.get('seed', 0)}", time=f"{episode.seconds:.3f}")
+        case = ET.SubElement(
+            suite,
+            "testcase",
+            classname=f"chaos.{schedule['topology']}",
+            name=f"episode {episode.number}: {schedule.get('profile', 'by hand')}, seed {schedule.get('seed', 0)}",
+            time=f"{episode.seconds:.3f}",
+        )
         outcome = episode.outcome
         if outcome is None:
             ET.SubElement(case, "skipped", message="it did not finish")

@@ -93,13 +93,16 @@ class _BoundedReader(lzma.LZMAFile):
 def _extract(text: str, folder: Path) -> None:
     total_bytes = 0
     try:
-        with _BoundedReader(io.BytesIO(base64.b85decode(text))) as stream, \
-                tarfile.open(fileobj=stream, mode="r:") as archive:
+        with (
+            _BoundedReader(io.BytesIO(base64.b85decode(text))) as stream,
+            tarfile.open(fileobj=stream, mode="r:") as archive,
+        ):
             for count, member in enumerate(archive):
                 total_bytes += abs(member.size)
                 if count >= MAX_MEMBERS or total_bytes > MAX_UNPACKED_BYTES:
-                    raise BadArchiveError(f"the archive has more than {MAX_MEMBERS} files or "
-                                          f"{MAX_UNPACKED_BYTES >> 20} MiB")
+                    raise BadArchiveError(
+                        f"the archive has more than {MAX_MEMBERS} files or {MAX_UNPACKED_BYTES >> 20} MiB"
+                    )
                 _extract_member(archive, member, folder)
     except UnsafePathError as error:
         raise BadArchiveError(error.message) from error

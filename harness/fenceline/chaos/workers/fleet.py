@@ -136,8 +136,17 @@ def run_episode_job(job: dict[str, Any]) -> dict[str, str]:
     with running_job(), contextlib.ExitStack() as undo:
         folder = run_folder(identity, open_journal(identity, undo), undo) / f"{job['number']:05d}"
         try:
-            outcome = _run_in_pool(Job(job["number"], job["topology"], job["schedule"], folder, job["origin"],
-                                    job["within"], job.get("session", "")))
+            outcome = _run_in_pool(
+                Job(
+                    job["number"],
+                    job["topology"],
+                    job["schedule"],
+                    folder,
+                    job["origin"],
+                    job["within"],
+                    job.get("session", ""),
+                )
+            )
         except HostError as error:
             return {"error": error.message}
         return {"outcome": outcome, "folder": packed(folder)}
@@ -212,8 +221,12 @@ class Fleet:
         package = distributed()
         scheduler_endpoint = endpoint(self.scheduler, self.certificates, "client")
         try:
-            self._client = package.Client(scheduler_endpoint.address, security=scheduler_endpoint.security, timeout=_SCHEDULER_TIMEOUT_S,
-                                          set_as_default=False)
+            self._client = package.Client(
+                scheduler_endpoint.address,
+                security=scheduler_endpoint.security,
+                timeout=_SCHEDULER_TIMEOUT_S,
+                set_as_default=False,
+            )
         except (OSError, ValueError, RuntimeError) as error:
             raise unreachable(self.scheduler, error) from error
 
@@ -236,11 +249,24 @@ class Fleet:
 
     def submit(self, worker: int, job: Job) -> None:
         """Queue ``job`` for any eligible worker."""
-        payload = {"number": job.number, "topology": job.topology, "schedule": job.schedule,
-                "origin": job.origin, "within": job.timeout_s, "session": self._session}
+        payload = {
+            "number": job.number,
+            "topology": job.topology,
+            "schedule": job.schedule,
+            "origin": job.origin,
+            "within": job.timeout_s,
+            "session": self._session,
+        }
         future = self._client.submit(
-            self.run_job, payload, key=f"episode-{self._session}-{job.number}", pure=False, retries=RETRIES,
-            resources={CLUSTER: 1}, workers=sorted(self._eligible_workers()), allow_other_workers=False)
+            self.run_job,
+            payload,
+            key=f"episode-{self._session}-{job.number}",
+            pure=False,
+            retries=RETRIES,
+            resources={CLUSTER: 1},
+            workers=sorted(self._eligible_workers()),
+            allow_other_workers=False,
+        )
         self._futures[job.number] = future, job
         future.add_done_callback(lambda done: self._done.put((done, job)))
 
@@ -299,9 +325,13 @@ class Fleet:
             return
         if self._without_workers_since_s is None:
             self._without_workers_since_s = HOST_CLOCK.now()
-            self.log_progress(f"no eligible worker is connected to {self.scheduler}; start one: fenceline worker {self.scheduler}")
+            self.log_progress(
+                f"no eligible worker is connected to {self.scheduler}; start one: fenceline worker {self.scheduler}"
+            )
         if HOST_CLOCK.now() - self._without_workers_since_s > _NO_WORKER_TIMEOUT_S:
-            raise HostError(f"no eligible worker connected to {self.scheduler} within {_NO_WORKER_TIMEOUT_S:g} s; finished episodes are kept; start a worker (fenceline worker {self.scheduler}) and run the command again")
+            raise HostError(
+                f"no eligible worker connected to {self.scheduler} within {_NO_WORKER_TIMEOUT_S:g} s; finished episodes are kept; start a worker (fenceline worker {self.scheduler}) and run the command again"
+            )
 
     def close(self) -> list[WorkerMessage]:
         """End this client's jobs, have the workers remove their clusters, and leave the fleet.
@@ -337,14 +367,20 @@ class Fleet:
         self._polled_s = HOST_CLOCK.now()
         connected = self._client.scheduler_info(n_workers=-1)["workers"]
         fresh = [address for address in connected if address not in self._is_eligible]
-        for address, identity in (self._client.run(worker_identity, workers=fresh, on_error="return").items()
-                                  if fresh else ()):
+        for address, identity in (
+            self._client.run(worker_identity, workers=fresh, on_error="return").items() if fresh else ()
+        ):
             reason = identity_mismatch(self.identity, identity if isinstance(identity, dict) else None)
             self._is_eligible[address] = reason is None
             if reason:
-                self.log_progress(printable(f"the worker {connected[address].get('name', address)} at {address} is refused: {reason}"))
-        self._capacities = {address: int(min(_MAX_CLUSTERS, info.get("resources", {}).get(CLUSTER, 0)))
-                        for address, info in connected.items() if self._is_eligible.get(address)}
+                self.log_progress(
+                    printable(f"the worker {connected[address].get('name', address)} at {address} is refused: {reason}")
+                )
+        self._capacities = {
+            address: int(min(_MAX_CLUSTERS, info.get("resources", {}).get(CLUSTER, 0)))
+            for address, info in connected.items()
+            if self._is_eligible.get(address)
+        }
         return self._capacities
 
 
@@ -352,6 +388,9 @@ def identity_mismatch(wanted: dict[str, str], actual: dict[str, str] | None) -> 
     """Return why a worker with the identity ``actual`` is refused, or None if it equals ``wanted``."""
     if actual is None:
         return "it was not started by `fenceline worker`"
-    differences = [f"its {name} is {actual.get(name, 'not known')}, here it is {value}" for name, value in wanted.items()
-             if actual.get(name) != value]
+    differences = [
+        f"its {name} is {actual.get(name, 'not known')}, here it is {value}"
+        for name, value in wanted.items()
+        if actual.get(name) != value
+    ]
     return "; ".join(differences) or None

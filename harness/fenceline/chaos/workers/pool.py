@@ -83,7 +83,9 @@ class _WorkerState:
             return False
         elapsed_s, timeout_s = HOST_CLOCK.now() - self.started_s, self.job.timeout_s
         return elapsed_s > _MAX_TIMEOUT_FACTOR * timeout_s or (
-            elapsed_s > timeout_s and elapsed_s - waited_s(self.initial_cpu_wait, waited_ns({"": [self.process.pid]}))[""] > timeout_s)
+            elapsed_s > timeout_s
+            and elapsed_s - waited_s(self.initial_cpu_wait, waited_ns({"": [self.process.pid]}))[""] > timeout_s
+        )
 
 
 @dataclass
@@ -98,8 +100,9 @@ class WorkerPool:
     @property
     def free(self) -> list[int]:
         """The numbers of the idle workers."""
-        return [number for number in range(self.size)
-                if number not in self._workers or self._workers[number].job is None]
+        return [
+            number for number in range(self.size) if number not in self._workers or self._workers[number].job is None
+        ]
 
     @property
     def busy(self) -> dict[int, Job]:
@@ -108,8 +111,9 @@ class WorkerPool:
 
     def best_for(self, topology: str) -> int:
         """Return an idle worker, preferably one that already has a cluster of ``topology``."""
-        matching = [number for number in self.free
-                   if number in self._workers and self._workers[number].topology == topology]
+        matching = [
+            number for number in self.free if number in self._workers and self._workers[number].topology == topology
+        ]
         return (matching or self.free)[0]
 
     def submit(self, worker: int, job: Job) -> None:
@@ -121,16 +125,21 @@ class WorkerPool:
         state.initial_cpu_wait = waited_ns({"": [state.process.pid]})
         assert state.process.stdin is not None
         try:
-            state.process.stdin.write(json.dumps({"number": job.number, "schedule": job.schedule,
-                                                 "folder": str(job.folder), "origin": job.origin}) + "\n")
+            state.process.stdin.write(
+                json.dumps(
+                    {"number": job.number, "schedule": job.schedule, "folder": str(job.folder), "origin": job.origin}
+                )
+                + "\n"
+            )
             state.process.stdin.flush()
         except OSError:  # It died while it was idle. ``next_message`` reports that.
             return
 
     def _start(self, worker: int) -> None:
         # Its own process group keeps Ctrl-C from it, and lets us kill it together with its children.
-        process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                   start_new_session=True)
+        process = subprocess.Popen(
+            self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
+        )
         reader = threading.Thread(target=self._read, args=(worker, process, self._messages), daemon=True)
         self._workers[worker] = _WorkerState(process, reader=reader)
         reader.start()
@@ -160,8 +169,11 @@ class WorkerPool:
         if message.has_exited:
             del self._workers[message.worker]
             number = state.job.number if state.job else None
-            reason = f"it hung and was killed after {HOST_CLOCK.now() - state.started_s:.0f} s" if state.hung else (
-                f"its process ended with status {state.process.returncode}")
+            reason = (
+                f"it hung and was killed after {HOST_CLOCK.now() - state.started_s:.0f} s"
+                if state.hung
+                else (f"its process ended with status {state.process.returncode}")
+            )
             return WorkerMessage(message.worker, number, text=reason, has_exited=True, hung=state.hung)
         if message.outcome:
             state.job = None

@@ -73,9 +73,11 @@ def send(answers: IO[str], **fields: Any) -> None:
 
 def die_with_parent() -> None:
     """Make SIGTERM act like Ctrl-C, and have the kernel send it when the parent process dies."""
+
     def stop(*_: object) -> None:
         signal.signal(signal.SIGTERM, signal.SIG_IGN)  # A second signal must not interrupt the cleanup.
         raise KeyboardInterrupt
+
     signal.signal(signal.SIGTERM, stop)
     ctypes.CDLL(None, use_errno=True).prctl(_PR_SET_PDEATHSIG, signal.SIGTERM)
     if os.getppid() == 1:
@@ -113,11 +115,20 @@ def main(argv: list[str] | None = None) -> int:
 
     try:
         die_with_parent()
-        with episode_runner(Path("."), current_project(), driver, None, Path(history),
-                      lambda line: send(answers, say=line), reuse_worlds=reuse == [_REUSE]) as runner:
+        with episode_runner(
+            Path("."),
+            current_project(),
+            driver,
+            None,
+            Path(history),
+            lambda line: send(answers, say=line),
+            reuse_worlds=reuse == [_REUSE],
+        ) as runner:
+
             def run_episode(schedule: Schedule, folder: Path, origin: str) -> Outcome:
                 runner.base = folder
                 return runner.run(schedule, origin)
+
             serve(run_episode, sys.stdin, answers)
     except KeyboardInterrupt:
         return 130

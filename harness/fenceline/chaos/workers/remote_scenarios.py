@@ -71,18 +71,41 @@ def run_scenario_job(job: dict[str, Any], output: int | None = None) -> dict[str
             project, results, reports, log = (Path(base) / name for name in ("project", "left", "reports", "output"))
             unpack(request["project"], project)
             results.mkdir()
-            command = [sys.executable, "-m", "pytest", "-p", __name__, "-p", "no:cacheprovider", f"--rootdir={project}",
-                     f"--fenceline-runs-dir={results / 'runs'}", f"--fenceline-history={Path(base) / 'history.sqlite'}",
-                     *request["options"], *([f"--alluredir={results / 'allure'}"] if request["allure"] else []), *request["scenarios"]]
+            command = [
+                sys.executable,
+                "-m",
+                "pytest",
+                "-p",
+                __name__,
+                "-p",
+                "no:cacheprovider",
+                f"--rootdir={project}",
+                f"--fenceline-runs-dir={results / 'runs'}",
+                f"--fenceline-history={Path(base) / 'history.sqlite'}",
+                *request["options"],
+                *([f"--alluredir={results / 'allure'}"] if request["allure"] else []),
+                *request["scenarios"],
+            ]
             with log.open("wb") as file:
-                process = subprocess.Popen(command, cwd=project, stdin=subprocess.DEVNULL, stderr=subprocess.STDOUT,
-                                           stdout=file if output is None else output,
-                                           env={**os.environ, _REPORTS_VARIABLE: str(reports)})
+                process = subprocess.Popen(
+                    command,
+                    cwd=project,
+                    stdin=subprocess.DEVNULL,
+                    stderr=subprocess.STDOUT,
+                    stdout=file if output is None else output,
+                    env={**os.environ, _REPORTS_VARIABLE: str(reports)},
+                )
             note = _wait_for(process, job["within"], session)
             lines = reports.read_text().splitlines(keepends=True) if reports.exists() else []
-            return {"outcome": json.dumps({"reports": [json.loads(line) for line in lines if line.endswith("\n")],
-                                           "said": note + log.read_text(errors="replace")[-4000:]}),
-                    "folder": packed(results)}
+            return {
+                "outcome": json.dumps(
+                    {
+                        "reports": [json.loads(line) for line in lines if line.endswith("\n")],
+                        "said": note + log.read_text(errors="replace")[-4000:],
+                    }
+                ),
+                "folder": packed(results),
+            }
     except (OSError, BadArchiveError) as error:
         return {"error": f"the worker failed: {error}"}
 
@@ -115,9 +138,11 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
     path = os.environ.get(_REPORTS_VARIABLE)
     if path is not None:
         fields = {name: getattr(report, name) for name in ("nodeid", "when", "outcome", "sections", "duration")}
-        fields |= {"longrepr": report.longrepr if isinstance(report.longrepr, tuple) else report.longreprtext,
-                   "wasxfail": getattr(report, "wasxfail", None),
-                   "figures": [value for name, value in report.user_properties if name == OUTAGE_PROPERTY]}
+        fields |= {
+            "longrepr": report.longrepr if isinstance(report.longrepr, tuple) else report.longreprtext,
+            "wasxfail": getattr(report, "wasxfail", None),
+            "figures": [value for name, value in report.user_properties if name == OUTAGE_PROPERTY],
+        }
         with open(path, "a") as file:
             file.write(json.dumps(fields, ensure_ascii=False).encode(errors="replace").decode() + "\n")
 
@@ -150,10 +175,18 @@ class _Report(BaseModel):
             longrepr = str(longrepr)
         extra: dict[str, Any] = {} if self.wasxfail is None else {"wasxfail": self.wasxfail}
         # pytest accepts None as the line number of a skip, although its annotation does not.
-        return pytest.TestReport(item.nodeid, item.location, dict.fromkeys(item.keywords, 1), self.outcome, cast("str | tuple[str, int, str] | None", longrepr),
-                                 self.when, self.sections, self.duration,
-                                 user_properties=[(OUTAGE_PROPERTY, figure) for figure in self.figures],
-                                 **extra)
+        return pytest.TestReport(
+            item.nodeid,
+            item.location,
+            dict.fromkeys(item.keywords, 1),
+            self.outcome,
+            cast("str | tuple[str, int, str] | None", longrepr),
+            self.when,
+            self.sections,
+            self.duration,
+            user_properties=[(OUTAGE_PROPERTY, figure) for figure in self.figures],
+            **extra,
+        )
 
 
 class _Result(BaseModel):
@@ -174,7 +207,9 @@ def files_to_send(root: Path) -> Iterator[Path]:
     for folder, folders, files in os.walk(root):
         here = Path(folder)
         folders[:] = sorted(name for name in folders if _is_sent(here / name, root))
-        candidates += [here / name for name in sorted(files) if name.endswith(_SENT_SUFFIXES) and not name.startswith(".")]
+        candidates += [
+            here / name for name in sorted(files) if name.endswith(_SENT_SUFFIXES) and not name.startswith(".")
+        ]
     texts = {path for path in candidates if not path.is_symlink() and _is_text(path)}
     yield from (path.relative_to(root) for path in candidates if Path(os.path.realpath(path)) in texts)
 
@@ -208,11 +243,17 @@ def batches(items: Sequence[pytest.Item]) -> Iterator[list[pytest.Item]]:
     for _, group in groupby(items, _feature_id):
         scenarios = list(group)
         for begin in range(0, len(scenarios), BATCH_SIZE):
-            yield scenarios[begin:begin + BATCH_SIZE]
+            yield scenarios[begin : begin + BATCH_SIZE]
 
 
-def run_remotely(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str], runs: Path, allure: Path | None,
-           on_run_saved: Callable[[Path], None]) -> None:
+def run_remotely(
+    items: Sequence[pytest.Item],
+    fleet: Any,
+    options: Sequence[str],
+    runs: Path,
+    allure: Path | None,
+    on_run_saved: Callable[[Path], None],
+) -> None:
     """Run ``items`` on remote workers, and report them as if they had run here.
 
     After Ctrl-C, the scenarios that had finished are still reported.
@@ -231,10 +272,19 @@ def run_remotely(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str
     waiting = list(batches(items))
     submitted: dict[int, list[pytest.Item]] = {}
     with tempfile.TemporaryDirectory(prefix="fenceline-fleet-") as base:
+
         def collect(message: WorkerMessage, is_interrupted: bool = False) -> None:
             assert message.number is not None
             with uninterrupted():
-                _report_job(submitted.pop(message.number), message, Path(base) / str(message.number), runs, allure, on_run_saved, is_interrupted)
+                _report_job(
+                    submitted.pop(message.number),
+                    message,
+                    Path(base) / str(message.number),
+                    runs,
+                    allure,
+                    on_run_saved,
+                    is_interrupted,
+                )
 
         try:
             project = pack_project(items[0].config.rootpath)
@@ -243,10 +293,23 @@ def run_remotely(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str
                     require_space(runs)
                     number, batch = len(items) - sum(map(len, waiting)), waiting.pop(0)
                     submitted[number] = batch
-                    request = {"scenarios": [item.nodeid for item in batch], "options": list(options), "project": project,
-                           "allure": allure is not None}
-                    fleet.submit(0, Job(number, _feature_id(batch[0]), json.dumps(request), Path(base) / str(number),
-                                        PYTEST_ORIGIN, _SCENARIO_TIMEOUT_S * len(batch)))
+                    request = {
+                        "scenarios": [item.nodeid for item in batch],
+                        "options": list(options),
+                        "project": project,
+                        "allure": allure is not None,
+                    }
+                    fleet.submit(
+                        0,
+                        Job(
+                            number,
+                            _feature_id(batch[0]),
+                            json.dumps(request),
+                            Path(base) / str(number),
+                            PYTEST_ORIGIN,
+                            _SCENARIO_TIMEOUT_S * len(batch),
+                        ),
+                    )
                 message = fleet.next_message(1.0)
                 if message is not None and message.number in submitted:
                     collect(message)
@@ -259,8 +322,15 @@ def run_remotely(items: Sequence[pytest.Item], fleet: Any, options: Sequence[str
                         collect(message, is_interrupted=True)
 
 
-def _report_job(items: Sequence[pytest.Item], message: WorkerMessage, results: Path, runs: Path, allure: Path | None,
-          on_run_saved: Callable[[Path], None], is_interrupted: bool = False) -> None:
+def _report_job(
+    items: Sequence[pytest.Item],
+    message: WorkerMessage,
+    results: Path,
+    runs: Path,
+    allure: Path | None,
+    on_run_saved: Callable[[Path], None],
+    is_interrupted: bool = False,
+) -> None:
     """Save a job's files from the folder ``results``, and report its ``items``.
 
     Of an interrupted job, only finished items are reported. A scenario whose files cannot be saved is BROKEN.
@@ -284,8 +354,16 @@ def _report_job(items: Sequence[pytest.Item], message: WorkerMessage, results: P
             if is_interrupted and not is_decided:
                 continue
             if not is_interrupted:
-                reports.append(pytest.TestReport(item.nodeid, item.location, {}, "failed", "BROKEN: no result came "
-                                                 f"back from its worker: {result.said}", "setup"))
+                reports.append(
+                    pytest.TestReport(
+                        item.nodeid,
+                        item.location,
+                        {},
+                        "failed",
+                        f"BROKEN: no result came back from its worker: {result.said}",
+                        "setup",
+                    )
+                )
         item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
         for report in reports:
             item.ihook.pytest_runtest_logreport(report=report)
@@ -319,8 +397,14 @@ def _keep_files(results: Path, runs: Path, allure: Path | None, on_run_saved: Ca
 class RemoteScenarios:
     """A pytest plugin that runs the session's scenarios on the fleet that ``connect`` returns. Other tests run here."""
 
-    def __init__(self, connect: Callable[[], Any], options: Sequence[str], runs: Path, allure: Path | None,
-                 on_run_saved: Callable[[Path], None]) -> None:
+    def __init__(
+        self,
+        connect: Callable[[], Any],
+        options: Sequence[str],
+        runs: Path,
+        allure: Path | None,
+        on_run_saved: Callable[[Path], None],
+    ) -> None:
         self._connect, self._options = connect, options
         self._runs, self._allure, self._on_run_saved = runs, allure, on_run_saved
 

@@ -54,6 +54,7 @@ def serve(identity: dict[str, str], jobs: TextIO, answers: TextIO) -> None:
             job = json.loads(line)
             answer = run_scenario_job(job, sys.stderr.fileno())
             print(json.dumps({"number": job.get("number"), **answer}), file=answers, flush=True)
+
     runner = threading.Thread(target=run_jobs, name="player", daemon=True)
     runner.start()
     for line in jobs:
@@ -84,9 +85,18 @@ class SshWorker:
             raise HostError(f"{uri} names no host: qemu+ssh://HOST/system")
         destination = f"{parts.username}@{self._host}" if parts.username else self._host
         program = parameters.get("fenceline", "fenceline")
-        self._command = [parameters.get("command", "ssh"), "-T", "-o", "BatchMode=yes", "-o", "ServerAliveInterval=15",
-                         *(["-p", str(parts.port)] if parts.port else []),
-                         *(["-i", parameters["keyfile"]] if "keyfile" in parameters else []), destination, f"{program} worker {STDIN}"]
+        self._command = [
+            parameters.get("command", "ssh"),
+            "-T",
+            "-o",
+            "BatchMode=yes",
+            "-o",
+            "ServerAliveInterval=15",
+            *(["-p", str(parts.port)] if parts.port else []),
+            *(["-i", parameters["keyfile"]] if "keyfile" in parameters else []),
+            destination,
+            f"{program} worker {STDIN}",
+        ]
         self._log_progress, self._last_output = log_progress, ""
         self._job: Job | None = None
         self._answers: queue.Queue[dict[str, Any] | None] = queue.Queue()
@@ -94,14 +104,23 @@ class SshWorker:
         trusting = {permission.variable for permission in PERMISSIONS}
         environment = {name: value for name, value in os.environ.items() if name not in trusting}
         try:
-            self._process = subprocess.Popen(self._command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                             stderr=subprocess.PIPE, text=True, errors="replace", env=environment,
-                                             start_new_session=True)
+            self._process = subprocess.Popen(
+                self._command,
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+                text=True,
+                errors="replace",
+                env=environment,
+                start_new_session=True,
+            )
         except OSError as error:
             raise HostError(f"can't run {self._command[0]}: {error}") from error
         assert self._process.stdin and self._process.stdout and self._process.stderr
         self._stdin, self._stdout, self._stderr = self._process.stdin, self._process.stdout, self._process.stderr
-        self._readers = [threading.Thread(target=reader, daemon=True) for reader in (self._read_answers, self._relay_output)]
+        self._readers = [
+            threading.Thread(target=reader, daemon=True) for reader in (self._read_answers, self._relay_output)
+        ]
         for reader in self._readers:
             reader.start()
         try:
@@ -132,10 +151,14 @@ class SshWorker:
         try:
             remote_identity = self._answers.get(timeout=_CONNECT_TIMEOUT_S)
         except queue.Empty:
-            raise HostError(f"{self._host} did not answer within {_CONNECT_TIMEOUT_S:g} s: {' '.join(self._command)}") from None
+            raise HostError(
+                f"{self._host} did not answer within {_CONNECT_TIMEOUT_S:g} s: {' '.join(self._command)}"
+            ) from None
         if remote_identity is None:
             self._readers[1].join(5)
-            raise HostError(f"{self._host} cannot run scenarios: {self._last_output or 'the connection ended'}. It needs SSH login by key, this version of Fenceline, and the guest image (fenceline image build)")
+            raise HostError(
+                f"{self._host} cannot run scenarios: {self._last_output or 'the connection ended'}. It needs SSH login by key, this version of Fenceline, and the guest image (fenceline image build)"
+            )
         mismatch = identity_mismatch(identity, remote_identity)
         if mismatch:
             raise HostError(f"{self._host} is refused: {printable(mismatch)}")
@@ -149,8 +172,9 @@ class SshWorker:
         """Send ``job`` to the host."""
         self._job = job
         with contextlib.suppress(OSError):  # ``next_message`` reports a closed connection.
-            self._stdin.write(json.dumps({"number": job.number, "schedule": job.schedule,
-                                                  "within": job.timeout_s}) + "\n")
+            self._stdin.write(
+                json.dumps({"number": job.number, "schedule": job.schedule, "within": job.timeout_s}) + "\n"
+            )
             self._stdin.flush()
 
     def next_message(self, timeout_s: float) -> WorkerMessage | None:

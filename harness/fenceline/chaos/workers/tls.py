@@ -78,13 +78,15 @@ def endpoint(address: str, certificates: Path | None, role: Role) -> Endpoint:
         raise FleetSecurityError(f"{address!r} is not a scheduler's address: write tls://HOST:PORT") from None
     if parts.scheme == "tls":
         if certificates is None:
-            raise FleetSecurityError(f"{address} needs TLS certificates: create them with `{_CREATE}`, and pass "
-                                     f"{_OPTION}")
+            raise FleetSecurityError(
+                f"{address} needs TLS certificates: create them with `{_CREATE}`, and pass {_OPTION}"
+            )
         return Endpoint("tls", host, port, _security(certificates, role))
     if certificates is not None or not _is_loopback(host):
         raise FleetSecurityError(
             f"{address} has no TLS, so anyone who can reach it could run commands on the fleet; tcp:// is only for a "
-            f"loopback address without certificates. Use tls:// with {_OPTION}; `{_CREATE}` creates them")
+            f"loopback address without certificates. Use tls:// with {_OPTION}; `{_CREATE}` creates them"
+        )
     return Endpoint("tcp", host, port, Security(require_encryption=False))
 
 
@@ -99,14 +101,19 @@ def _security(folder: Path, role: Role) -> Any:
     from distributed import Security
 
     ca, certificate, key = (folder.absolute() / name for name in (CA_FILE, f"{role}.pem", f"{role}.key"))
-    security = Security(require_encryption=True, tls_ca_file=str(ca),
-                        **{f"tls_{role}_cert": str(certificate), f"tls_{role}_key": str(key)})
+    security = Security(
+        require_encryption=True,
+        tls_ca_file=str(ca),
+        **{f"tls_{role}_cert": str(certificate), f"tls_{role}_key": str(key)},
+    )
     try:
         security.get_connection_args(role)
         expiry = x509.load_pem_x509_certificate(certificate.read_bytes()).not_valid_after_utc
     except (OSError, ValueError) as error:
-        raise FleetSecurityError(f"{folder}: a {role} needs {CA_FILE}, {certificate.name} and {key.name}, as "
-                                 f"`{_CREATE}` creates them: {error}") from error
+        raise FleetSecurityError(
+            f"{folder}: a {role} needs {CA_FILE}, {certificate.name} and {key.name}, as "
+            f"`{_CREATE}` creates them: {error}"
+        ) from error
     if expiry < datetime.now(UTC):
         raise FleetSecurityError(f"{certificate} expired on {expiry:%Y-%m-%d}: create new ones with `{_CREATE}`")
     return security
@@ -138,8 +145,14 @@ def create_certificates(folder: Path, days: int) -> None:
 
     def certificate(role: str, key: ec.EllipticCurvePrivateKey) -> bytes:
         # valid since yesterday: the clocks of a fleet's hosts may differ
-        builder = x509.CertificateBuilder(name("CA"), name(role), key.public_key(), x509.random_serial_number(),
-                                          now - timedelta(days=1), now + timedelta(days=days))
+        builder = x509.CertificateBuilder(
+            name("CA"),
+            name(role),
+            key.public_key(),
+            x509.random_serial_number(),
+            now - timedelta(days=1),
+            now + timedelta(days=days),
+        )
         builder = builder.add_extension(x509.BasicConstraints(ca=key is ca_key, path_length=None), critical=True)
         return builder.sign(ca_key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
@@ -148,5 +161,11 @@ def create_certificates(folder: Path, days: int) -> None:
     for role in ROLES:
         key = ec.generate_private_key(ec.SECP256R1())
         create_file(folder, f"{role}.pem", certificate(role, key))
-        create_file(folder, f"{role}.key", key.private_bytes(
-            serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()), 0o600)
+        create_file(
+            folder,
+            f"{role}.key",
+            key.private_bytes(
+                serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+            ),
+            0o600,
+        )

@@ -50,8 +50,13 @@ class Commands:
         )
 
     def add(
-        self, name: str, run: Callable[[argparse.Namespace], int] | None, text: str, epilog: str = "",
-        *, answers: bool = False
+        self,
+        name: str,
+        run: Callable[[argparse.Namespace], int] | None,
+        text: str,
+        epilog: str = "",
+        *,
+        answers: bool = False,
     ) -> argparse.ArgumentParser:
         """Add the command ``name``, and return its parser.
 

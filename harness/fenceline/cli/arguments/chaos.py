@@ -14,7 +14,9 @@ or topology, or something missing on the host); 3 inconclusive: no episode passe
 
 
 def _add_schedule(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("schedule", metavar="SCHEDULE", help="a schedule file, or the run folder of an episode or a scenario")
+    parser.add_argument(
+        "schedule", metavar="SCHEDULE", help="a schedule file, or the run folder of an episode or a scenario"
+    )
 
 
 def add_sweep(commands: Commands) -> None:
@@ -22,7 +24,11 @@ def add_sweep(commands: Commands) -> None:
         "sweep",
         lazy("sweep", "sweep"),
         "inject a second fault after each event of a run, in virtual time",
-        "Runs the schedule once. Then runs it again for each event between two moments, with the second fault\n" "just after that event. Each failing run leaves a found-N.feature, and a run folder for `fenceline replay`.\n" "To resume an interrupted sweep, give the same --output.\n" "example: fenceline sweep cut.yaml --fault power-off node=each --from 'fencing starts' --most 20 -j 2\n" "exit status: 0 all invariants held; 1 one was violated; 2 it could not run; 3 inconclusive.",
+        "Runs the schedule once. Then runs it again for each event between two moments, with the second fault\n"
+        "just after that event. Each failing run leaves a found-N.feature, and a run folder for `fenceline replay`.\n"
+        "To resume an interrupted sweep, give the same --output.\n"
+        "example: fenceline sweep cut.yaml --fault power-off node=each --from 'fencing starts' --most 20 -j 2\n"
+        "exit status: 0 all invariants held; 1 one was violated; 2 it could not run; 3 inconclusive.",
         answers=True,
     )
     _add_schedule(sweep)
@@ -39,7 +45,9 @@ def add_sweep(commands: Commands) -> None:
         metavar="MOMENT",
         help="start at this moment, such as 'fencing starts' or 'node rs-02 has mounted' (default: the first fault)",
     )
-    sweep.add_argument("--to", dest="last", metavar="MOMENT", help="end at this moment (default: the end of the schedule)")
+    sweep.add_argument(
+        "--to", dest="last", metavar="MOMENT", help="end at this moment (default: the end of the schedule)"
+    )
     sweep.add_argument(
         "--lasts", type=seconds, metavar="TIME", help="heal the second fault after this time (default: at the end)"
     )
@@ -59,7 +67,9 @@ def add_sweep(commands: Commands) -> None:
         help="start no run after this time (default: 1h)",
     )
     sweep.add_argument("--seed", type=natural, metavar="N", help="the simulation's seed (default: the schedule's)")
-    sweep.add_argument("-j", "--jobs", type=positive, default=1, metavar="N", help="how many runs to do in parallel (default: 1)")
+    sweep.add_argument(
+        "-j", "--jobs", type=positive, default=1, metavar="N", help="how many runs to do in parallel (default: 1)"
+    )
     sweep.add_argument("-o", "--output", metavar="DIR", help="the sweep's folder (default: a new one in reports/chaos)")
 
 
@@ -88,7 +98,9 @@ def _add_machines(parser: argparse.ArgumentParser, *, by_schedule: bool = False)
 
 
 def _add_run(chaos: Commands) -> None:
-    run = chaos.add("run", lazy("chaos", "run"), "generate and run episodes on one topology", _CHAOS_EPILOG, answers=True)
+    run = chaos.add(
+        "run", lazy("chaos", "run"), "generate and run episodes on one topology", _CHAOS_EPILOG, answers=True
+    )
     add_topology(run)
     run.add_argument(
         "--profile",
@@ -106,7 +118,9 @@ def _add_run(chaos: Commands) -> None:
         metavar="TIME",
         help="keep starting episodes for this time, such as 30min or 2h (default: one episode)",
     )
-    run.add_argument("--length", type=seconds, default=60.0, metavar="TIME", help="the duration of one episode (default: 60s)")
+    run.add_argument(
+        "--length", type=seconds, default=60.0, metavar="TIME", help="the duration of one episode (default: 60s)"
+    )
     run.add_argument(
         "--keep",
         action="store_true",
@@ -133,11 +147,15 @@ def _add_shrink(chaos: Commands) -> None:
         "shrink",
         lazy("chaos", "shrink"),
         "reduce a failing schedule to a minimal one, and write it as a feature",
-        "Repeats the schedule to measure its failure rate. Then removes actions, simplifies parameters and shortens\n" "the times. A change is kept if the same invariant is still violated about as often.\n" "exit status: 1 it failed again; 2 it could not run; 3 it did not fail again.",
+        "Repeats the schedule to measure its failure rate. Then removes actions, simplifies parameters and shortens\n"
+        "the times. A change is kept if the same invariant is still violated about as often.\n"
+        "exit status: 1 it failed again; 2 it could not run; 3 it did not fail again.",
         answers=True,
     )
     _add_schedule(shrink)
-    shrink.add_argument("--promise", metavar="INVARIANT", help="the invariant that must stay violated (default: the first that is)")
+    shrink.add_argument(
+        "--promise", metavar="INVARIANT", help="the invariant that must stay violated (default: the first that is)"
+    )
     shrink.add_argument(
         "--times",
         type=positive,
@@ -163,14 +181,18 @@ def _add_nightly(chaos: Commands) -> None:
         "nightly",
         lazy("nightly", "nightly"),
         "run a campaign from a plan, and write its report",
-        "To resume an interrupted campaign, even after kill -9, give the same --output.\n" "exit status: 0 no new finding; 1 a finding that no earlier campaign had; 2 it could not run;\n" "3 inconclusive (the last lines say why); 130 interrupted.",
+        "To resume an interrupted campaign, even after kill -9, give the same --output.\n"
+        "exit status: 0 no new finding; 1 a finding that no earlier campaign had; 2 it could not run;\n"
+        "3 inconclusive (the last lines say why); 130 interrupted.",
         answers=True,
     )
-    nightly.add_argument("plan", metavar="PLAN", help="a YAML file with topologies, profiles, time, length, seed, clusters and disk")
     nightly.add_argument(
-        "--seed", type=natural, metavar="N", help="the seed (default: the plan's)"
+        "plan", metavar="PLAN", help="a YAML file with topologies, profiles, time, length, seed, clusters and disk"
     )
-    nightly.add_argument("-j", "--jobs", type=positive, metavar="N", help="how many clusters to run in parallel (default: the plan's)")
+    nightly.add_argument("--seed", type=natural, metavar="N", help="the seed (default: the plan's)")
+    nightly.add_argument(
+        "-j", "--jobs", type=positive, metavar="N", help="how many clusters to run in parallel (default: the plan's)"
+    )
     nightly.add_argument(
         "--scheduler",
         metavar="ADDRESS",
@@ -191,7 +213,10 @@ def _add_coverage(chaos: Commands) -> None:
     )
     coverage.add_argument("--topology", metavar="NAME", help="count only this topology (default: all)")
     coverage.add_argument(
-        "--profile", metavar="PROFILE", default="everything", help="list the faults of this profile (default: everything)"
+        "--profile",
+        metavar="PROFILE",
+        default="everything",
+        help="list the faults of this profile (default: everything)",
     )
     coverage.add_argument("--history", metavar="FILE", help="the SQLite file (default: reports/history.sqlite)")
     coverage.add_argument(
@@ -241,7 +266,8 @@ def _add_worker(commands: Commands) -> None:
         "worker",
         lazy("fleet", "worker"),
         "run the jobs of a fleet on this host",
-        "A worker whose code or guest image differs from the client's is refused.\n" "It needs the extra pytest-fenceline[fleet].",
+        "A worker whose code or guest image differs from the client's is refused.\n"
+        "It needs the extra pytest-fenceline[fleet].",
     )
     _add_certificates_option(worker, "worker")
     worker.add_argument(
@@ -249,9 +275,14 @@ def _add_worker(commands: Commands) -> None:
         metavar="SCHEDULER",
         help="the scheduler's address, such as tls://host:8786; - reads jobs from standard input (used for qemu+ssh://)",
     )
-    worker.add_argument("--clusters", type=positive, default=1, metavar="N", help="how many clusters to run in parallel (default: 1)")
     worker.add_argument(
-        "--driver", choices=drivers.driver_names(), default=drivers.AUTO, help="the driver of the machines (default: auto)"
+        "--clusters", type=positive, default=1, metavar="N", help="how many clusters to run in parallel (default: 1)"
+    )
+    worker.add_argument(
+        "--driver",
+        choices=drivers.driver_names(),
+        default=drivers.AUTO,
+        help="the driver of the machines (default: auto)",
     )
     worker.add_argument("--name", help="the worker's name (default: the host's name)")
     worker.add_argument(

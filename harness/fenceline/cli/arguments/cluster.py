@@ -54,12 +54,14 @@ def add_cluster(commands: Commands) -> None:
         "ssh",
         lazy("tools", "ssh"),
         "open a shell on a node, or run a command there",
-        "Runs OpenSSH's client with the cluster's key, and returns its exit status.\n" "Everything after NODE belongs to COMMAND, so put --cluster before NODE.",
+        "Runs OpenSSH's client with the cluster's key, and returns its exit status.\n"
+        "Everything after NODE belongs to COMMAND, so put --cluster before NODE.",
     )
     add_cluster_option(ssh)
     ssh.add_argument("node", metavar="NODE", help="any machine of the cluster, including a storage host")
-    ssh.add_argument("command", metavar="COMMAND", nargs=argparse.REMAINDER,
-                     help="what to run (default: a shell)").required = False
+    ssh.add_argument(
+        "command", metavar="COMMAND", nargs=argparse.REMAINDER, help="what to run (default: a shell)"
+    ).required = False
     step = commands.add(
         "step",
         lazy("cluster", "step"),
@@ -72,7 +74,9 @@ def add_cluster(commands: Commands) -> None:
     console = commands.add("console", lazy("cluster", "console"), "print what a node wrote to its console")
     add_cluster_option(console)
     console.add_argument("node", metavar="NODE", help="a machine of the cluster")
-    console.add_argument("-f", "--follow", action="store_true", help="keep printing until Ctrl-C, or until the cluster is taken down")
+    console.add_argument(
+        "-f", "--follow", action="store_true", help="keep printing until Ctrl-C, or until the cluster is taken down"
+    )
     console.add_argument("-n", "--lines", type=count, metavar="N", help="begin with the last N lines (default: all)")
     down = commands.add(
         "down",
@@ -89,11 +93,14 @@ def add_tools(commands: Commands) -> None:
         "exec",
         lazy("tools", "run_inside"),
         "run a host program inside the cluster's network",
-        "Machine names resolve to their management addresses, and ssh and scp need no options. The environment has\n" "FENCELINE_NODES, _MACHINES, _CLUSTER, _TOPOLOGY, _RUN, _SSH_CONFIG and _SSH_KEY. Returns the exit status of COMMAND.\n" "example: fenceline exec -- sh -c 'for n in $FENCELINE_NODES; do ssh $n crm_mon -1; done'",
+        "Machine names resolve to their management addresses, and ssh and scp need no options. The environment has\n"
+        "FENCELINE_NODES, _MACHINES, _CLUSTER, _TOPOLOGY, _RUN, _SSH_CONFIG and _SSH_KEY. Returns the exit status of COMMAND.\n"
+        "example: fenceline exec -- sh -c 'for n in $FENCELINE_NODES; do ssh $n crm_mon -1; done'",
     )
     add_cluster_option(run)
-    run.add_argument("command", metavar="COMMAND", nargs=argparse.REMAINDER,
-                     help="what to run (default: a shell)").required = False
+    run.add_argument(
+        "command", metavar="COMMAND", nargs=argparse.REMAINDER, help="what to run (default: a shell)"
+    ).required = False
     cp = commands.add(
         "cp",
         lazy("tools", "cp"),
@@ -122,7 +129,8 @@ def add_tools(commands: Commands) -> None:
         "note",
         lazy("tools", "note"),
         "mark a period of manual changes in the event log",
-        "Between begin and end, only the safety invariants are checked. Services may stop or move,\n" "and nodes may be fenced, without a fault.",
+        "Between begin and end, only the safety invariants are checked. Services may stop or move,\n"
+        "and nodes may be fenced, without a fault.",
     )
     note.add_argument("what", choices=("begin", "end"))
     note.add_argument("name", metavar="NAME", help="a name for the period, such as cts-lab")
@@ -130,11 +138,15 @@ def add_tools(commands: Commands) -> None:
 
 
 def add_fault(commands: Commands) -> None:
-    fault = Commands(commands.add("fault", None, "inject faults into a running cluster, and heal them"), "fault_command")
+    fault = Commands(
+        commands.add("fault", None, "inject faults into a running cluster, and heal them"), "fault_command"
+    )
     listed = fault.add(
         "list", lazy("faults", "list_faults"), "show every fault, its parameters, their units and ranges"
     )
-    listed.add_argument("word", metavar="WORD", nargs="?", default="", help="list only the faults whose names contain this")
+    listed.add_argument(
+        "word", metavar="WORD", nargs="?", default="", help="list only the faults whose names contain this"
+    )
     inject = fault.add(
         "inject",
         lazy("faults", "inject"),

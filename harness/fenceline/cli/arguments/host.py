@@ -6,7 +6,9 @@ from fenceline.cli.arguments.base import Commands, add_deb, lazy
 
 
 def add_doctor(commands: Commands) -> None:
-    commands.add("doctor", lazy("host", "doctor"), "check what this host supports, and show how to install what is missing")
+    commands.add(
+        "doctor", lazy("host", "doctor"), "check what this host supports, and show how to install what is missing"
+    )
 
 
 def add_init(commands: Commands) -> None:
@@ -18,7 +20,9 @@ def add_init(commands: Commands) -> None:
         "create a project with a feature, a topology and pytest's settings",
         "Existing files are never overwritten.",
     )
-    init.add_argument("folder", metavar="DIR", nargs="?", default=".", help="the project's folder (default: the current one)")
+    init.add_argument(
+        "folder", metavar="DIR", nargs="?", default=".", help="the project's folder (default: the current one)"
+    )
     init.add_argument(
         "--ci", choices=(*CI, "none"), default="none", help="also write the file for this CI service (default: none)"
     )
@@ -30,10 +34,14 @@ def add_image(commands: Commands) -> None:
         "build",
         lazy("host", "image_build"),
         "build the guest image, unless it is in the cache",
-        "Takes about five minutes. Packages come from the Debian mirror in the host's /etc/apt, or from\n" "FENCELINE_MIRROR. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
+        "Takes about five minutes. Packages come from the Debian mirror in the host's /etc/apt, or from\n"
+        "FENCELINE_MIRROR. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
     )
     build.add_argument(
-        "topology", metavar="TOPOLOGY", nargs="?", help="build the images of this topology (default: the standard image)"
+        "topology",
+        metavar="TOPOLOGY",
+        nargs="?",
+        help="build the images of this topology (default: the standard image)",
     )
     add_deb(build)
     build.set_defaults(makes_network=True, asks_the_network=True)
@@ -41,7 +49,8 @@ def add_image(commands: Commands) -> None:
         "prune",
         lazy("host", "image_prune"),
         "remove guest images that are no longer needed",
-        "Keeps the images of the project's and the shipped topologies, and any that a cluster is using.\n" "Each image takes 1 to 2 GiB.",
+        "Keeps the images of the project's and the shipped topologies, and any that a cluster is using.\n"
+        "Each image takes 1 to 2 GiB.",
     )
     prune.add_argument("--dry-run", action="store_true", help="only list what would be removed")
     image.add("path", lazy("host", "image_path"), "print the folder of the guest image")
@@ -60,14 +69,13 @@ def add_image(commands: Commands) -> None:
 
 
 def add_kernel(commands: Commands) -> None:
-    kernel = Commands(
-        commands.add("kernel", None, "build or find the kernel of the virtual driver"), "kernel_command"
-    )
+    kernel = Commands(commands.add("kernel", None, "build or find the kernel of the virtual driver"), "kernel_command")
     kernel.add(
         "build",
         lazy("host", "kernel_build"),
         "build the kernel, unless it is in the cache",
-        "Takes 10 to 30 minutes, and needs a compiler but no root. The source is Debian's linux-source, from the\n" "mirror in the host's /etc/apt. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
+        "Takes 10 to 30 minutes, and needs a compiler but no root. The source is Debian's linux-source, from the\n"
+        "mirror in the host's /etc/apt. The cache is ~/.cache/fenceline, or FENCELINE_CACHE.",
     )
     kernel.add("path", lazy("host", "kernel_path"), "print the kernel's file")
     kernel.add(

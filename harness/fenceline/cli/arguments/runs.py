@@ -32,12 +32,17 @@ def add_replay(commands: Commands) -> None:
         "replay",
         lazy("replay", "replay"),
         "replay a run in virtual time, and pause it at a moment for inspection",
-        "At that moment a prompt offers each node's shell and files, gdb and single steps; `help` lists the commands.\n" "exit status: 0 the replay equals the saved run; 1 it differs, or ends before the moment;\n" "2 RUN cannot be replayed: it did not use virtual time, or used other code, another kernel or image.",
+        "At that moment a prompt offers each node's shell and files, gdb and single steps; `help` lists the commands.\n"
+        "exit status: 0 the replay equals the saved run; 1 it differs, or ends before the moment;\n"
+        "2 RUN cannot be replayed: it did not use virtual time, or used other code, another kernel or image.",
         answers=True,
     )
     add_run_folder(replay)
     replay.add_argument(
-        "--until", required=True, metavar="MOMENT", help="a virtual time such as 12.3456s, or a line of the event log such as 'event 120'"
+        "--until",
+        required=True,
+        metavar="MOMENT",
+        help="a virtual time such as 12.3456s, or a line of the event log such as 'event 120'",
     )
     replay.add_argument(
         "--exec",
@@ -46,7 +51,9 @@ def add_replay(commands: Commands) -> None:
         metavar=("NODE", "COMMAND"),
         help="run COMMAND on NODE at that moment, and exit; may be repeated",
     )
-    replay.add_argument("--anyway", action="store_true", help="replay even if the code, the kernel or the image differs")
+    replay.add_argument(
+        "--anyway", action="store_true", help="replay even if the code, the kernel or the image differs"
+    )
     add_runs_dir(replay)
 
 
@@ -55,7 +62,8 @@ def add_history(commands: Commands) -> None:
         "report",
         lazy("history", "report"),
         "write a page with the failover times and verdicts of all runs",
-        "The page is one self-contained HTML file, with links to the run folders. New runs are added to the\n" "history first.",
+        "The page is one self-contained HTML file, with links to the run folders. New runs are added to the\n"
+        "history first.",
     )
     report.add_argument("--history", metavar="FILE", help="the SQLite file (default: reports/history.sqlite)")
     report.add_argument("-o", "--output", metavar="FILE", help="the page (default: reports/history.html)")
@@ -69,7 +77,10 @@ def add_history(commands: Commands) -> None:
         "compare",
         lazy("history", "compare"),
         "check whether failover became slower between two sets of runs",
-        "BEFORE and AFTER are history files or folders of runs. Slower means all of: a rank test with p < 0.05,\n" "a Cliff's delta of 0.33 or more, and a difference above the error bound. Only runs from the same host are\n" "compared, and from each set only those with its newest software.\n" "exit status: 0 not slower; 1 slower; 2 unreadable input; 3 too few comparable runs.",
+        "BEFORE and AFTER are history files or folders of runs. Slower means all of: a rank test with p < 0.05,\n"
+        "a Cliff's delta of 0.33 or more, and a difference above the error bound. Only runs from the same host are\n"
+        "compared, and from each set only those with its newest software.\n"
+        "exit status: 0 not slower; 1 slower; 2 unreadable input; 3 too few comparable runs.",
         answers=True,
     )
     compare.add_argument("before", metavar="BEFORE")
@@ -79,7 +90,10 @@ def add_history(commands: Commands) -> None:
         "matrix",
         lazy("history", "matrix"),
         "show which invariant caught which seeded defect, and any false alarms",
-        "Judges the saved runs again, ignoring their scenarios' expectations. Runs tagged @known_bad must fail a\n" "check, and all others must not. Create the runs with:\n" "  pytest features -m 'known_bad or twin' --runs-dir DIR\n" "exit status: 0 every defect was caught, with no false alarm; 1 otherwise; 2 there are no runs.",
+        "Judges the saved runs again, ignoring their scenarios' expectations. Runs tagged @known_bad must fail a\n"
+        "check, and all others must not. Create the runs with:\n"
+        "  pytest features -m 'known_bad or twin' --runs-dir DIR\n"
+        "exit status: 0 every defect was caught, with no false alarm; 1 otherwise; 2 there are no runs.",
         answers=True,
     )
     matrix.add_argument("--markdown", action="store_true", help="print a Markdown table")
@@ -91,6 +105,4 @@ def add_topology(commands: Commands) -> None:
     check = topology.add("check", lazy("runs", "topology_check"), "validate topology files, and report all errors")
     check.add_argument("file", metavar="FILE", nargs="+", help="a YAML file, or the name of a topology")
     topology.add("schema", lazy("runs", "topology_schema"), "print the JSON Schema of topology files, for editors")
-    topology.add(
-        "list", lazy("runs", "topology_list"), "list the project's topologies and the shipped ones"
-    )
+    topology.add("list", lazy("runs", "topology_list"), "list the project's topologies and the shipped ones")

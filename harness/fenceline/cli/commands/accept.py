@@ -30,13 +30,17 @@ def adopt(args: argparse.Namespace) -> int:
     project.write(folder)
     lines = unread_messages(file.source for file in files)
     for diagnostic in project.diagnostics:
-        lines += [f"{diagnostic.location}: {'note: ' if diagnostic.is_note else ''}{diagnostic.message}",
-                  f"    {diagnostic.rule}; {diagnostic.reference}; shown by: {diagnostic.shown_by}"]
+        lines += [
+            f"{diagnostic.location}: {'note: ' if diagnostic.is_note else ''}{diagnostic.message}",
+            f"    {diagnostic.rule}; {diagnostic.reference}; shown by: {diagnostic.shown_by}",
+        ]
     lines += [f"{location}: {message}" for location, message in project.tool_messages]
     problems = sum(not diagnostic.is_note for diagnostic in project.diagnostics)
     replaced, left_out = (len(project.dispositions.all(kind)) for kind in ("stood in", "left out"))
-    lines += [f"{problems or 'no'} problem{'s' * (problems != 1)}; {replaced} replaced, {left_out} left out, {len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
-              f"failover budget: {project.budget.explanation()}"]
+    lines += [
+        f"{problems or 'no'} problem{'s' * (problems != 1)}; {replaced} replaced, {left_out} left out, {len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
+        f"failover budget: {project.budget.explanation()}",
+    ]
     print(mask("\n".join(map(one_line, lines))))
     log_progress(f"next:\n  cd {folder}\n  fenceline accept          # writes the report; or: pytest features/")
     return 0
@@ -65,7 +69,13 @@ def accept(args: argparse.Namespace) -> int:
     Raises:
         FencelineError: If the current folder is not an adopted project.
     """
-    from fenceline.config.adopt.acceptance import create_report_folder, read_adoption, run_scenarios, write_pdf, write_report
+    from fenceline.config.adopt.acceptance import (
+        create_report_folder,
+        read_adoption,
+        run_scenarios,
+        write_pdf,
+        write_report,
+    )
     from fenceline.machines.drivers import needs_network
 
     project = Path.cwd()

@@ -52,14 +52,22 @@ def output_folder(project: Project, chosen: str | None, name: str) -> Path:
 
 
 @contextmanager
-def console_runner(folder: Path, project: Project, driver: str, uri: str | None = None,
-             history: Path | None = None, reuse_worlds: bool = False) -> Iterator[EpisodeRunner]:
+def console_runner(
+    folder: Path,
+    project: Project,
+    driver: str,
+    uri: str | None = None,
+    history: Path | None = None,
+    reuse_worlds: bool = False,
+) -> Iterator[EpisodeRunner]:
     """Yield an episode runner that prints its progress, and cleans up on SIGTERM and SIGHUP too."""
     from fenceline.chaos import local_runner
 
     interrupt_on_termination()
-    with reporting_full_disk(folder), local_runner.episode_runner(folder, project, driver, uri, history, log_progress,
-                                                     reuse_worlds) as runner:
+    with (
+        reporting_full_disk(folder),
+        local_runner.episode_runner(folder, project, driver, uri, history, log_progress, reuse_worlds) as runner,
+    ):
         yield runner
 
 
@@ -86,15 +94,22 @@ def run(args: argparse.Namespace) -> int:
 
     project = current_project()
     topology = load_topology(args.topology, project.topologies)
-    generator = ScheduleGenerator(topology, load_profile(args.profile, profile_folders(project)), args.service, args.profile,
-                            topology_name=name_for_schedules(args.topology, project.topologies))
+    generator = ScheduleGenerator(
+        topology,
+        load_profile(args.profile, profile_folders(project)),
+        args.service,
+        args.profile,
+        topology_name=name_for_schedules(args.topology, project.topologies),
+    )
     seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
     # Each further episode gets its own seed, so that it can be generated again by itself.
     seeds = RandomStream(seed, "episodes")
     first = generator.generate(seed, args.length, args.driver)
     if not first.actions:
-        raise ChaosError(f"with seed {seed} no fault of the profile {args.profile} fits into {args.length:g} s: "
-                         "give an episode more time with --length")
+        raise ChaosError(
+            f"with seed {seed} no fault of the profile {args.profile} fits into {args.length:g} s: "
+            "give an episode more time with --length"
+        )
     if args.dry_run:
         print(dump_schedule(first), end="")
         return 0
@@ -112,10 +127,15 @@ def run(args: argparse.Namespace) -> int:
             # A soak's duration is measured on the cluster's clock, which may be virtual.
             while not outcomes or (soak.lasted_s if soak else HOST_CLOCK.now() - start_s) < args.time:
                 episode_seed = seed if not outcomes else seeds.below(2**32)
-                schedule = (guide.schedule(generator, episode_seed, args.length, args.driver) if guide else
-                            generator.generate(episode_seed, args.length, args.driver))
-                log_progress(f"episode {len(outcomes) + 1}, seed {episode_seed}: {len(schedule.actions)} actions, "
-                    f"{len(outcomes) * 3600 / max(1.0, HOST_CLOCK.now() - start_s):.0f} an hour so far")
+                schedule = (
+                    guide.schedule(generator, episode_seed, args.length, args.driver)
+                    if guide
+                    else generator.generate(episode_seed, args.length, args.driver)
+                )
+                log_progress(
+                    f"episode {len(outcomes) + 1}, seed {episode_seed}: {len(schedule.actions)} actions, "
+                    f"{len(outcomes) * 3600 / max(1.0, HOST_CLOCK.now() - start_s):.0f} an hour so far"
+                )
                 outcomes.append(runner.run(schedule, f"fenceline chaos run {topology.name} --seed {episode_seed}"))
                 if soak and not sample_soak(soak, runner.pool, outcomes[-1]):
                     break
@@ -156,12 +176,13 @@ def _exit_status(of_verdicts: int, of_stop: int) -> int:
 
 
 def sample_soak(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
-    """Sample the pool's cluster after an episode. Return False if the cluster was lost or rebuilt, which ends the soak.
-    """
+    """Sample the pool's cluster after an episode. Return False if the cluster was lost or rebuilt, which ends the soak."""
     hours = soak.hours(pool.log.clock.now())
     if pool.cluster is None or pool.built > 1:
-        log_progress(f"the soak ends after {hours:.2f} h: the cluster "
-            f"{'was rebuilt' if pool.cluster else 'could not be kept'}: {outcome.verdict}: {outcome.reason}")
+        log_progress(
+            f"the soak ends after {hours:.2f} h: the cluster "
+            f"{'was rebuilt' if pool.cluster else 'could not be kept'}: {outcome.verdict}: {outcome.reason}"
+        )
         return False
     for problem in soak.sample(pool.cluster, hours, outcome.failovers_s):
         log_progress(f"not sampled: {problem}")
@@ -177,8 +198,9 @@ def replay(args: argparse.Namespace) -> int:
     check_schedule(schedule, topology_of(schedule, project.topologies), args.schedule)
     folder, outcomes, status = output_folder(project, args.output, "replay"), [], 0
     try:
-        with console_runner(folder, project, args.driver or schedule.driver, args.libvirt_uri,
-                      project.runs.parent / NAME) as runner:
+        with console_runner(
+            folder, project, args.driver or schedule.driver, args.libvirt_uri, project.runs.parent / NAME
+        ) as runner:
             for number in range(args.times):
                 log_progress(f"{number + 1} of {args.times}")
                 outcomes.append(runner.run(schedule, f"fenceline chaos replay {args.schedule}"))
@@ -284,13 +306,18 @@ def shrink(args: argparse.Namespace) -> int:
     # In virtual time a repetition would be identical.
     times = args.times or (1 if is_repeatable(driver, args.libvirt_uri) else _REPETITIONS)
     with console_runner(folder, project, driver, args.libvirt_uri, project.runs.parent / NAME) as runner:
-        result = Shrinker(lambda candidate: runner.run(candidate, f"fenceline chaos shrink {args.schedule}"),
-                          lambda: deadline_s - HOST_CLOCK.now(), log_progress,
-                          lambda outcome, number: moments_before(outcome, number, schedule.service),
-                          times).shrink(schedule, args.promise)
+        result = Shrinker(
+            lambda candidate: runner.run(candidate, f"fenceline chaos shrink {args.schedule}"),
+            lambda: deadline_s - HOST_CLOCK.now(),
+            log_progress,
+            lambda outcome, number: moments_before(outcome, number, schedule.service),
+            times,
+        ).shrink(schedule, args.promise)
     feature = Path(args.feature) if args.feature else folder / "found.feature"
-    notes = [f"shrunk from {args.schedule}: {len(schedule.actions)} actions to {len(result.schedule.actions)} in "
-             f"{result.runs} runs" + (", until the time limit" if result.timed_out else "")]
+    notes = [
+        f"shrunk from {args.schedule}: {len(schedule.actions)} actions to {len(result.schedule.actions)} in "
+        f"{result.runs} runs" + (", until the time limit" if result.timed_out else "")
+    ]
     text = feature_text(FailingSchedule(result.schedule, result.invariant, str(result.after)), topology, notes)
     try:
         (folder / SCHEDULE).write_text(dump_schedule(result.schedule))
@@ -298,7 +325,9 @@ def shrink(args: argparse.Namespace) -> int:
         feature.write_text(text)
     except OSError as error:
         raise HostError(f"{error.filename}: {error.strerror}; name another place with --output or --feature") from error
-    print(f"{result.invariant} is violated in {result.before} runs with {len(schedule.actions)} actions, and in {result.after} with {len(result.schedule.actions)}:")
+    print(
+        f"{result.invariant} is violated in {result.before} runs with {len(schedule.actions)} actions, and in {result.after} with {len(result.schedule.actions)}:"
+    )
     print("\n".join(f"  {action}" for action in result.schedule.actions))
     if result.last_failure is not None:
         print(f"last run folder: {result.last_failure.folder}")

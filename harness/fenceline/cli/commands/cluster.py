@@ -59,9 +59,7 @@ def up(args: argparse.Namespace) -> int:
     try:
         folder = Run.new_folder(runs_dir(args.runs_dir), f"up {name}")
     except OSError as error:
-        raise HostError(
-            f"{runs_dir(args.runs_dir)}: {error.strerror}; name another folder with --runs-dir"
-        ) from error
+        raise HostError(f"{runs_dir(args.runs_dir)}: {error.strerror}; name another folder with --runs-dir") from error
     interrupt_on_termination()
     start_s = HOST_CLOCK.now()
     raw = json.loads(topology.model_dump_json())

@@ -25,11 +25,12 @@ def describe(cls: type[Fault]) -> list[str]:
     """Return the lines of ``fault list`` for the fault class ``cls``: its usage, its summary and its parameters."""
     defaults = {name: default_of(cls, name) for name in types_of(cls)}
     arguments = [
-        f"{name}={name.upper()}" if default is None else f"[{name}={default}]"
-        for name, default in defaults.items()
+        f"{name}={name.upper()}" if default is None else f"[{name}={default}]" for name, default in defaults.items()
     ]
     first_paragraph = " ".join((cls.__doc__ or "").strip().partition("\n\n")[0].split())
-    summary = re.sub(r"``(\w+)``", lambda match: match[1].upper(), re.split(r"(?<=[.])\s(?=[A-Z`])", first_paragraph)[0])
+    summary = re.sub(
+        r"``(\w+)``", lambda match: match[1].upper(), re.split(r"(?<=[.])\s(?=[A-Z`])", first_paragraph)[0]
+    )
     return [
         " ".join([cls.name, *arguments]),
         *textwrap.wrap(summary, 116, initial_indent="    ", subsequent_indent="    ", break_on_hyphens=False),

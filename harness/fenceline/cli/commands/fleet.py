@@ -37,14 +37,21 @@ def scheduler(args: argparse.Namespace) -> int:
     location = endpoint(args.address, args.certificates, "scheduler")
 
     async def serve() -> None:
-        async with _without_http(package.Scheduler)(protocol=location.protocol, host=location.bracketed_host, port=location.port,
-                                                    security=location.security, dashboard=False) as server:
+        async with _without_http(package.Scheduler)(
+            protocol=location.protocol,
+            host=location.bracketed_host,
+            port=location.port,
+            security=location.security,
+            dashboard=False,
+        ) as server:
             await _until_stopped(server, f"scheduler at {server.address}")
+
     try:
         asyncio.run(serve())
     except (OSError, RuntimeError) as error:
-        raise HostError(f"can't listen at {args.address}: {error.__cause__ or error}; name an address of this host "
-                        "and a free port") from error
+        raise HostError(
+            f"can't listen at {args.address}: {error.__cause__ or error}; name an address of this host and a free port"
+        ) from error
     return 0
 
 
@@ -71,13 +78,21 @@ def worker(args: argparse.Namespace) -> int:
     async def serve() -> None:
         # A worker listens too. Without TLS it must do so on loopback only.
         async with _without_http(package.Worker)(
-                location.address, security=location.security, protocol=location.protocol,
-                host=None if location.protocol == "tls" else location.bracketed_host,
-                nthreads=args.clusters, resources={CLUSTER: args.clusters}, name=args.name or platform.node(),
-                dashboard=False, death_timeout=args.patience, local_directory=cache_dir() / "dask") as joined:
+            location.address,
+            security=location.security,
+            protocol=location.protocol,
+            host=None if location.protocol == "tls" else location.bracketed_host,
+            nthreads=args.clusters,
+            resources={CLUSTER: args.clusters},
+            name=args.name or platform.node(),
+            dashboard=False,
+            death_timeout=args.patience,
+            local_directory=cache_dir() / "dask",
+        ) as joined:
             await _until_stopped(joined, f"{joined.name}: {args.clusters} clusters at a time for {args.scheduler}")
             # leave first, so that the scheduler gives the running jobs to other workers
             await joined.close(executor_wait=False)
+
     try:
         asyncio.run(serve())
     except (OSError, RuntimeError, ValueError) as error:
@@ -112,9 +127,11 @@ def _without_http(server_class: type) -> type:
 
     dask opens one without authentication even with ``dashboard=False``, and no option stops it.
     """
+
     class Server(server_class):
         def start_http_server(self, *args: Any, **kwargs: Any) -> None:
             pass
+
     return Server
 
 

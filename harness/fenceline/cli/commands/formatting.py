@@ -10,10 +10,7 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
     """Return the lines of a table with aligned columns."""
     lines = [list(head), *[list(row) for row in rows]]
     widths = [max(len(line[column]) for line in lines) for column in range(len(head))]
-    return [
-        "  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip()
-        for line in lines
-    ]
+    return ["  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip() for line in lines]
 
 
 def status_text(status: dict[str, Any]) -> str:
@@ -137,20 +134,14 @@ def judgement_text(judgement: dict[str, Any]) -> str:
     for outage in judgement["outages"]:
         lines += [
             "",
-            *(
-                f"outage of {line}" if not number else line
-                for number, line in enumerate(outage_lines(outage))
-            ),
+            *(f"outage of {line}" if not number else line for number, line in enumerate(outage_lines(outage))),
         ]
     if judgement["findings"]:
         lines += [
             "",
             *table(
                 ("CHECK", "VERDICT", "REASON"),
-                [
-                    (result["check"], result["verdict"], result["reason"])
-                    for result in judgement["findings"]
-                ],
+                [(result["check"], result["verdict"], result["reason"]) for result in judgement["findings"]],
             ),
         ]
     return "\n".join(lines)

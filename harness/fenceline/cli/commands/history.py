@@ -65,10 +65,16 @@ def compare(args: argparse.Namespace) -> int:
         except (OSError, ValueError) as error:
             raise NoHistoryError(f"{source}: {getattr(error, 'strerror', None) or error}") from error
     before, after = sides
-    comparisons = [comparison for comparison in compare_figures(before, after, any_host=args.any_host) if comparison.before is not None or comparison.after is not None]
+    comparisons = [
+        comparison
+        for comparison in compare_figures(before, after, any_host=args.any_host)
+        if comparison.before is not None or comparison.after is not None
+    ]
     if not comparisons:
-        log_progress("the two have no scenario in common that had a failover"
-            + ("" if args.any_host else " on the same host; across hosts: --any-host"))
+        log_progress(
+            "the two have no scenario in common that had a failover"
+            + ("" if args.any_host else " on the same host; across hosts: --any-host")
+        )
         return 3
     print(comparison_text(comparisons))
     slower = [comparison for comparison in comparisons if comparison.answer == "slower"]

@@ -35,8 +35,9 @@ def image_build(args: argparse.Namespace) -> int:
         guests = topology.guests
     images = [ensure_image(log_progress, extra_packages.merged_over(guest)) for guest in guests if not guest.image]
     for image in dict.fromkeys(images):
-        print(f"path: {image.rootfs.parent}\nkey:  {image.key}\n"
-              f"size: {disk_usage(image.rootfs.parent) / 2**20:.0f} MiB")
+        print(
+            f"path: {image.rootfs.parent}\nkey:  {image.key}\nsize: {disk_usage(image.rootfs.parent) / 2**20:.0f} MiB"
+        )
     return 0
 
 
@@ -57,12 +58,16 @@ def image_prune(args: argparse.Namespace) -> int:
     images = list_images(wanted)
     removed = [] if args.dry_run else [image.key for image in prune(images)]
     for image in images:
-        state = image.keep_reason or ("removed" if image.key in removed else "would be removed" if args.dry_run else "in use")
+        state = image.keep_reason or (
+            "removed" if image.key in removed else "would be removed" if args.dry_run else "in use"
+        )
         day = datetime.fromtimestamp(image.used_ns / 1e9).astimezone().strftime("%Y-%m-%d")
         print(f"{image.key}  {image.release:<8}  {image.size / 2**20:5.0f} MiB  last used {day}  {state}")
     freed = sum(image.size for image in images if not image.keep_reason and (args.dry_run or image.key in removed))
-    print(f"{'would free' if args.dry_run else 'freed'}: {freed / 2**20:.0f} MiB of "
-          f"{sum(image.size for image in images) / 2**20:.0f} MiB")
+    print(
+        f"{'would free' if args.dry_run else 'freed'}: {freed / 2**20:.0f} MiB of "
+        f"{sum(image.size for image in images) / 2**20:.0f} MiB"
+    )
     return 0
 
 
@@ -72,9 +77,7 @@ def image_path(args: argparse.Namespace) -> int:
 
     image = find_image()
     if image is None:
-        raise HostError(
-            f"the guest image {recipe_key()} is not in the cache; build it: fenceline image build"
-        )
+        raise HostError(f"the guest image {recipe_key()} is not in the cache; build it: fenceline image build")
     print(image.rootfs.parent)
     return 0
 

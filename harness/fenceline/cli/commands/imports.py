@@ -53,8 +53,11 @@ def _select_sources(sources: Sequence[Source], paths: Sequence[str]) -> tuple[li
     from fenceline.config.convert.file_kinds import IMPORTERS
 
     files, superseded = select_files(classify_unpacked(sources, paths))
-    skipped = [(file.name, cast(NoText, file.source).why if file.kind == NO_TEXT else "not a cluster configuration file") for file in files
-            if file.kind not in IMPORTERS]
+    skipped = [
+        (file.name, cast(NoText, file.source).why if file.kind == NO_TEXT else "not a cluster configuration file")
+        for file in files
+        if file.kind not in IMPORTERS
+    ]
     by_kind: dict[str, list[Source]] = {}
     for file in files:
         if file.kind not in IMPORTERS:

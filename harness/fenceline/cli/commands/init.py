@@ -15,11 +15,18 @@ from fenceline.core.places import documentation
 
 _TEMPLATES = Path(__file__).with_name("project")
 #: The template of each file of a project.
-_FILES = {"features/first.feature": "features/first.feature", "topologies/my-web.yaml": "topologies/my-web.yaml",
-          "pytest.ini": "pytest.ini", ".gitignore": "gitignore"}
+_FILES = {
+    "features/first.feature": "features/first.feature",
+    "topologies/my-web.yaml": "topologies/my-web.yaml",
+    "pytest.ini": "pytest.ini",
+    ".gitignore": "gitignore",
+}
 #: For each CI service: the path of its file, and the template.
-CI = {"github": (".github/workflows/fenceline.yml", "ci/github.yml"), "gitlab": (".gitlab-ci.yml", "ci/gitlab.yml"),
-      "jenkins": ("Jenkinsfile", "ci/Jenkinsfile")}
+CI = {
+    "github": (".github/workflows/fenceline.yml", "ci/github.yml"),
+    "gitlab": (".gitlab-ci.yml", "ci/gitlab.yml"),
+    "jenkins": ("Jenkinsfile", "ci/Jenkinsfile"),
+}
 #: The plan of the nightly campaign.
 _PLAN = "nightly.yaml"
 #: The command that builds the wheel which the CI files install.
@@ -45,16 +52,23 @@ def init(args: argparse.Namespace) -> int:
     if _has_pytest_settings(folder / "pyproject.toml"):
         existing.append("pyproject.toml (pytest.ini would hide its pytest settings)")
     if existing:
-        raise ExistingFilesError(f"{folder} already has {', '.join(existing)}; nothing was written. Name another folder: fenceline init DIR")
+        raise ExistingFilesError(
+            f"{folder} already has {', '.join(existing)}; nothing was written. Name another folder: fenceline init DIR"
+        )
     for name, source in files.items():
         target = folder / name
         target.parent.mkdir(parents=True, exist_ok=True)
         with target.open("x", encoding="utf-8") as file:
             file.write(_fill_in((_TEMPLATES / source).read_text(encoding="utf-8")))
         print(target)
-    log_progress("next:\n" + (f"  cd {folder}\n" if folder != Path(".") else "")
+    log_progress(
+        "next:\n"
+        + (f"  cd {folder}\n" if folder != Path(".") else "")
         + (f"  {_WHEEL}   # commit this wheel: CI installs it\n" if args.ci != "none" else "")
-        + "  fenceline doctor          # check this host\n" "  fenceline image build     # once, about five minutes\n" "  pytest                    # run features/first.feature")
+        + "  fenceline doctor          # check this host\n"
+        "  fenceline image build     # once, about five minutes\n"
+        "  pytest                    # run features/first.feature"
+    )
     return 0
 
 

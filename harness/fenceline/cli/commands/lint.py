@@ -36,9 +36,14 @@ def lint(args: argparse.Namespace) -> int:
         diagnostics, warnings = _check(classify_unpacked(sources, args.files), ignored)
         paths = [source.name for source in sources]
         diagnostics = [
-            replace(diagnostic, message=_printable(diagnostic.message), shown_by=_printable(diagnostic.shown_by),
-                    locations=tuple(_printable(_full_location(location, paths)) for location in diagnostic.locations))
-            for diagnostic in diagnostics]
+            replace(
+                diagnostic,
+                message=_printable(diagnostic.message),
+                shown_by=_printable(diagnostic.shown_by),
+                locations=tuple(_printable(_full_location(location, paths)) for location in diagnostic.locations),
+            )
+            for diagnostic in diagnostics
+        ]
         warnings = [_printable(warning) for warning in warnings]
     for warning in warnings:
         print(f"fenceline: warning: {warning}", file=sys.stderr)

@@ -53,20 +53,32 @@ def nightly(args: argparse.Namespace) -> int:
     if args.scheduler:
         from fenceline.chaos.workers.fleet import Fleet
         from fenceline.chaos.workers.identity import identity
+
         workers = Fleet(args.scheduler, identity(), log_progress, certificates=args.certificates)
     else:
         workers = WorkerPool(worker_command(plan.driver, history, plan.reuse), plan.clusters)
     interrupt_on_termination()
     log_progress(f"{folder}: to resume: fenceline chaos nightly {args.plan} --output {folder}")
-    campaign = Campaign(folder, plan, store, workers, generator_for, guide, reap_dead, log_progress,
-                        on_stop=lambda: log_progress("stopping: the running episodes are ended and their machines are removed"))
+    campaign = Campaign(
+        folder,
+        plan,
+        store,
+        workers,
+        generator_for,
+        guide,
+        reap_dead,
+        log_progress,
+        on_stop=lambda: log_progress("stopping: the running episodes are ended and their machines are removed"),
+    )
     confirmations: dict[FindingKey, str] = {}
     is_interrupted = False
     try:
         campaign.run()
         for driver, times in plan.confirm.items():
             # Another driver may need the whole host for one cluster.
-            confirming_workers = WorkerPool(worker_command(driver, history), plan.clusters if driver == plan.driver else 1)
+            confirming_workers = WorkerPool(
+                worker_command(driver, history), plan.clusters if driver == plan.driver else 1
+            )
             confirm(folder, plan, store, confirming_workers, driver, times, confirmations)
     except KeyboardInterrupt:
         is_interrupted = True
@@ -88,8 +100,13 @@ def _generators(plan: Plan, project: Project) -> Callable[[str, str], ScheduleGe
 
     @functools.cache
     def generator_for(topology: str, profile: str) -> ScheduleGenerator:
-        return ScheduleGenerator(load_topology(topology, project.topologies), load_profile(profile, profile_folders(project)),
-                          title=profile, topology_name=name_for_schedules(topology, project.topologies))
+        return ScheduleGenerator(
+            load_topology(topology, project.topologies),
+            load_profile(profile, profile_folders(project)),
+            title=profile,
+            topology_name=name_for_schedules(topology, project.topologies),
+        )
+
     for topology in plan.topologies:
         for profile in plan.profiles:
             generator_for(topology, profile)
@@ -102,14 +119,33 @@ def _guide(plan: Plan, history: Path, project: Project) -> Guide:
     from fenceline.model.load import name_for_schedules
 
     with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
-        return Guide(chaos_history.hits(), [known_schedule for topology in plan.topologies
-                                     for known_schedule in chaos_history.corpus(name_for_schedules(topology, project.topologies))])
+        return Guide(
+            chaos_history.hits(),
+            [
+                known_schedule
+                for topology in plan.topologies
+                for known_schedule in chaos_history.corpus(name_for_schedules(topology, project.topologies))
+            ],
+        )
 
 
-def confirm(folder: Path, plan: Plan, store: CampaignStore, workers: WorkerPool, driver: str, times: int,
-            confirmations: dict[FindingKey, str]) -> None:
+def confirm(
+    folder: Path,
+    plan: Plan,
+    store: CampaignStore,
+    workers: WorkerPool,
+    driver: str,
+    times: int,
+    confirmations: dict[FindingKey, str],
+) -> None:
     """Run each finding ``times`` times on ``driver``, and add how often it recurred to ``confirmations``."""
-    from fenceline.chaos.confirmation import Confirmation, ConfirmPlan, first_episode_per_finding, confirmation_schedules, confirmation_summaries
+    from fenceline.chaos.confirmation import (
+        Confirmation,
+        ConfirmPlan,
+        first_episode_per_finding,
+        confirmation_schedules,
+        confirmation_summaries,
+    )
     from fenceline.chaos.campaign_store import CampaignStore
 
     findings = first_episode_per_finding(store.episodes())
@@ -119,19 +155,35 @@ def confirm(folder: Path, plan: Plan, store: CampaignStore, workers: WorkerPool,
     confirm_folder = confined(folder, f"again-{driver}")
     confirm_store = CampaignStore(confirm_folder, confirm_plan)
     confirm_store.check(current_project().topologies, [topology for topology, _ in findings])
-    schedules = confirmation_schedules((schedule for schedule, _ in findings.values()), driver, times,
-                        [episode.schedule for episode in confirm_store.episodes()])
+    schedules = confirmation_schedules(
+        (schedule for schedule, _ in findings.values()),
+        driver,
+        times,
+        [episode.schedule for episode in confirm_store.episodes()],
+    )
     log_progress(f"confirming the findings on {driver}: {len(schedules)} episodes")
     try:
-        Confirmation(confirm_folder, replace(confirm_plan, episodes=len(schedules)), confirm_store, workers, None, None, reap_dead, log_progress,
-                     origin="fenceline chaos nightly, confirmation", schedules=schedules).run()
+        Confirmation(
+            confirm_folder,
+            replace(confirm_plan, episodes=len(schedules)),
+            confirm_store,
+            workers,
+            None,
+            None,
+            reap_dead,
+            log_progress,
+            origin="fenceline chaos nightly, confirmation",
+            schedules=schedules,
+        ).run()
     finally:
         for kind, summary in confirmation_summaries(findings, driver, confirm_store.episodes()).items():
             confirmations[kind] = f"{confirmations[kind]}; {summary}" if kind in confirmations else summary
         confirm_store.close()
 
 
-def write_reports(folder: Path, store: CampaignStore, history: Path, required_episodes: int, confirmations: dict[FindingKey, str]) -> int:
+def write_reports(
+    folder: Path, store: CampaignStore, history: Path, required_episodes: int, confirmations: dict[FindingKey, str]
+) -> int:
     """Write the campaign's reports into ``folder``, print its summary and return the exit status.
 
     Raises:
@@ -162,8 +214,11 @@ def write_reports(folder: Path, store: CampaignStore, history: Path, required_ep
 
 def _print_summary(summary: CampaignSummary) -> None:
     for finding in summary.findings:
-        print(f"{'new' if finding.is_new else 'known':6}{finding.count:>4} {finding.topology}: {finding.kind}\n"
-              f"           {finding.folder}" + (f"\n           reproduced on {finding.confirmation}" if finding.confirmation else ""))
+        print(
+            f"{'new' if finding.is_new else 'known':6}{finding.count:>4} {finding.topology}: {finding.kind}\n"
+            f"           {finding.folder}"
+            + (f"\n           reproduced on {finding.confirmation}" if finding.confirmation else "")
+        )
     for finding in summary.vanished:
         print(f"gone       {finding.topology}: {finding.kind}, last in {finding.last}")
     print(summary.tally)

@@ -24,7 +24,11 @@ def replay(args: argparse.Namespace) -> int:
     project = current_project()
     check_trust(saved, project)
     if (differing := differences(saved)) and not args.anyway:
-        raise NotReplayableError(f"{saved.folder}: this installation differs in " + "; ".join(differing) + "; --anyway replays it regardless, and reports where it diverges")
+        raise NotReplayableError(
+            f"{saved.folder}: this installation differs in "
+            + "; ".join(differing)
+            + "; --anyway replays it regardless, and reports where it diverges"
+        )
     prompt = Prompt()
 
     def on_pause(debugger: Debugger) -> None:

@@ -9,7 +9,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from fenceline.chaos.schedule import ScheduleError
-from fenceline.cli.commands.chaos import INTERRUPTED, VIOLATED, INCONCLUSIVE, output_folder, reap_dead, load_schedule_or_run
+from fenceline.cli.commands.chaos import (
+    INTERRUPTED,
+    VIOLATED,
+    INCONCLUSIVE,
+    output_folder,
+    reap_dead,
+    load_schedule_or_run,
+)
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
 from fenceline.cli.commands.faults import fault_class, parameters_of
 from fenceline.core.errors import HostError
@@ -43,8 +50,18 @@ def sweep(args: argparse.Namespace) -> int:
 
     def campaign(**overrides: Any) -> Sweep:
         workers = WorkerPool(worker_command(base.driver, history), args.jobs)
-        return Sweep(folder, dataclasses.replace(plan, **overrides), store, workers, None, None, reap_dead, log_progress,
-                     origin="fenceline sweep")
+        return Sweep(
+            folder,
+            dataclasses.replace(plan, **overrides),
+            store,
+            workers,
+            None,
+            None,
+            reap_dead,
+            log_progress,
+            origin="fenceline sweep",
+        )
+
     log_progress(f"{folder}: to resume, give this folder to --output")
     cases: list = []
     status = 0
@@ -55,7 +72,9 @@ def sweep(args: argparse.Namespace) -> int:
         if base_outcome.failed:
             log_progress(f"{base_outcome.broken[0]} is violated even without a second fault: {base_outcome.folder}")
         all_points, cases = cases_of(plan, base_outcome, topology)
-        log_progress(f"{len(all_points)} points between {all_points[0].at_s:.3f} s and {all_points[-1].at_s:.3f} s, {len(cases)} runs")
+        log_progress(
+            f"{len(all_points)} points between {all_points[0].at_s:.3f} s and {all_points[-1].at_s:.3f} s, {len(cases)} runs"
+        )
         remaining = campaign(episodes=1 + len(cases))
         remaining.cases = cases
         remaining.run()
@@ -95,16 +114,24 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
     from fenceline.machines.drivers import repeatable_driver
 
     base = load_schedule_or_run(args.schedule).model_copy(
-        update={"driver": repeatable_driver(), "stays": True} | ({} if args.seed is None else {"seed": args.seed}))
+        update={"driver": repeatable_driver(), "stays": True} | ({} if args.seed is None else {"seed": args.seed})
+    )
     topology = topology_of(base, project.topologies)
     name, *pairs = args.fault
     cls = fault_class(name)
-    each = {pair.partition("=")[0]: EACH for pair in pairs
-            if pair.endswith(f"={EACH}") and pair.partition("=")[0] in types_of(cls)}
-    concrete_pairs = [f"{key}={topology.cluster_nodes[0]}" if key in each else pair
-             for pair in pairs for key in [pair.partition("=")[0]]]
-    plan = SweepPlan(base, name, parameters_of(cls, concrete_pairs) | each, args.first, args.last, args.most, args.lasts,
-                     args.time)
+    each = {
+        pair.partition("=")[0]: EACH
+        for pair in pairs
+        if pair.endswith(f"={EACH}") and pair.partition("=")[0] in types_of(cls)
+    }
+    concrete_pairs = [
+        f"{key}={topology.cluster_nodes[0]}" if key in each else pair
+        for pair in pairs
+        for key in [pair.partition("=")[0]]
+    ]
+    plan = SweepPlan(
+        base, name, parameters_of(cls, concrete_pairs) | each, args.first, args.last, args.most, args.lasts, args.time
+    )
     if not base.actions:
         raise ScheduleError(f"{args.schedule}: it has no action, so there is no failover to sweep")
     check_schedule(base, topology, args.schedule)
@@ -112,8 +139,14 @@ def _plan(args: argparse.Namespace, project: Project) -> tuple[SweepPlan, Topolo
     return plan, topology
 
 
-def _report(folder: Path, plan: SweepPlan, topology: Topology, all_points: list[Point],
-          cases: list[tuple[Point, dict[str, Any]]], outcomes: dict[int, Outcome]) -> int:
+def _report(
+    folder: Path,
+    plan: SweepPlan,
+    topology: Topology,
+    all_points: list[Point],
+    cases: list[tuple[Point, dict[str, Any]]],
+    outcomes: dict[int, Outcome],
+) -> int:
     """Write a feature into ``folder`` for each failing run, print a summary and return the exit status."""
     from fenceline.chaos.sweep import coverage, features_of
     from fenceline.model.verdict import Verdict
@@ -121,10 +154,14 @@ def _report(folder: Path, plan: SweepPlan, topology: Topology, all_points: list[
     for number, text in features_of(plan, cases, outcomes, topology):
         path = replace_file(folder / f"found-{number:05d}.feature", text)
         point = cases[number - 1][0]
-        print(f"{outcomes[number].broken[0]}: {point.at_s:.6f} s, after {point.description}: {outcomes[number].reason}\n"
-              f"    {outcomes[number].folder}\n    {path}")
-    counts = {str(verdict): sum(outcome.verdict is verdict for number, outcome in outcomes.items() if number)
-              for verdict in Verdict}
+        print(
+            f"{outcomes[number].broken[0]}: {point.at_s:.6f} s, after {point.description}: {outcomes[number].reason}\n"
+            f"    {outcomes[number].folder}\n    {path}"
+        )
+    counts = {
+        str(verdict): sum(outcome.verdict is verdict for number, outcome in outcomes.items() if number)
+        for verdict in Verdict
+    }
     print(coverage(all_points, cases, outcomes))
     print(", ".join(f"{count} {verdict}" for verdict, count in counts.items() if count) or "nothing was run")
     if counts["FAIL"]:

@@ -21,8 +21,10 @@ from fenceline.model.topology import Topology
 
 _COMMAND_TIMEOUT_S = 3600.0  # In real time, which a command in virtual time can need much of on a busy host.
 #: Runs in a private mount namespace. It makes machine names resolve, and lets ssh work without options.
-_RESOLVE_NAMES_SCRIPT = (f'mount --bind "$0/{HOSTS}" /etc/hosts && if [ -e /etc/ssh/ssh_config ]; then mount --bind "$0/{SSH_CONFIG}" '
-          '/etc/ssh/ssh_config; fi && exec "$@"')
+_RESOLVE_NAMES_SCRIPT = (
+    f'mount --bind "$0/{HOSTS}" /etc/hosts && if [ -e /etc/ssh/ssh_config ]; then mount --bind "$0/{SSH_CONFIG}" '
+    '/etc/ssh/ssh_config; fi && exec "$@"'
+)
 
 
 def reachable_cluster(name: str | None, node: str | None = None) -> tuple[control.ClusterInfo, Topology]:
@@ -39,7 +41,9 @@ def reachable_cluster(name: str | None, node: str | None = None) -> tuple[contro
     if not os.access(info.folder, os.X_OK):
         raise HostError(f"{info.folder} belongs to another user: run this as the user who ran `fenceline up`")
     if not (Path(info.folder) / ENTER).exists():
-        raise ClusterError(f"{info.name} has no network on this host, because it uses the driver {info.driver}; `fenceline ssh NODE COMMAND` works with every driver")
+        raise ClusterError(
+            f"{info.name} has no network on this host, because it uses the driver {info.driver}; `fenceline ssh NODE COMMAND` works with every driver"
+        )
     for program, package in (("ip", "iproute2"), ("ssh", "openssh-client")):
         if shutil.which(program, path=search_path()) is None:
             raise HostError(f"{program} is not installed: apt-get install {package}")
@@ -59,8 +63,11 @@ def environment(info: control.ClusterInfo, topology: Topology) -> dict[str, str]
         "FENCELINE_MACHINES": " ".join(topology.nodes),
         "FENCELINE_SSH_CONFIG": f"{info.folder}/{SSH_CONFIG}",
         "FENCELINE_SSH_KEY": f"{info.folder}/id_ed25519",
-        **{f"FENCELINE_{role.upper().replace('-', '_')}_NODES": " ".join(nodes) for role, nodes in roles.items()
-           if role != "cluster"},
+        **{
+            f"FENCELINE_{role.upper().replace('-', '_')}_NODES": " ".join(nodes)
+            for role, nodes in roles.items()
+            if role != "cluster"
+        },
     }
 
 
@@ -106,14 +113,27 @@ def ssh(args: argparse.Namespace) -> int:
     info, topology = reachable_cluster(args.cluster, args.node)
     control.check_node(info, topology.nodes, args.node)
     # A shared connection would hang for a while if the node has just died.
-    _exec(["ssh", "-F", f"{info.folder}/{SSH_CONFIG}", "-o", "ControlPath=none", args.node, *_without_separator(args.command)])
+    _exec(
+        [
+            "ssh",
+            "-F",
+            f"{info.folder}/{SSH_CONFIG}",
+            "-o",
+            "ControlPath=none",
+            args.node,
+            *_without_separator(args.command),
+        ]
+    )
 
 
 def run_inside(args: argparse.Namespace) -> int:
     """Replace this process with a command inside the cluster's network namespace."""
     info, topology = reachable_cluster(args.cluster)
     command = _without_separator(args.command) or [os.environ.get("SHELL", "/bin/sh")]
-    _exec([f"{info.folder}/{ENTER}", "sh", "-c", _RESOLVE_NAMES_SCRIPT, info.folder, *command], environment(info, topology))
+    _exec(
+        [f"{info.folder}/{ENTER}", "sh", "-c", _RESOLVE_NAMES_SCRIPT, info.folder, *command],
+        environment(info, topology),
+    )
 
 
 def cp(args: argparse.Namespace) -> int:
@@ -124,8 +144,7 @@ def cp(args: argparse.Namespace) -> int:
     info, topology = reachable_cluster(args.cluster, named[0])
     for node in named:
         control.check_node(info, topology.nodes, node)
-    _exec(["scp", "-F", f"{info.folder}/{SSH_CONFIG}", "-o", "ControlPath=none", "-r", "-q", *args.source,
-             args.target])
+    _exec(["scp", "-F", f"{info.folder}/{SSH_CONFIG}", "-o", "ControlPath=none", "-r", "-q", *args.source, args.target])
 
 
 def ssh_config(args: argparse.Namespace) -> int:
@@ -139,11 +158,18 @@ def inventory(args: argparse.Namespace) -> int:
     """Print an Ansible inventory. It is JSON, which Ansible reads as YAML."""
     info, topology = reachable_cluster(args.cluster)
     roles = sorted({node.role for node in topology.nodes.values()})
-    groups = {"all": {
-        "vars": {"ansible_user": "root", "ansible_python_interpreter": "/usr/bin/python3",
-                 "ansible_ssh_common_args": f"-F {info.folder}/{SSH_CONFIG}"},
-        "children": {role.replace("-", "_"): {"hosts": {node: {} for node in topology.nodes_with(role)}}
-                     for role in roles}}}
+    groups = {
+        "all": {
+            "vars": {
+                "ansible_user": "root",
+                "ansible_python_interpreter": "/usr/bin/python3",
+                "ansible_ssh_common_args": f"-F {info.folder}/{SSH_CONFIG}",
+            },
+            "children": {
+                role.replace("-", "_"): {"hosts": {node: {} for node in topology.nodes_with(role)}} for role in roles
+            },
+        }
+    }
     print(json.dumps(groups, indent=2))
     return 0
 

@@ -50,11 +50,14 @@ def read_adoption(project: Path) -> dict[str, Any]:
     try:
         adoption = json.loads(path.read_text(encoding="utf-8"))
     except FileNotFoundError:
-        raise FencelineError(f"there is no {ADOPTION_JSON} in {project}: create a project with `fenceline adopt FILES...`, and run `accept` in its folder") from None
+        raise FencelineError(
+            f"there is no {ADOPTION_JSON} in {project}: create a project with `fenceline adopt FILES...`, and run `accept` in its folder"
+        ) from None
     except (OSError, ValueError, RecursionError) as error:
         raise FencelineError(f"{path}: {error}: adopt the cluster again") from error
     missing = {"topology", "findings", "shows", "fates", "budget", "budget_shown", "questions"} - (
-        adoption.keys() if isinstance(adoption, dict) else set())
+        adoption.keys() if isinstance(adoption, dict) else set()
+    )
     if missing:
         raise FencelineError(f"{path} lacks the keys {', '.join(sorted(missing))}: adopt the cluster again")
     return adoption
@@ -79,8 +82,18 @@ def run_scenarios(project: Path, folder: Path, options: Sequence[str]) -> int:
     if not confined(project, FEATURE).is_file():
         raise FencelineError(f"there is no {FEATURE} in {project}")
     # If this process is killed, pytest and its clusters must stop too.
-    command = ["setpriv", "--pdeathsig", "TERM", sys.executable, "-m", "pytest", FEATURE, "--fenceline-runs-dir",
-               str((folder / _RUNS).absolute()), *options]
+    command = [
+        "setpriv",
+        "--pdeathsig",
+        "TERM",
+        sys.executable,
+        "-m",
+        "pytest",
+        FEATURE,
+        "--fenceline-runs-dir",
+        str((folder / _RUNS).absolute()),
+        *options,
+    ]
     return subprocess.run(command, cwd=project, check=False).returncode
 
 
@@ -107,9 +120,12 @@ def write_report(project: Path, folder: Path, expected: int | None = None) -> Ac
     page = replace_file(folder / PAGE, acceptance_page(adoption, rows, count, folder))
     problems = sum(not diagnostic["remark"] for diagnostic in adoption["findings"])
     decided = bool(rows) and len(rows) >= count and all(row.verdict in (Verdict.PASS, Verdict.FAIL) for row in rows)
-    return Acceptance(page, summary_sentence(adoption["topology"], rows, count, problems, adoption["budget"]),
-                      decided and not problems and all(row.verdict is Verdict.PASS for row in rows),
-                      decided or any(row.verdict is Verdict.FAIL for row in rows))
+    return Acceptance(
+        page,
+        summary_sentence(adoption["topology"], rows, count, problems, adoption["budget"]),
+        decided and not problems and all(row.verdict is Verdict.PASS for row in rows),
+        decided or any(row.verdict is Verdict.FAIL for row in rows),
+    )
 
 
 def write_pdf(page: Path) -> Path:
@@ -120,13 +136,27 @@ def write_pdf(page: Path) -> Path:
     """
     browser = next((path for name in _BROWSERS if (path := shutil.which(name))), None)
     if browser is None:
-        raise FencelineError(f"no Chromium ({', '.join(_BROWSERS)}) is installed to print {page} as a PDF: print it from any browser")
+        raise FencelineError(
+            f"no Chromium ({', '.join(_BROWSERS)}) is installed to print {page} as a PDF: print it from any browser"
+        )
     target = page.with_suffix(".pdf")
     target.unlink(missing_ok=True)  # Chromium would write through a symbolic link
     try:
-        result = subprocess.run([browser, "--headless", "--no-sandbox", "--disable-gpu", "--no-pdf-header-footer",
-                               f"--print-to-pdf={target.absolute()}", page.absolute().as_uri()], capture_output=True,
-                              text=True, check=False, timeout=_PRINT_TIMEOUT_S)
+        result = subprocess.run(
+            [
+                browser,
+                "--headless",
+                "--no-sandbox",
+                "--disable-gpu",
+                "--no-pdf-header-footer",
+                f"--print-to-pdf={target.absolute()}",
+                page.absolute().as_uri(),
+            ],
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=_PRINT_TIMEOUT_S,
+        )
     except subprocess.TimeoutExpired as error:
         raise FencelineError(f"{browser} did not print {page} within {_PRINT_TIMEOUT_S:g} s") from error
     if result.returncode or not target.is_file():

@@ -50,7 +50,9 @@ class Project:
             files[f"{CONFIG_FOLDER}/.gitignore"] = ("*\n", 0o600)
         taken = sorted(name for name in (CONFIG_FOLDER, *files) if os.path.lexists(confined(folder, name)))
         if taken:
-            raise FencelineError(f"these files already exist in {folder}: {', '.join(taken[:5])}; nothing was written. Choose another folder with --into DIR")
+            raise FencelineError(
+                f"these files already exist in {folder}: {', '.join(taken[:5])}; nothing was written. Choose another folder with --into DIR"
+            )
         # Writing takes milliseconds, so a signal can wait until the project is complete.
         blocked = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})
         try:
@@ -59,8 +61,10 @@ class Project:
                     _create(folder, name, text, mode, undo)
                 undo.pop_all()
         except OSError as error:
-            raise FencelineError(f"{error.filename or folder}: {error.strerror}; nothing was written. Rename that "
-                                 "input file, or name another folder: --into DIR") from error
+            raise FencelineError(
+                f"{error.filename or folder}: {error.strerror}; nothing was written. Rename that "
+                "input file, or name another folder: --into DIR"
+            ) from error
         finally:
             signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
 

@@ -6,7 +6,12 @@ from fenceline.config.adopt.adopted_project import Project
 from fenceline.config.adopt.dispositions import DispositionKind
 from fenceline.model.topology import Service
 
-_HEADINGS: dict[DispositionKind, str] = {"kept": "Kept", "translated": "Translated", "stood in": "Replaced", "left out": "Left out"}
+_HEADINGS: dict[DispositionKind, str] = {
+    "kept": "Kept",
+    "translated": "Translated",
+    "stood in": "Replaced",
+    "left out": "Left out",
+}
 
 
 def adoption_page(project: Project) -> str:
@@ -17,14 +22,22 @@ def adoption_page(project: Project) -> str:
 
 def _introduction(project: Project) -> list[str]:
     topology, config = project.topology, project.config
-    what_runs = ("The machines run the files in `adopted/`, which differ from them only as listed below."
-                 if config.cib is not None else "The machines run a configuration that is generated from the topology.")
-    return [f"# Adoption of {topology.name}", "",
-            f"From {', '.join(f'`{file.name}`' for file in config.files)}: "
-            f"{len(topology.cluster_nodes)} nodes ({', '.join(topology.cluster_nodes)}), "
-            f"{topology.stack.kind}, {len(topology.services)} observed service{'s' * (len(topology.services) != 1)} "
-            f"({', '.join(topology.services)}).", "",
-            f"The input files are in `config/`, unchanged. {what_runs}", ""]
+    what_runs = (
+        "The machines run the files in `adopted/`, which differ from them only as listed below."
+        if config.cib is not None
+        else "The machines run a configuration that is generated from the topology."
+    )
+    return [
+        f"# Adoption of {topology.name}",
+        "",
+        f"From {', '.join(f'`{file.name}`' for file in config.files)}: "
+        f"{len(topology.cluster_nodes)} nodes ({', '.join(topology.cluster_nodes)}), "
+        f"{topology.stack.kind}, {len(topology.services)} observed service{'s' * (len(topology.services) != 1)} "
+        f"({', '.join(topology.services)}).",
+        "",
+        f"The input files are in `config/`, unchanged. {what_runs}",
+        "",
+    ]
 
 
 def _diagnostics(project: Project) -> list[str]:
@@ -35,39 +48,64 @@ def _diagnostics(project: Project) -> list[str]:
     if not problems:
         lines += ["The lint rules found no problem in the configuration.", ""]
     for number, problem in enumerate(problems, 1):
-        lines += [f"{number}. {', '.join(f'`{location}`' for location in problem.locations)}: {problem.message}.",
-                  f"   ({problem.rule}; {problem.reference}.) Shown by: {problem.shown_by}.", ""]
+        lines += [
+            f"{number}. {', '.join(f'`{location}`' for location in problem.locations)}: {problem.message}.",
+            f"   ({problem.rule}; {problem.reference}.) Shown by: {problem.shown_by}.",
+            "",
+        ]
     if notes:
         lines += ["Notes:", "", *(f"- `{note.location}`: {note.message}." for note in notes), ""]
     if config.read_by:
         lines += [f"`{config.require_cib.source.name}` was read by {config.read_by}.", ""]
     if project.tool_messages:
-        lines += ["## Messages from the cluster's own tools", "",
-                  *(f"- `{location}`: {message}." for location, message in project.tool_messages), ""]
+        lines += [
+            "## Messages from the cluster's own tools",
+            "",
+            *(f"- `{location}`: {message}." for location, message in project.tool_messages),
+            "",
+        ]
     return lines
 
 
 def _budget(project: Project) -> list[str]:
-    return ["## Failover budget", "", f"{project.budget.explanation()}.", "",
-            *(f"- {term.label}: {term.seconds:g} s{f' (`{term.location}`)' if term.location else ''}"
-              for term in project.budget.terms), "",
-            "To change it, edit `failover_budget` in the topology, or use `fenceline adopt --budget`.", ""]
+    return [
+        "## Failover budget",
+        "",
+        f"{project.budget.explanation()}.",
+        "",
+        *(
+            f"- {term.label}: {term.seconds:g} s{f' (`{term.location}`)' if term.location else ''}"
+            for term in project.budget.terms
+        ),
+        "",
+        "To change it, edit `failover_budget` in the topology, or use `fenceline adopt --budget`.",
+        "",
+    ]
 
 
 def _expected_behaviour(project: Project) -> list[str]:
     """Describe what the judge will require, as derived from the configuration."""
     topology = project.topology
     quorum, fencing = topology.stack.quorum, topology.fencing
-    details = f", {fencing.action}, {fencing.timeout:g} s" if fencing.method != "none" else ": lost nodes are not fenced"
-    return ["## Expected behaviour", "",
-            *(f"- {name}: {_describe_service(service)}" for name, service in topology.services.items()),
-            f"- quorum: {quorum.policy}; without quorum: {quorum.without_quorum}",
-            f"- fencing: {fencing.method}{details}", ""]
+    details = (
+        f", {fencing.action}, {fencing.timeout:g} s" if fencing.method != "none" else ": lost nodes are not fenced"
+    )
+    return [
+        "## Expected behaviour",
+        "",
+        *(f"- {name}: {_describe_service(service)}" for name, service in topology.services.items()),
+        f"- quorum: {quorum.policy}; without quorum: {quorum.without_quorum}",
+        f"- fencing: {fencing.method}{details}",
+        "",
+    ]
 
 
 def _describe_service(service: Service) -> str:
-    owned = ", ".join(f"address {part.address}" if part.kind == "vip" else f"file system {part.mountpoint}"
-                      for part in service.group if part.kind in ("vip", "filesystem"))
+    owned = ", ".join(
+        f"address {part.address}" if part.kind == "vip" else f"file system {part.mountpoint}"
+        for part in service.group
+        if part.kind in ("vip", "filesystem")
+    )
     order = " then ".join(getattr(part, "agent", part.kind) for part in service.group)
     domain = service.domain
     if service.active == "all":
@@ -75,8 +113,11 @@ def _describe_service(service: Service) -> str:
     else:
         nodes = f"{', '.join(domain.nodes) or 'any node'}{' only' if domain.restricted else ''}"
         failback = "fails back when its first node returns" if domain.failback else "does not fail back"
-        facts = [f"{owned or 'one instance'} on one node at a time", f"starts {order}",
-                 f"{'prefers' if domain.ordered else 'runs on'} {nodes}, {failback}"]
+        facts = [
+            f"{owned or 'one instance'} on one node at a time",
+            f"starts {order}",
+            f"{'prefers' if domain.ordered else 'runs on'} {nodes}, {failback}",
+        ]
     facts.append(f"down for at most {service.failover_budget:g} s")
     relations = {"after": service.after, "with": service.colocated_with, "apart from": service.apart_from}
     facts += [f"{relation} {', '.join(others)}" for relation, others in relations.items() if others]

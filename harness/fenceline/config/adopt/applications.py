@@ -36,14 +36,48 @@ REAL_APPLICATIONS: dict[str, Software] = {
     **dict.fromkeys(("systemd:nginx", "lsb:nginx", "ocf:heartbeat:nginx"), Software(80, "nginx")),
 }
 #: Agents that run unchanged and start no application.
-UNCHANGED_AGENTS = ("ocf:heartbeat:IPaddr2", "ocf:heartbeat:IPaddr", "ocf:heartbeat:Filesystem", "ocf:linbit:drbd",
-         "ocf:linbit:drbd-attr", "ocf:pacemaker:attribute",
-         "ocf:pacemaker:Dummy", "ocf:heartbeat:Dummy", "ocf:pacemaker:ping", "ocf:heartbeat:IPsrcaddr")
+UNCHANGED_AGENTS = (
+    "ocf:heartbeat:IPaddr2",
+    "ocf:heartbeat:IPaddr",
+    "ocf:heartbeat:Filesystem",
+    "ocf:linbit:drbd",
+    "ocf:linbit:drbd-attr",
+    "ocf:pacemaker:attribute",
+    "ocf:pacemaker:Dummy",
+    "ocf:heartbeat:Dummy",
+    "ocf:pacemaker:ping",
+    "ocf:heartbeat:IPsrcaddr",
+)
 #: Agents that are replaced by a stub that starts and stops, but does not listen.
-_PORTLESS_AGENTS = ("LVM", "LVM-activate", "iscsi", "exportfs", "nfsnotify", "MailTo", "portblock", "SAPHanaTopology", "mdraid",
-           "ZFS", "controld", "lvmlockd", "IPv6addr", "Route", "ocf_heartbeat_symlink", "symlink",
-           "booth-site", "booth",
-           "boothd", "libvirtd", "clvm", "o2cb", "rpcbind", "nfs-idmapd", "chronyd", "iSCSITarget", "iSCSILogicalUnit")
+_PORTLESS_AGENTS = (
+    "LVM",
+    "LVM-activate",
+    "iscsi",
+    "exportfs",
+    "nfsnotify",
+    "MailTo",
+    "portblock",
+    "SAPHanaTopology",
+    "mdraid",
+    "ZFS",
+    "controld",
+    "lvmlockd",
+    "IPv6addr",
+    "Route",
+    "ocf_heartbeat_symlink",
+    "symlink",
+    "booth-site",
+    "booth",
+    "boothd",
+    "libvirtd",
+    "clvm",
+    "o2cb",
+    "rpcbind",
+    "nfs-idmapd",
+    "chronyd",
+    "iSCSITarget",
+    "iSCSILogicalUnit",
+)
 _FIRST_PORT = 7001
 
 
@@ -69,13 +103,19 @@ def real_applications(config: SourceConfig, forced_stubs: frozenset[str]) -> dic
     application, since each would need its own configuration.
     """
     resources = config.cib.resources if config.cib else []
-    candidates = {resource.id: replace(software, port=_configured_port(config, software.process.rstrip("2"), software.port))
-            for resource in resources if (software := REAL_APPLICATIONS.get(resource.agent)) is not None}
+    candidates = {
+        resource.id: replace(software, port=_configured_port(config, software.process.rstrip("2"), software.port))
+        for resource in resources
+        if (software := REAL_APPLICATIONS.get(resource.agent)) is not None
+    }
     processes = [other.process for other in candidates.values()]
     real: dict[str, Software] = {}
     for name, software in candidates.items():
-        if name not in forced_stubs and processes.count(software.process) == 1 and software.port not in {
-                other.port for other in real.values()}:
+        if (
+            name not in forced_stubs
+            and processes.count(software.process) == 1
+            and software.port not in {other.port for other in real.values()}
+        ):
             real[name] = software
     return real
 
@@ -84,7 +124,9 @@ def _known_port(type_: str) -> int:
     """Return the well-known port for a name such as ``mysqld``, ``postgresql@14-main`` or ``tomcat9``, or 0."""
     base_name = type_.lower().partition("@")[0].removesuffix("-server")
     unversioned = re.sub(r"-?[\d.]+$", "", base_name)
-    return next((KNOWN_PORTS[name] for name in (base_name, base_name.removesuffix("d"), unversioned) if name in KNOWN_PORTS), 0)
+    return next(
+        (KNOWN_PORTS[name] for name in (base_name, base_name.removesuffix("d"), unversioned) if name in KNOWN_PORTS), 0
+    )
 
 
 def assign_ports(config: SourceConfig, real: dict[str, Software]) -> dict[str, int]:
@@ -92,8 +134,11 @@ def assign_ports(config: SourceConfig, real: dict[str, Software]) -> dict[str, i
 
     A stub gets the port that its files or its name suggest, or else a free one.
     """
-    backend_ports = [int(port) for file in config.service_files
-              for port in re.findall(r"proxy_pass\s+https?://(?:127\.0\.0\.1|localhost):(\d{1,5})", file.source.text)]
+    backend_ports = [
+        int(port)
+        for file in config.service_files
+        for port in re.findall(r"proxy_pass\s+https?://(?:127\.0\.0\.1|localhost):(\d{1,5})", file.source.text)
+    ]
     ports = {name: software.port for name, software in real.items()}
     free_port = _FIRST_PORT
     for resource in config.cib.resources if config.cib else ():
@@ -102,7 +147,11 @@ def assign_ports(config: SourceConfig, real: dict[str, Software]) -> dict[str, i
         if runs_unchanged(resource) or resource.type in _PORTLESS_AGENTS:
             ports[resource.id] = 0
             continue
-        port = REAL_APPLICATIONS[resource.agent].port if resource.agent in REAL_APPLICATIONS else _known_port(resource.type)
+        port = (
+            REAL_APPLICATIONS[resource.agent].port
+            if resource.agent in REAL_APPLICATIONS
+            else _known_port(resource.type)
+        )
         if resource.type == "azure-lb" and resource.value("port").isdigit():  # The load balancer's health probe.
             port = int(resource.value("port"))
         instance = resource.value("InstanceNumber")

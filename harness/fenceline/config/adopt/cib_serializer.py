@@ -13,8 +13,18 @@ from fenceline.model.pacemaker_options import cib_header
 
 #: The newest schema of the guest's Pacemaker, 2.1.5.
 _SCHEMA = (3, 9)
-_SECTIONS = ("crm_config", "nodes", "resources", "constraints", "tags", "acls", "fencing-topology", "rsc_defaults",
-             "op_defaults", "alerts")
+_SECTIONS = (
+    "crm_config",
+    "nodes",
+    "resources",
+    "constraints",
+    "tags",
+    "acls",
+    "fencing-topology",
+    "rsc_defaults",
+    "op_defaults",
+    "alerts",
+)
 _XML_NAME = re.compile(r"[A-Za-z_][\w.-]*")
 #: Characters that XML does not allow.
 _INVALID_CHARACTER = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
@@ -65,8 +75,12 @@ def _schema(cib: Cib, dispositions: Dispositions) -> str:
     if match and (int(match[1]), int(match[2])) <= _SCHEMA:
         return f"pacemaker-{match[1]}.{match[2]}"
     if match:
-        line = cib.source.text[:match.start()].count("\n") + 1
-        dispositions.record(cib.source.at(line), "stood in", f"schema {match[1]}.{match[2]} is too new for the guest's Pacemaker 2.1.5: read as {_SCHEMA[0]}.{_SCHEMA[1]}")
+        line = cib.source.text[: match.start()].count("\n") + 1
+        dispositions.record(
+            cib.source.at(line),
+            "stood in",
+            f"schema {match[1]}.{match[2]} is too new for the guest's Pacemaker 2.1.5: read as {_SCHEMA[0]}.{_SCHEMA[1]}",
+        )
     return f"pacemaker-{_SCHEMA[0]}.{_SCHEMA[1]}"
 
 
@@ -78,9 +92,17 @@ def _assign_ids(sections: dict[str, Element]) -> None:
     def assign(parent: Element, prefix: str) -> None:
         for element in parent.children:
             current_id = element.get("id")
-            is_invalid = current_id and not _XML_NAME.fullmatch(current_id) and element.tag not in ("node", "resource_ref", "obj_ref", "role")
-            if (is_invalid or not current_id) and not element.get("id-ref") and element.tag not in need_no_id \
-                    and not element.tag.startswith("select_"):
+            is_invalid = (
+                current_id
+                and not _XML_NAME.fullmatch(current_id)
+                and element.tag not in ("node", "resource_ref", "obj_ref", "role")
+            )
+            if (
+                (is_invalid or not current_id)
+                and not element.get("id-ref")
+                and element.tag not in need_no_id
+                and not element.tag.startswith("select_")
+            ):
                 base = re.sub(r"[^A-Za-z0-9_.-]", "-", f"{prefix}-{element.get('name') or element.tag}").strip("-")
                 if element.tag == "cluster_property_set":
                     base = prefix
@@ -90,7 +112,11 @@ def _assign_ids(sections: dict[str, Element]) -> None:
                     number += 1
                     name = f"{base}-{number}"
                 taken.add(name)
-                element.attributes = {"id": name, **{key: value for key, value in element.attributes.items() if key != "id"}}
+                element.attributes = {
+                    "id": name,
+                    **{key: value for key, value in element.attributes.items() if key != "id"},
+                }
             assign(element, element.get("id") or prefix)
+
     for tag, section in sections.items():
         assign(section, {"crm_config": "cib-bootstrap-options"}.get(tag, tag))

@@ -49,8 +49,15 @@ class CibTopology:
         ids: The resource id of each service whose name differs from it.
     """
 
-    def __init__(self, config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions, forced_stubs: frozenset[str],
-                 suspects: frozenset[str] = frozenset()) -> None:
+    def __init__(
+        self,
+        config: SourceConfig,
+        name: str,
+        budget: Budget,
+        dispositions: Dispositions,
+        forced_stubs: frozenset[str],
+        suspects: frozenset[str] = frozenset(),
+    ) -> None:
         self.config, self.cib, self.dispositions = config, config.require_cib, dispositions
         self._suspects = suspects
         #: The group entry of each stub that clients can probe, by resource id.
@@ -64,15 +71,22 @@ class CibTopology:
         self._ports = assign_ports(config, self._real)
         #: Promotable clones that clients already probe at a service's address.
         self._served: set[str] = set()
-        self.raw: dict[str, Any] = {"name": identifier(name, "adopted"), "description": "adopted from "
-                                    + ", ".join(file.name for file in config.files)[:200]}
+        self.raw: dict[str, Any] = {
+            "name": identifier(name, "adopted"),
+            "description": "adopted from " + ", ".join(file.name for file in config.files)[:200],
+        }
         self.raw["boot_time"] = format_duration(BOOT_TIME_S)
-        self._add_question(self.cib.source.name, "How long does a server take from power-on until its kernel runs?",
-                  f"{BOOT_TIME_S:g} s (boot_time)")
+        self._add_question(
+            self.cib.source.name,
+            "How long does a server take from power-on until its kernel runs?",
+            f"{BOOT_TIME_S:g} s (boot_time)",
+        )
         self.volumes = Volumes(config, dispositions)
         services = self._services(budget)
         if not services:
-            raise FencelineError(f"{self.cib.source.name} has no service that can be observed: it needs a group, a resource that runs on one node at a time, or a clone with an address")
+            raise FencelineError(
+                f"{self.cib.source.name} has no service that can be observed: it needs a group, a resource that runs on one node at a time, or a clone with an address"
+            )
         self.fencing = Fencing(config, self.layout, self.pdus, dispositions, self.volumes.disks())
         self.volumes.links |= self.fencing.links
         if self.fencing.luns:
@@ -82,8 +96,11 @@ class CibTopology:
             for mirror in self.volumes.drbd.raw:
                 if mirror.get("fencing") == "resource-and-stonith":
                     mirror["fencing"] = "resource-only"
-                    dispositions.record(config.drbd[0].source.name, "stood in",
-                              f"{mirror['name']}: fencing resource-only, because the cluster has no fencing")
+                    dispositions.record(
+                        config.drbd[0].source.name,
+                        "stood in",
+                        f"{mirror['name']}: fencing resource-only, because the cluster has no fencing",
+                    )
         self.raw["nodes"] = self._nodes()
         self.raw["networks"] = self.layout.networks(bool(self.volumes.raw))
         if self.volumes.raw:
@@ -100,9 +117,11 @@ class CibTopology:
     def _nodes(self) -> dict[str, Any]:
         nodes: dict[str, Any] = {name: {} for name in self.layout.names.values()}
         nodes |= {machine: {"bmc": str(address)} for machine, address in self.layout.bmcs.items()}
-        helpers = {STORAGE_HOST: ("storage", "iscsi" in self.volumes.raw or uses_sbd(self.cib)),
-                   NFS_HOST: ("storage", "nfs" in self.volumes.raw),
-                   QUORUM_HOST: ("quorum-device", self.config.has_quorum_device)}
+        helpers = {
+            STORAGE_HOST: ("storage", "iscsi" in self.volumes.raw or uses_sbd(self.cib)),
+            NFS_HOST: ("storage", "nfs" in self.volumes.raw),
+            QUORUM_HOST: ("quorum-device", self.config.has_quorum_device),
+        }
         nodes |= {name: {"role": role, "memory": "256M"} for name, (role, is_needed) in helpers.items() if is_needed}
         member_addresses = {self.layout.names[name]: self.layout.addresses(name) for name in self.config.members}
         for index, (name, node) in enumerate(nodes.items()):
@@ -118,11 +137,16 @@ class CibTopology:
         if self.config.has_quorum_device:
             assert corosync is not None
             algorithm = corosync.last("quorum", "device", "net", "algorithm")
-            quorum = {"policy": "qdevice", "device": QUORUM_HOST,
-                      "algorithm": algorithm.value if algorithm and algorithm.value in ("ffsplit", "lms") else "ffsplit"}
+            quorum = {
+                "policy": "qdevice",
+                "device": QUORUM_HOST,
+                "algorithm": algorithm.value if algorithm and algorithm.value in ("ffsplit", "lms") else "ffsplit",
+            }
         elif corosync is not None:
             wait_for_all, two_node = corosync.last("quorum", "wait_for_all"), corosync.last("quorum", "two_node")
-            quorum["wait_for_all"] = wait_for_all.value == "1" if wait_for_all else two_node is not None and two_node.value == "1"
+            quorum["wait_for_all"] = (
+                wait_for_all.value == "1" if wait_for_all else two_node is not None and two_node.value == "1"
+            )
         policy = self.config.option("no-quorum-policy")
         without_quorum = {"fence": "suicide", "demote": "stop"}.get(policy.value, policy.value) if policy else "stop"
         if without_quorum in ("stop", "freeze", "ignore", "suicide"):
@@ -144,8 +168,12 @@ class CibTopology:
         services: dict[str, Any] = {}
         service_of: dict[str, str] = {}
         units = colocated_services(cib)
-        stopped = {top_level_id for top_level_id, resources in units.items() if top_level_id not in cib.clones and all(
-            resource.meta.get("target-role", ("", ""))[0].lower() == "stopped" for resource in resources)}
+        stopped = {
+            top_level_id
+            for top_level_id, resources in units.items()
+            if top_level_id not in cib.clones
+            and all(resource.meta.get("target-role", ("", ""))[0].lower() == "stopped" for resource in resources)
+        }
         if stopped == units.keys() - cib.clones.keys():
             stopped = set()  # All services are stopped, so observe them anyway.
         for top_level_id, resources in units.items():
@@ -158,20 +186,27 @@ class CibTopology:
             while name in services:
                 name = f"{name[:27]}-{len(services)}"
             if top_level_id in stopped:
-                self.dispositions.record(resources[0].location, "kept", f"{top_level_id} has target-role=Stopped: clients do not probe it")
+                self.dispositions.record(
+                    resources[0].location, "kept", f"{top_level_id} has target-role=Stopped: clients do not probe it"
+                )
                 continue
             group = [part | {"of": resource.id} for resource in resources for part in self._group_entries(resource)]
             promoted = list(self._promoted_parts({resource.top_level_id for resource in resources}, group))
-            waits_for_promotion = any(order.get("first-action") == "promote" and top_level_id in {then for then, _ in cib.dependencies(order)}
-                        for order in cib.constraints("rsc_order"))
+            waits_for_promotion = any(
+                order.get("first-action") == "promote" and top_level_id in {then for then, _ in cib.dependencies(order)}
+                for order in cib.constraints("rsc_order")
+            )
             group = [*promoted, *group] if waits_for_promotion else [*group, *promoted]
             if not any(part["kind"] in ("vip", "filesystem", "resource") for part in group):
                 continue
             self._choose_probe(group)
             if self._suspects & {resource.id for resource in resources}:
                 services = {name: {}, **services}
-            services[name] = {"group": group, "domain": failover_domain(self.config, self.layout, resources),
-                           "failover_budget": format_duration(budget.total)}
+            services[name] = {
+                "group": group,
+                "domain": failover_domain(self.config, self.layout, resources),
+                "failover_budget": format_duration(budget.total),
+            }
             service_of |= {resource.top_level_id: name for resource in resources}
             if name != top_level_id:
                 self.ids[name] = top_level_id
@@ -188,16 +223,28 @@ class CibTopology:
         """
         if not any(part["kind"] == "vip" for part in group) or any(part.get("port") for part in group):
             return
-        colocations = [(score_or_zero(constraint.get("score", "INFINITY")), dependent, target) for constraint in self.cib.constraints("rsc_colocation")
-                if constraint.get("with-rsc-role").lower() not in ("slave", "unpromoted") for dependent, target in self.cib.dependencies(constraint)
-                if any(part.type.startswith("IPaddr") for part in self.cib.primitives_in.get(dependent, ()))]
+        colocations = [
+            (score_or_zero(constraint.get("score", "INFINITY")), dependent, target)
+            for constraint in self.cib.constraints("rsc_colocation")
+            if constraint.get("with-rsc-role").lower() not in ("slave", "unpromoted")
+            for dependent, target in self.cib.dependencies(constraint)
+            if any(part.type.startswith("IPaddr") for part in self.cib.primitives_in.get(dependent, ()))
+        ]
         for score, dependent, clone in colocations:
             # If several addresses are colocated with the clone, the one with the highest score is used.
-            if dependent in units and self.cib.is_promotable(clone) and clone not in self._served and 0 < score >= max(
-                    best for best, _, target in colocations if target == clone):
+            if (
+                dependent in units
+                and self.cib.is_promotable(clone)
+                and clone not in self._served
+                and 0 < score >= max(best for best, _, target in colocations if target == clone)
+            ):
                 self._served.add(clone)  # One address is enough to probe it.
-                yield from (part | {"of": resource.id} for resource in self.cib.primitives_in.get(clone, ())
-                            for part in self._group_entries(resource) if part["kind"] == "resource" and part.get("port"))
+                yield from (
+                    part | {"of": resource.id}
+                    for resource in self.cib.primitives_in.get(clone, ())
+                    for part in self._group_entries(resource)
+                    if part["kind"] == "resource" and part.get("port")
+                )
                 return
 
     def _clone_service(self, clone_id: str, resources: list[Primitive], budget: Budget) -> dict[str, Any]:
@@ -211,11 +258,15 @@ class CibTopology:
                 if NFS_DEVICE.match(resource.value("device")):
                     list(self.volumes.mount(resource))
                 continue
-            group += [part for part in self._group_entries(resource) if part["kind"] == "filesystem" or part.get("port")]
+            group += [
+                part for part in self._group_entries(resource) if part["kind"] == "filesystem" or part.get("port")
+            ]
         inner_id = next((parent.get("id") for parent in resources[0].parents if parent.tag == "group"), resources[0].id)
         name = identifier(inner_id, "service")
         if not group or self.cib.is_promotable(clone_id):
-            self.dispositions.record(resources[0].location, "kept", f"{clone_id} runs on every node; clients do not probe it")
+            self.dispositions.record(
+                resources[0].location, "kept", f"{clone_id} runs on every node; clients do not probe it"
+            )
             return {}
         if name != inner_id:
             self.ids[name] = inner_id
@@ -233,43 +284,92 @@ class CibTopology:
         elif self._runs_unchanged(resource):
             return
         elif (software := self._real.get(resource.id)) is not None:
-            yield {"kind": "resource", "agent": resource.agent, "port": software.port, "process": software.process,
-                   "packages": list(software.packages), "ask": dict(software.ask), **monitor_setting(resource)}
+            yield {
+                "kind": "resource",
+                "agent": resource.agent,
+                "port": software.port,
+                "process": software.process,
+                "packages": list(software.packages),
+                "ask": dict(software.ask),
+                **monitor_setting(resource),
+            }
         else:
-            yield from self._stub_entries(resource, [other for other in self.cib.primitives_in.get(resource.top_level_id, ())])
+            yield from self._stub_entries(
+                resource, [other for other in self.cib.primitives_in.get(resource.top_level_id, ())]
+            )
 
     def _runs_unchanged(self, resource: Primitive) -> bool:
         """Return whether ``resource`` runs unchanged and needs no observing. This includes lock managers and shared
         volumes.
         """
-        if self.volumes.has_locks and (resource.type in ("controld", "lvmlockd") or (
-                resource.type == "LVM-activate" and resource.value("vg_access_mode") == "lvmlockd")):
+        if self.volumes.has_locks and (
+            resource.type in ("controld", "lvmlockd")
+            or (resource.type == "LVM-activate" and resource.value("vg_access_mode") == "lvmlockd")
+        ):
             return True
         return runs_unchanged(resource)
 
     def _stub_entries(self, resource: Primitive, siblings: list[Primitive]) -> Iterator[dict[str, Any]]:
-        if resource.kind != "ocf" and (same_unit := next((other for other in self.cib.resources if other.id in self.stubs
-                                                and (other.kind, other.type) == (resource.kind, resource.type)), None)):
-            self.dispositions.record(resource.location, "stood in", f"{resource.id}: uses the same systemd unit as {same_unit.id}, and so the same stub")
+        if resource.kind != "ocf" and (
+            same_unit := next(
+                (
+                    other
+                    for other in self.cib.resources
+                    if other.id in self.stubs and (other.kind, other.type) == (resource.kind, resource.type)
+                ),
+                None,
+            )
+        ):
+            self.dispositions.record(
+                resource.location,
+                "stood in",
+                f"{resource.id}: uses the same systemd unit as {same_unit.id}, and so the same stub",
+            )
             yield {"kind": "resource", "agent": _topology_agent(resource), **monitor_setting(resource)}
             return
-        mounts = [other.value("directory") for other in siblings if other.type == "Filesystem"
-                  and is_guest_path(other.value("directory")) and siblings.index(other) < siblings.index(resource)
-                  and "ro" not in other.value("options").split(",")]
+        mounts = [
+            other.value("directory")
+            for other in siblings
+            if other.type == "Filesystem"
+            and is_guest_path(other.value("directory"))
+            and siblings.index(other) < siblings.index(resource)
+            and "ro" not in other.value("options").split(",")
+        ]
         port = self._ports.get(resource.id, 0)
         stop_s = self._stop_time_s(resource)
-        address = self.layout.allocate_address() if resource.type in GUEST_AGENTS and port and resource.clone is None else None
-        stub = self.stubs[resource.id] = Stub(resource.id, port, STUB_START_TIMES_S.get(resource.type, 1.0) if port else 0.0, stop_s,
-                                               mounts[-1] if mounts and port else "-", f"{address}/24" if address else "-")
+        address = (
+            self.layout.allocate_address()
+            if resource.type in GUEST_AGENTS and port and resource.clone is None
+            else None
+        )
+        stub = self.stubs[resource.id] = Stub(
+            resource.id,
+            port,
+            STUB_START_TIMES_S.get(resource.type, 1.0) if port else 0.0,
+            stop_s,
+            mounts[-1] if mounts and port else "-",
+            f"{address}/24" if address else "-",
+        )
         listens = f"listens on port {port}, " if port else ""
         listens += f"has the address {address}, " if address else ""
         writes = f"writes to {stub.folder}, " if stub.folder != "-" else ""
-        self.dispositions.record(resource.location, "stood in", f"{resource.id} ({resource.agent}): replaced by a stub with the same id, operations and meta attributes; {listens}{writes}starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s")
+        self.dispositions.record(
+            resource.location,
+            "stood in",
+            f"{resource.id} ({resource.agent}): replaced by a stub with the same id, operations and meta attributes; {listens}{writes}starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s",
+        )
         if port:
-            self._add_question(resource.location, f"How long does {resource.id} take to start and to stop, and on which port does it listen?",
-                      f"starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s, port {port}")
+            self._add_question(
+                resource.location,
+                f"How long does {resource.id} take to start and to stop, and on which port does it listen?",
+                f"starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s, port {port}",
+            )
         if address:
-            self._add_question(resource.location, f"Which address does {resource.id} have, and on which port does it listen?", f"{address}, port {port}")
+            self._add_question(
+                resource.location,
+                f"Which address does {resource.id} have, and on which port does it listen?",
+                f"{address}, port {port}",
+            )
             yield {"kind": "vip", "address": str(address), **monitor_setting(resource)}
         part: dict[str, Any] = {"kind": "resource", "agent": _topology_agent(resource), **monitor_setting(resource)}
         if port:
@@ -281,7 +381,8 @@ class CibTopology:
         """Return the stub's stop time in seconds. It is long for a database that is configured for a slow shutdown."""
         for file in self.config.service_files:
             if resource.type in ("mariadb", "mysql", "mysqld") and re.search(
-                    r"^\s*innodb_fast_shutdown\s*=\s*0", file.source.text, re.MULTILINE):
+                r"^\s*innodb_fast_shutdown\s*=\s*0", file.source.text, re.MULTILINE
+            ):
                 return 30.0
         return 0.0
 
@@ -295,6 +396,7 @@ class CibTopology:
         if not any(part["kind"] == "vip" for part in group):
             for part in probed:
                 part.pop("ask", None)
+
 
 def _break_cycles(services: dict[str, Any]) -> None:
     """Break cycles of ``after`` and ``colocated_with``, which a topology does not allow."""

@@ -10,12 +10,28 @@ from fenceline.config.adopt.bmc_login import USER_PARAMETERS, use_virtual_bmc_lo
 from fenceline.config.adopt.cib_serializer import serialize_cib
 from fenceline.config.source.cib_view import Primitive, deep_copy
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, NON_ISOLATING_AGENTS, RESERVATION_AGENTS, IPMI_AGENTS, minimum_fencing_s, fence_targets, is_sbd
+from fenceline.config.source.fence_devices import (
+    ADDRESS_PARAMETERS,
+    NON_ISOLATING_AGENTS,
+    RESERVATION_AGENTS,
+    IPMI_AGENTS,
+    minimum_fencing_s,
+    fence_targets,
+    is_sbd,
+)
 from fenceline.config.adopt.pdus import PDU_AGENT
 from fenceline.config.adopt.project_paths import is_executed_on_host, is_guest_path
 from fenceline.config.adopt.cib_topology import CibTopology
 from fenceline.config.adopt.stubs import AGENT as STUB_AGENT
-from fenceline.config.adopt.stubs import SERVER_PATH, SERVER_SCRIPT, TABLE_PATH, Stub, fence_agent, fence_plugin, systemd_unit
+from fenceline.config.adopt.stubs import (
+    SERVER_PATH,
+    SERVER_SCRIPT,
+    TABLE_PATH,
+    Stub,
+    fence_agent,
+    fence_plugin,
+    systemd_unit,
+)
 from fenceline.config.formats.cib.builder import add_pairs
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
 from fenceline.config.formats.xml_tree import Element
@@ -67,13 +83,22 @@ class CibWriter:
         for resource in self._cib.resources:
             if resource.is_remote:
                 for parent in root.walk():
-                    parent.children = [child for child in parent.children if child.tag != "primitive"
-                                      or child.get("id") != resource.id]
-                self._dispositions.record(resource.location, "left out", f"{resource.id}: Pacemaker Remote nodes are not supported: the members run its resources")
+                    parent.children = [
+                        child for child in parent.children if child.tag != "primitive" or child.get("id") != resource.id
+                    ]
+                self._dispositions.record(
+                    resource.location,
+                    "left out",
+                    f"{resource.id}: Pacemaker Remote nodes are not supported: the members run its resources",
+                )
             elif "remote-node" in resource.meta:
                 for block in _find_primitive(root, resource.id).all("meta_attributes"):
                     block.children = [pair for pair in block.children if not pair.get("name").startswith("remote-")]
-                self._dispositions.record(resource.meta["remote-node"][1], "left out", f"{resource.id}: guest nodes are not supported: the members run its resources")
+                self._dispositions.record(
+                    resource.meta["remote-node"][1],
+                    "left out",
+                    f"{resource.id}: guest nodes are not supported: the members run its resources",
+                )
         for block in root.all("nodes"):
             block.children = [node for node in block.children if node.get("type") != "remote"]
 
@@ -82,34 +107,57 @@ class CibWriter:
         for block in root.all("resources"):
             for bundle in block.all("bundle"):
                 for element in bundle.walk():
-                    self._dispositions.record(self._cib.at(element), "left out", f"bundle {bundle.get('id')}: containers are not supported")
+                    self._dispositions.record(
+                        self._cib.at(element), "left out", f"bundle {bundle.get('id')}: containers are not supported"
+                    )
             block.children = [bundle for bundle in block.children if bundle.tag != "bundle"]
 
     def _remove_unconvertible(self, root: Element) -> None:
         """Remove rules that the built-in parsers could not convert to XML, and constraints on missing resources."""
-        known = {element.get("id") for tag in ("resources", "tags") for block in root.all(tag) for element in block.walk()}
+        known = {
+            element.get("id") for tag in ("resources", "tags") for block in root.all(tag) for element in block.walk()
+        }
 
         def is_convertible(element: Element) -> bool:
-            return not any(descendant.tag == "other_expression" or (descendant.tag == "rule" and not descendant.children
-                                                               and not descendant.get("id-ref")) for descendant in element.walk())
+            return not any(
+                descendant.tag == "other_expression"
+                or (descendant.tag == "rule" and not descendant.children and not descendant.get("id-ref"))
+                for descendant in element.walk()
+            )
 
         def prune(parent: Element) -> None:
             for element in [*parent.children]:
-                referenced = [element.get(attribute) for attribute in ("rsc", "with-rsc", "first", "then") if element.get(attribute)] + [
-                    ref.get("id") for ref in element.walk() if ref.tag == "resource_ref"]
+                referenced = [
+                    element.get(attribute)
+                    for attribute in ("rsc", "with-rsc", "first", "then")
+                    if element.get(attribute)
+                ] + [ref.get("id") for ref in element.walk() if ref.tag == "resource_ref"]
                 missing = [name for name in referenced if name not in known] if parent.tag == "constraints" else []
                 if missing or (element.tag in _MAY_HAVE_RULES and not is_convertible(element)):
                     parent.children.remove(element)
-                    self._dispositions.record(self._cib.at(element), "left out", f"{element.tag} {element.get('id')}: " + (
-                        f"{missing[0]} is not a resource" if missing else "the built-in parser does not support its rule"))
+                    self._dispositions.record(
+                        self._cib.at(element),
+                        "left out",
+                        f"{element.tag} {element.get('id')}: "
+                        + (
+                            f"{missing[0]} is not a resource"
+                            if missing
+                            else "the built-in parser does not support its rule"
+                        ),
+                    )
                 else:
                     prune(element)
+
         prune(root)
 
     def _add_intervals(self, root: Element) -> None:
         """Give every operation an interval, as the schema requires."""
-        for op in (op for primitive in self._cib.primitives for block in _find_primitive(root, primitive.id).all("operations")
-                   for op in block.all("op")):
+        for op in (
+            op
+            for primitive in self._cib.primitives
+            for block in _find_primitive(root, primitive.id).all("operations")
+            for op in block.all("op")
+        ):
             op.attributes.setdefault("interval", "0s")
 
     # Substitutions
@@ -121,7 +169,11 @@ class CibWriter:
                 self._dispositions.record(device.location, "kept", f"{device.id}: SBD, with iSCSI LUNs as its disks")
                 continue
             if device.type in TEST_ONLY_AGENTS:
-                self._dispositions.record(device.location, "kept", f"{device.id}: {device.type} runs unchanged; as in the real cluster, it does not isolate a node")
+                self._dispositions.record(
+                    device.location,
+                    "kept",
+                    f"{device.id}: {device.type} runs unchanged; as in the real cluster, it does not isolate a node",
+                )
                 continue
             if device.type in NON_ISOLATING_AGENTS:
                 self._keep_non_isolating(element, device)
@@ -136,18 +188,29 @@ class CibWriter:
             elif device.type in IPMI_AGENTS and len(targets) == 1 and machines[0]:
                 self._use_virtual_bmc(element, device, machines[0])
             else:
-                self._add_fence_stub(element, device, [(host, machine) for host, machine in
-                                                        zip(targets, machines, strict=True) if machine])
+                self._add_fence_stub(
+                    element,
+                    device,
+                    [(host, machine) for host, machine in zip(targets, machines, strict=True) if machine],
+                )
 
     def _keep_non_isolating(self, element: Element, device: Primitive) -> None:
         """Keep an agent that switches nothing: fence_kdump times out, and the ping heuristic succeeds."""
         if device.type == "fence_kdump":
-            self._dispositions.record(device.location, "kept", f"{device.id}: no node sends a kernel dump, so it times out and the next level is tried")
+            self._dispositions.record(
+                device.location,
+                "kept",
+                f"{device.id}: no node sends a kernel dump, so it times out and the next level is tried",
+            )
             return
         for pair in (pair for block in element.all("instance_attributes") for pair in block.all("nvpair")):
             if pair.get("name") == "ping_targets":
                 pair.attributes["value"] = "127.0.0.1"
-        self._dispositions.record(device.location, "stood in", f"{device.id}: its ping targets are replaced by 127.0.0.1, which always answers")
+        self._dispositions.record(
+            device.location,
+            "stood in",
+            f"{device.id}: its ping targets are replaced by 127.0.0.1, which always answers",
+        )
 
     def _use_fence_scsi(self, element: Element, device: Primitive) -> None:
         """Use fence_scsi on the disks that the device names, or on all disks if none of those is known."""
@@ -159,7 +222,11 @@ class CibWriter:
             block.children = [pair for pair in block.children if pair.get("name") not in ("devices", "key", "logfile")]
         add_pairs(element, "instance_attributes", [("devices", ",".join(reserved))], element.line)
         how = "runs unchanged" if device.type == "fence_scsi" else "becomes fence_scsi, because the disks have one path"
-        self._dispositions.record(device.location, "kept", f"{device.id}: {device.type} {how}: it revokes a lost node's access to {', '.join(reserved)}, but leaves its power and its addresses")
+        self._dispositions.record(
+            device.location,
+            "kept",
+            f"{device.id}: {device.type} {how}: it revokes a lost node's access to {', '.join(reserved)}, but leaves its power and its addresses",
+        )
 
     def _use_virtual_bmc(self, element: Element, device: Primitive, machine: str) -> None:
         keeps_address = machine in self._cib_topology.layout.bmcs
@@ -175,7 +242,11 @@ class CibWriter:
             elif pair.get("name") in ("passwd_script", "password_script"):
                 pair.attributes["name"] = pair.get("name").removesuffix("_script")  # The script is not available.
         replaced = "user and password" if keeps_address else "address, user and password"
-        self._dispositions.record(device.location, "kept", f"{device.id}: {device.type} uses the virtual BMC of {machine}, with the test cluster's {replaced}")
+        self._dispositions.record(
+            device.location,
+            "kept",
+            f"{device.id}: {device.type} uses the virtual BMC of {machine}, with the test cluster's {replaced}",
+        )
 
     def _use_virtual_pdu(self, element: Element, device: Primitive) -> None:
         """Point a PDU device at the same outlets of a virtual PDU, which supports only one agent."""
@@ -183,23 +254,34 @@ class CibWriter:
         element.attributes["type"] = PDU_AGENT
         parameters = {"ip": f"@pdu {pdu}@", "community": "@bmc-password@"}
         for block in element.all("instance_attributes"):
-            block.children = [pair for pair in block.children if pair.tag != "nvpair"
-                              or pair.get("name").startswith("pcmk_")
-                              or pair.get("name") in ("port", "plug", "power_wait", "delay")]
+            block.children = [
+                pair
+                for pair in block.children
+                if pair.tag != "nvpair"
+                or pair.get("name").startswith("pcmk_")
+                or pair.get("name") in ("port", "plug", "power_wait", "delay")
+            ]
         blocks = list(element.all("instance_attributes"))
         if not blocks:
             element.children.insert(0, Element("instance_attributes", {}, element.line))
             blocks = element.children[:1]
-        blocks[0].children += [Element("nvpair", {"name": name, "value": value}, element.line)
-                               for name, value in parameters.items()]
+        blocks[0].children += [
+            Element("nvpair", {"name": name, "value": value}, element.line) for name, value in parameters.items()
+        ]
         kept = device.type == PDU_AGENT
-        self._dispositions.record(device.location, "kept" if kept else "stood in",
-                        f"{device.id}: {'' if kept else f'{device.type} becomes {PDU_AGENT}: '}the same outlets on the virtual PDU {pdu}; a node is off when all its outlets are off")
+        self._dispositions.record(
+            device.location,
+            "kept" if kept else "stood in",
+            f"{device.id}: {'' if kept else f'{device.type} becomes {PDU_AGENT}: '}the same outlets on the virtual PDU {pdu}; a node is off when all its outlets are off",
+        )
 
     def _add_fence_stub(self, element: Element, device: Primitive, targets: list[tuple[str, str]]) -> None:
         plugs = self._fence_stubs.setdefault(device.type, {})
-        mapped = dict(re.split(r"[:=]", pair, maxsplit=1) for pair in re.split(r"[;\s]+", device.value("pcmk_host_map"))
-                      if re.search(r"[:=]", pair))
+        mapped = dict(
+            re.split(r"[:=]", pair, maxsplit=1)
+            for pair in re.split(r"[;\s]+", device.value("pcmk_host_map"))
+            if re.search(r"[:=]", pair)
+        )
         fenced = targets or [(name, machine) for name, machine in self._cib_topology.layout.names.items()]
         for host, machine in fenced:
             plugs[machine] = machine
@@ -209,7 +291,11 @@ class CibWriter:
                     plugs[plug] = machine
         wait = minimum_fencing_s(self._cib_topology.config, device)[0] / 2 - 1.0
         self._fence_waits[device.type] = max(self._fence_waits.get(device.type, 0.0), wait)
-        self._dispositions.record(device.location, "stood in", f"{device.id}: {device.type} is replaced by a stub of the same name that uses the virtual BMCs; id, host list, delays, levels and operations are unchanged, and a reboot takes {2 * (wait + 1.0):g} s longer than the power cycle")
+        self._dispositions.record(
+            device.location,
+            "stood in",
+            f"{device.id}: {device.type} is replaced by a stub of the same name that uses the virtual BMCs; id, host list, delays, levels and operations are unchanged, and a reboot takes {2 * (wait + 1.0):g} s longer than the power cycle",
+        )
 
     def _adapt_addresses(self, root: Element) -> None:
         layout = self._cib_topology.layout
@@ -229,7 +315,11 @@ class CibWriter:
                 else:
                     self._remove_parameter(element, "nic")
                     if "nic" in resource.parameters:
-                        self._dispositions.record(resource.parameters["nic"][1], "stood in", f"{resource.id}: the interface {resource.value('nic')} does not exist here: the agent finds the interface by the address's network")
+                        self._dispositions.record(
+                            resource.parameters["nic"][1],
+                            "stood in",
+                            f"{resource.id}: the interface {resource.value('nic')} does not exist here: the agent finds the interface by the address's network",
+                        )
 
     def _adapt_filesystems(self, root: Element) -> None:
         cib_topology = self._cib_topology
@@ -247,8 +337,9 @@ class CibWriter:
                     pair.attributes["value"] = value
         for path, target in cib_topology.volumes.links.items():
             if path != target and path.startswith("/"):
-                self.setup.append(f"mkdir -p {shlex.quote(path.rpartition('/')[0] or '/')}; "
-                                  f"ln -sfn {target} {shlex.quote(path)}")
+                self.setup.append(
+                    f"mkdir -p {shlex.quote(path.rpartition('/')[0] or '/')}; ln -sfn {target} {shlex.quote(path)}"
+                )
         for resource in cib_topology.cib.resources:
             if resource.type == "Filesystem" and is_guest_path(resource.value("directory")):
                 self.setup.append(f"mkdir -p {resource.value('directory')}")
@@ -264,8 +355,9 @@ class CibWriter:
         names = {name: machine for name, machine in self._cib_topology.layout.names.items() if name != machine}
         if not names:
             return
-        pattern = re.compile(r"(?<![\w.-])(" + "|".join(sorted(map(re.escape, names), key=len, reverse=True))
-                             + r")(?![\w.-])")
+        pattern = re.compile(
+            r"(?<![\w.-])(" + "|".join(sorted(map(re.escape, names), key=len, reverse=True)) + r")(?![\w.-])"
+        )
         for element in root.walk():
             for attribute, value in list(element.attributes.items()):
                 if attribute in _NODE_NAME_ATTRIBUTES and pattern.search(value):
@@ -291,8 +383,10 @@ class CibWriter:
         stubs = self._cib_topology.stubs
         for resource in self._cib.primitives:
             if is_executed_on_host(resource.type) or is_executed_on_host(resource.provider):
-                raise FencelineError(f"{resource.location}: a stub for {resource.agent} would be a file that pytest runs on the "
-                                     "host: rename the agent")
+                raise FencelineError(
+                    f"{resource.location}: a stub for {resource.agent} would be a file that pytest runs on the "
+                    "host: rename the agent"
+                )
         if stubs:
             self.files[SERVER_PATH] = (SERVER_SCRIPT, 0o755)
             self.files[TABLE_PATH] = ("\n".join(stub.line for stub in stubs.values()) + "\n", 0o644)
@@ -301,7 +395,10 @@ class CibWriter:
                 self._add_resource_stub(resource, stubs[resource.id])
         for name, plugs in self._fence_stubs.items():
             if name.startswith("external/"):
-                self.files[f"/usr/lib/stonith/plugins/{name}"] = (fence_plugin(name, plugs, self._fence_waits[name]), 0o755)
+                self.files[f"/usr/lib/stonith/plugins/{name}"] = (
+                    fence_plugin(name, plugs, self._fence_waits[name]),
+                    0o755,
+                )
             else:
                 self.files[f"/usr/sbin/{name}"] = (fence_agent(name, plugs, self._fence_waits[name]), 0o755)
 
@@ -319,7 +416,10 @@ class CibWriter:
             if resource.kind != "systemd":
                 self._dispositions.record(resource.location, "stood in", f"{resource.id}: runs as a systemd unit")
         else:
-            self.files[f"/usr/lib/ocf/resource.d/{resource.provider or 'heartbeat'}/{resource.type}"] = (STUB_AGENT, 0o755)
+            self.files[f"/usr/lib/ocf/resource.d/{resource.provider or 'heartbeat'}/{resource.type}"] = (
+                STUB_AGENT,
+                0o755,
+            )
 
 
 def _find_primitive(root: Element, name: str) -> Element:

@@ -29,7 +29,9 @@ def converted_topology(config: SourceConfig, name: str, budget: Budget, disposit
     sources = _sources(config)
     draft = import_sources(sources, identifier(name, "adopted"))
     for file in (file for file in config.files if file.kind != SERVICE_FILE):
-        dispositions.record(file.name, "translated", "converted to the topology, from which the running configuration is generated")
+        dispositions.record(
+            file.name, "translated", "converted to the topology, from which the running configuration is generated"
+        )
     for note in draft.notes:
         location, _, text = note.partition(": ")
         is_left_out = any(phrase in text for phrase in ("not expressed", "left out", "not read"))
@@ -54,16 +56,23 @@ def _copy_vrrp_settings(config: SourceConfig, raw: dict[str, Any]) -> None:
     instances = [[block for block in file.root.all("vrrp_instance") if block.body is not None] for file in files]
     priorities = [{priority_of(block) for block in per_director} for per_director in instances]
     if all(len(per_director) == 1 and max(per_director) < OWNER_PRIORITY for per_director in priorities):
-        raw["stack"]["priorities"] = {name: min(per_director) for name, per_director in zip(names, priorities, strict=True)}
-    masters = [name for name, per_director in zip(names, instances, strict=True) if per_director and all(
-        (state := block.last("state")) is not None and state.value == "MASTER" for block in per_director)]
+        raw["stack"]["priorities"] = {
+            name: min(per_director) for name, per_director in zip(names, priorities, strict=True)
+        }
+    masters = [
+        name
+        for name, per_director in zip(names, instances, strict=True)
+        if per_director
+        and all((state := block.last("state")) is not None and state.value == "MASTER" for block in per_director)
+    ]
     if len(masters) == len(names):
         raw["stack"]["states"] = dict.fromkeys(masters, "MASTER")
     if all(block.last("nopreempt") is not None for per_director in instances for block in per_director):
         for service in raw["services"].values():
             service["domain"]["failback"] = False
-    if "priorities" in raw["stack"] and any(part.get("name") == "haproxy" for service in raw["services"].values()
-                                            for part in service["group"]):
+    if "priorities" in raw["stack"] and any(
+        part.get("name") == "haproxy" for service in raw["services"].values() for part in service["group"]
+    ):
         raw["stack"]["check_weight"] = proxy_weight(config)
 
 

@@ -13,8 +13,14 @@ from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 
-_LOGGING = ("logging {", "    to_logfile: yes", "    logfile: /var/log/corosync/corosync.log", "    to_syslog: no",
-            "    timestamp: hires", "}")
+_LOGGING = (
+    "logging {",
+    "    to_logfile: yes",
+    "    logfile: /var/log/corosync/corosync.log",
+    "    to_syslog: no",
+    "    timestamp: hires",
+    "}",
+)
 
 
 def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, dispositions: Dispositions) -> str:
@@ -32,14 +38,24 @@ def corosync_text(corosync: BlockFile, layout: Layout, topology: Topology, dispo
     if not any(True for _ in corosync.root.all("nodelist")):
         lines += _nodelist_lines(corosync, layout, topology, dispositions)
     if not corosync.last("quorum", "provider"):
-        dispositions.record(corosync.source.name, "stood in", "no quorum provider is set: corosync_votequorum is used, the only one in the guest's Corosync")
+        dispositions.record(
+            corosync.source.name,
+            "stood in",
+            "no quorum provider is set: corosync_votequorum is used, the only one in the guest's Corosync",
+        )
         lines += ["quorum {", "    provider: corosync_votequorum", "}"]
     return "\n".join([*lines, *_LOGGING]) + "\n"
 
 
-def _nodelist_lines(corosync: BlockFile, layout: Layout, topology: Topology, dispositions: Dispositions) -> Iterator[str]:
+def _nodelist_lines(
+    corosync: BlockFile, layout: Layout, topology: Topology, dispositions: Dispositions
+) -> Iterator[str]:
     """Yield a nodelist for a file that has none, because it is for Corosync 1 or uses multicast."""
-    dispositions.record(corosync.source.name, "stood in", "there is no nodelist: one is added, with addresses in the same networks, and knet replaces multicast")
+    dispositions.record(
+        corosync.source.name,
+        "stood in",
+        "there is no nodelist: one is added, with addresses in the same networks, and knet replaces multicast",
+    )
     yield "nodelist {"
     for machine, number in layout.node_ids.items():
         yield "    node {"
@@ -51,8 +67,9 @@ def _nodelist_lines(corosync: BlockFile, layout: Layout, topology: Topology, dis
     yield "}"
 
 
-def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology: Topology, dispositions: Dispositions,
-           depth: int) -> Iterator[str]:
+def _block_lines(
+    block: Directive, corosync: BlockFile, layout: Layout, topology: Topology, dispositions: Dispositions, depth: int
+) -> Iterator[str]:
     indent = "    " * depth
     has_nodelist = any(True for _ in corosync.root.all("nodelist"))
     yield f"{indent}{' '.join(block.words)} {{"
@@ -79,16 +96,24 @@ def _block_lines(block: Directive, corosync: BlockFile, layout: Layout, topology
         elif member is not None and key == "name":
             value = member
         elif block.name == "net" and key == "host":
-            dispositions.record(corosync.at(directive), "stood in", f"the quorum device {value} runs on the machine {QUORUM_HOST}")
+            dispositions.record(
+                corosync.at(directive), "stood in", f"the quorum device {value} runs on the machine {QUORUM_HOST}"
+            )
             value = f"@management {QUORUM_HOST}@"
         elif block.name == "net" and key == "tls":
-            dispositions.record(corosync.at(directive), "stood in", "tls is off: the input has no certificates, and the test cluster is isolated")
+            dispositions.record(
+                corosync.at(directive),
+                "stood in",
+                "tls is off: the input has no certificates, and the test cluster is isolated",
+            )
             value = "off"
         elif key in ("key", "keyfile", "cluster_uuid"):
             dispositions.record(corosync.at(directive), "left out", f"{key}: the test cluster has its own key")
             continue
         elif key == "ip_version" or (key in ("transport", "rrp_mode", "threads") and not has_nodelist):
-            dispositions.record(corosync.at(directive), "left out", f"{key}: the test cluster's links use knet over IPv4")
+            dispositions.record(
+                corosync.at(directive), "left out", f"{key}: the test cluster's links use knet over IPv4"
+            )
             continue
         elif key == "bindnetaddr":
             dispositions.record(corosync.at(directive), "left out", "bindnetaddr: the nodelist has the addresses")

@@ -37,8 +37,12 @@ class Dispositions:
     def all(self, kind: DispositionKind) -> list[tuple[str, str]]:
         """Return (location, explanation) for every disposition of one ``kind``."""
         files = [(name, text) for name, (entry_kind, text) in self.by_file.items() if entry_kind == kind]
-        return files + [(f"{name}:{line}", text) for (name, line), entries in sorted(self.by_line.items())
-                        for entry_kind, text in entries if entry_kind == kind]
+        return files + [
+            (f"{name}:{line}", text)
+            for (name, line), entries in sorted(self.by_line.items())
+            for entry_kind, text in entries
+            if entry_kind == kind
+        ]
 
     def lines(self, file: InputFile) -> list[tuple[int, str, str, str]]:
         """Return (line number, text, kind, explanation) for each line of ``file`` that is not blank.
@@ -56,6 +60,12 @@ class Dispositions:
                 rows.append((number, text, "comment", ""))
                 continue
             entries = self.by_line.get((file.name, number))
-            rows.append((number, text, entries[0][0] if entries else file_kind,
-                          "; ".join(explanation for _, explanation in entries) if entries else file_explanation))
+            rows.append(
+                (
+                    number,
+                    text,
+                    entries[0][0] if entries else file_kind,
+                    "; ".join(explanation for _, explanation in entries) if entries else file_explanation,
+                )
+            )
         return rows

@@ -8,7 +8,13 @@ from typing import Any
 from fenceline.config.source.agent_catalog import POWER_OFF_DELAY_S
 from fenceline.config.source.cib_view import Cib
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, RESERVATION_AGENTS, fencing_delays_s, is_sbd, msgwait_s
+from fenceline.config.source.fence_devices import (
+    NON_ISOLATING_AGENTS,
+    RESERVATION_AGENTS,
+    fencing_delays_s,
+    is_sbd,
+    msgwait_s,
+)
 from fenceline.config.adopt.network_layout import Layout
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.adopt.pdus import Pdus
@@ -36,7 +42,9 @@ class Fencing:
         links: The device that replaces each configured SBD device.
     """
 
-    def __init__(self, config: SourceConfig, layout: Layout, pdus: Pdus, dispositions: Dispositions, disks: list[str]) -> None:
+    def __init__(
+        self, config: SourceConfig, layout: Layout, pdus: Pdus, dispositions: Dispositions, disks: list[str]
+    ) -> None:
         self._config, self._cib, self._layout, self._pdus = config, config.require_cib, layout, pdus
         self._dispositions = dispositions
         self.luns: list[dict[str, Any]] = []
@@ -50,13 +58,17 @@ class Fencing:
         if not cib.is_on("stonith-enabled", True) or not (cib.devices or cib.has_watchdog):
             return {"method": "none"}
         timeout = self._config.option("stonith-timeout")
-        fencing: dict[str, Any] = {"method": "ipmi", "timeout": format_duration((parse_seconds(timeout.value) if timeout
-                                                                               else None) or 60.0)}
+        fencing: dict[str, Any] = {
+            "method": "ipmi",
+            "timeout": format_duration((parse_seconds(timeout.value) if timeout else None) or 60.0),
+        }
         action = self._config.option("stonith-action")
         if action and action.value.lower() in ("off", "poweroff"):
             fencing["action"] = "off"
         names = self._layout.names
-        node_delays = {names[name]: format_duration(delay) for name, delay in fencing_delays_s(self._config).items() if delay}
+        node_delays = {
+            names[name]: format_duration(delay) for name, delay in fencing_delays_s(self._config).items() if delay
+        }
         if node_delays and len(set(node_delays.values())) + (len(node_delays) < len(self._config.members)) > 1:
             fencing["delay"] = node_delays
         fencing |= self._pdus.fencing()
@@ -72,23 +84,35 @@ class Fencing:
         dump = self._config.sbd_dump
         settings = self._config.sbd_settings
         device_lines = settings.all("sbd_device") if settings else []
-        disks = [disk for _, values in device_lines for disk in re.split(r"[;\s]+", " ".join(values)) if disk] or [
-            disk for disk, _ in dump] or ["/dev/fenceline/sbd"]
+        disks = (
+            [disk for _, values in device_lines for disk in re.split(r"[;\s]+", " ".join(values)) if disk]
+            or [disk for disk, _ in dump]
+            or ["/dev/fenceline/sbd"]
+        )
         timeout_lines = settings.all("sbd_watchdog_timeout") if settings else []
         configured_timeout = parse_seconds(timeout_lines[-1][1][0]) if timeout_lines and timeout_lines[-1][1] else None
-        watchdog = max((float(values["watchdog"].value) for _, values in dump if "watchdog" in values),
-                       default=configured_timeout or 5.0)
+        watchdog = max(
+            (float(values["watchdog"].value) for _, values in dump if "watchdog" in values),
+            default=configured_timeout or 5.0,
+        )
         if _is_diskless(self._cib):
             if self._config.is_two_node:
                 setting = self._cib.properties.get("have-watchdog") or self._cib.properties["stonith-watchdog-timeout"]
-                raise FencelineError(f"{setting[1]}: diskless SBD cannot fence safely in a two-node cluster without a quorum device, because neither node knows that it must reset after a split: add an SBD disk, a quorum device, or another fence device")
+                raise FencelineError(
+                    f"{setting[1]}: diskless SBD cannot fence safely in a two-node cluster without a quorum device, because neither node knows that it must reset after a split: add an SBD disk, a quorum device, or another fence device"
+                )
             return {"watchdog_timeout": format_duration(min(60.0, watchdog))}
         if len(disks) == 2:
-            self._dispositions.record(self._cib.source.name, "stood in", f"the SBD disks {' and '.join(disks)} become one disk")
+            self._dispositions.record(
+                self._cib.source.name, "stood in", f"the SBD disks {' and '.join(disks)} become one disk"
+            )
             self.links[disks.pop()] = "/dev/fenceline/sbd-1"
         for index, disk in enumerate(disks[:3], 1):
             name = f"sbd-{index}"
             self.links[disk] = f"/dev/fenceline/{name}"
             self.luns.append({"name": name, "filesystem": None, "size": "16M"})
-        return {"luns": [lun["name"] for lun in self.luns], "watchdog_timeout": format_duration(min(60.0, watchdog)),
-                "msgwait": format_duration(msgwait_s(self._config) or 2 * watchdog)}
+        return {
+            "luns": [lun["name"] for lun in self.luns],
+            "watchdog_timeout": format_duration(min(60.0, watchdog)),
+            "msgwait": format_duration(msgwait_s(self._config) or 2 * watchdog),
+        }

@@ -58,8 +58,11 @@ class Layout:
                 machine = f"{machine[:28]}-x"
             names[name] = machine
             if machine != name and self._config.cib is not None and name in self._config.cib.nodes:
-                self._dispositions.record(self._config.cib.at(self._config.cib.nodes[name]), "stood in",
-                                f"{name} is renamed to {machine}, in the CIB and in corosync.conf")
+                self._dispositions.record(
+                    self._config.cib.at(self._config.cib.nodes[name]),
+                    "stood in",
+                    f"{name} is renamed to {machine}, in the CIB and in corosync.conf",
+                )
         return names
 
     def machine(self, name: str) -> str | None:
@@ -72,10 +75,15 @@ class Layout:
     @functools.cached_property
     def node_ids(self) -> dict[str, int]:
         """The Corosync node id of each machine: the configured one, or a free one."""
-        configured = {self.names[name]: int(number) for name, node in self._nodes.items() if name in self.names
-                and re.fullmatch(r"[1-9]\d{0,9}", number := _value(node, "nodeid"))}
+        configured = {
+            self.names[name]: int(number)
+            for name, node in self._nodes.items()
+            if name in self.names and re.fullmatch(r"[1-9]\d{0,9}", number := _value(node, "nodeid"))
+        }
         free = (number for number in itertools.count(1) if number not in configured.values())
-        return {machine: configured[machine] if machine in configured else next(free) for machine in self.names.values()}
+        return {
+            machine: configured[machine] if machine in configured else next(free) for machine in self.names.values()
+        }
 
     def machine_of(self, node: Directive) -> str | None:
         """Return the machine of a nodelist entry, matched by its name, an address, or its node id in the CIB."""
@@ -95,20 +103,32 @@ class Layout:
         return next((name for name, element in cib.nodes.items() if element.get("id") == number), "") if cib else ""
 
     def _rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
-        """Return the network and the members' addresses of each link. The network is None if the test cluster cannot have it.
-        """
+        """Return the network and the members' addresses of each link. The network is None if the test cluster cannot have it."""
         if not self._nodes and (interface_rings := self._interface_rings()):
             return interface_rings
-        count = max((len({directive.name for directive in node.body or () if re.fullmatch(r"ring\d+_addr:?", directive.name)})
-                     for node in self._nodes.values()), default=1)
+        count = max(
+            (
+                len(
+                    {directive.name for directive in node.body or () if re.fullmatch(r"ring\d+_addr:?", directive.name)}
+                )
+                for node in self._nodes.values()
+            ),
+            default=1,
+        )
         rings: list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]] = []
         for ring in range(max(1, min(count, 8))):
-            addresses = {name: address for name, node in self._nodes.items()
-                    if (address := _ipv4(_value(node, f"ring{ring}_addr"))) is not None}
+            addresses = {
+                name: address
+                for name, node in self._nodes.items()
+                if (address := _ipv4(_value(node, f"ring{ring}_addr"))) is not None
+            }
             networks = {_network(address) for address in addresses.values()}
             network = networks.pop() if len(networks) == 1 and addresses.keys() == self.names.keys() else None
-            if network is not None and (not network.is_private or any(network == other for other, _ in rings)
-                                        or len(set(addresses.values())) < len(addresses)):
+            if network is not None and (
+                not network.is_private
+                or any(network == other for other, _ in rings)
+                or len(set(addresses.values())) < len(addresses)
+            ):
                 network = None
             rings.append((network, addresses if network else {}))
         return rings
@@ -123,8 +143,9 @@ class Layout:
             if network is None or not network.is_private or any(network == other for other, _ in rings):
                 rings.append((None, {}))
             else:
-                rings.append((network, {name: network.network_address + 1 + index
-                                        for index, name in enumerate(self.names)}))
+                rings.append(
+                    (network, {name: network.network_address + 1 + index for index, name in enumerate(self.names)})
+                )
         return rings[:8]
 
     def vip(self, resource: Primitive) -> ipaddress.IPv4Address | None:
@@ -136,7 +157,11 @@ class Layout:
             nic = resource.value("nic")
             is_unusable = re.fullmatch(r"eth\d+|lo", nic) or not re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]{0,14}", nic)
             self.interfaces[resource.id] = _IPV6_INTERFACE if is_unusable or nic == self.device else nic
-            self._dispositions.record(location, "left out", f"{resource.id}: {text or 'no address'}: not observed, because clients use only IPv4; it runs on the unconnected interface {self.interfaces[resource.id]}")
+            self._dispositions.record(
+                location,
+                "left out",
+                f"{resource.id}: {text or 'no address'}: not observed, because clients use only IPv4; it runs on the unconnected interface {self.interfaces[resource.id]}",
+            )
             return None
         network = _network(address)
         if self.service is None:
@@ -144,13 +169,19 @@ class Layout:
         if network != self.service and not network.is_private:
             moved = self.service.network_address + (int(address) % 256 or 254)
             self.moved[resource.id] = moved
-            self._dispositions.record(location, "stood in", f"{address} becomes {moved}, because the test cluster's clients have no public network")
+            self._dispositions.record(
+                location,
+                "stood in",
+                f"{address} becomes {moved}, because the test cluster's clients have no public network",
+            )
             address = moved
         elif network != self.service:
             self._use_second_interface(resource, location)
             return None
         if address in self._vips.values() or int(address) % 256 in (0, 255):
-            self._dispositions.record(location, "left out", f"{resource.id}: {address} occurs twice, or is not a host address")
+            self._dispositions.record(
+                location, "left out", f"{resource.id}: {address} occurs twice, or is not a host address"
+            )
             return None
         self._vips[resource.id] = address
         self._name_interface(resource)
@@ -159,13 +190,19 @@ class Layout:
     def allocate_address(self) -> ipaddress.IPv4Address:
         """Allocate an address that the configuration does not use, for a virtual machine's stub."""
         if self.service is None:
-            networks = [network for resource in self._config.require_cib.resources if resource.type == "IPaddr2"
-                    and (address := _ipv4(resource.value("ip").split("/")[0])) is not None
-                    and (network := _network(address)).is_private]
+            networks = [
+                network
+                for resource in self._config.require_cib.resources
+                if resource.type == "IPaddr2"
+                and (address := _ipv4(resource.value("ip").split("/")[0])) is not None
+                and (network := _network(address)).is_private
+            ]
             self.service = networks[0] if networks else FALLBACK_NETWORK
         taken = {int(address) % 256 for address in self._vips.values()} | {
-            int(address) % 256 for resource in self._config.require_cib.resources
-            if (address := _ipv4(resource.value("ip").split("/")[0])) is not None}
+            int(address) % 256
+            for resource in self._config.require_cib.resources
+            if (address := _ipv4(resource.value("ip").split("/")[0])) is not None
+        }
         number = next(number for number in range(101, _FIRST_SPARE_HOST) if number not in taken)
         allocated = self.service.network_address + number
         self._vips[f"own {number}"] = allocated
@@ -181,18 +218,32 @@ class Layout:
 
     def _use_second_interface(self, resource: Primitive, location: str) -> None:
         nic = resource.value("nic")
-        if re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]{0,14}", nic) and not re.fullmatch(r"eth\d+|lo", nic) \
-                and nic != self.device:
+        if (
+            re.fullmatch(r"[A-Za-z][A-Za-z0-9_.-]{0,14}", nic)
+            and not re.fullmatch(r"eth\d+|lo", nic)
+            and nic != self.device
+        ):
             self.interfaces[resource.id] = nic
-            self._dispositions.record(location, "stood in", f"{resource.id}: runs on the unconnected interface {nic}; clients are only in {self.service}")
+            self._dispositions.record(
+                location,
+                "stood in",
+                f"{resource.id}: runs on the unconnected interface {nic}; clients are only in {self.service}",
+            )
         else:
             self.interfaces[resource.id] = ""
-            self._dispositions.record(location, "stood in", f"{resource.id}: it fails over with its service but is not probed; clients are only in {self.service}")
+            self._dispositions.record(
+                location,
+                "stood in",
+                f"{resource.id}: it fails over with its service but is not probed; clients are only in {self.service}",
+            )
 
     def addresses(self, member: str) -> dict[str, str]:
         """Return the member's addresses that differ from the test cluster's defaults, by network. See also ``management``."""
-        addresses = {self._link_name(index): str(by_member[member]) for index, (network, by_member) in enumerate(self._effective_rings())
-                 if network is not None}
+        addresses = {
+            self._link_name(index): str(by_member[member])
+            for index, (network, by_member) in enumerate(self._effective_rings())
+            if network is not None
+        }
         members = range(11, 11 + len(self.names))
         if service_address := _spare_address(self._vips.values(), members, list(self.names).index(member)):
             addresses["service"] = service_address
@@ -204,23 +255,36 @@ class Layout:
 
     @functools.cached_property
     def bmcs(self) -> dict[str, ipaddress.IPv4Address]:
-        """The configured BMC address of each machine. Empty unless all of them are in one private network of their own.
-        """
-        addresses = {machine: address for device in self._config.require_cib.devices if device.type in IPMI_AGENTS
-                and len(targets := fence_targets(device)) == 1 and (machine := self.machine(targets[0])) is not None
-                and (address := _ipv4(next(filter(None, map(device.value, ADDRESS_PARAMETERS)), ""))) is not None}
+        """The configured BMC address of each machine. Empty unless all of them are in one private network of their own."""
+        addresses = {
+            machine: address
+            for device in self._config.require_cib.devices
+            if device.type in IPMI_AGENTS
+            and len(targets := fence_targets(device)) == 1
+            and (machine := self.machine(targets[0])) is not None
+            and (address := _ipv4(next(filter(None, map(device.value, ADDRESS_PARAMETERS)), ""))) is not None
+        }
         networks = {_network(address) for address in addresses.values()}
-        others = [self.service or FALLBACK_NETWORK, *(network for network, _ in self._effective_rings() if network is not None)]
-        is_usable = (addresses.keys() == set(self.names.values()) and len(networks) == 1
-                  and len({*addresses.values()} - {subnet[0] for subnet in networks} - {subnet[-1] for subnet in networks}) == len(addresses)
-                  and all(network.is_private and not any(map(network.overlaps, others)) for network in networks))
+        others = [
+            self.service or FALLBACK_NETWORK,
+            *(network for network, _ in self._effective_rings() if network is not None),
+        ]
+        is_usable = (
+            addresses.keys() == set(self.names.values())
+            and len(networks) == 1
+            and len({*addresses.values()} - {subnet[0] for subnet in networks} - {subnet[-1] for subnet in networks})
+            == len(addresses)
+            and all(network.is_private and not any(map(network.overlaps, others)) for network in networks)
+        )
         return addresses if is_usable else {}
 
     def _effective_rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
         """Return the rings as they will run. A ring in the clients' network gets a network of its own."""
         service = self.service or FALLBACK_NETWORK
-        return [(None, {}) if network is not None and network.overlaps(service) else (network, addresses)
-                for network, addresses in self.rings]
+        return [
+            (None, {}) if network is not None and network.overlaps(service) else (network, addresses)
+            for network, addresses in self.rings
+        ]
 
     def _link_name(self, index: int) -> str:
         return "heartbeat" if len(self.rings) == 1 else f"heartbeat-{index + 1}"
@@ -229,9 +293,16 @@ class Layout:
         """Return the topology's ``networks``."""
         service = self.service or FALLBACK_NETWORK
         rings = self._effective_rings()
-        configured = [service, *(network for network, _ in rings if network is not None), *map(_network, self.bmcs.values())]
-        base = next(number for number in range(90, 250)
-                    if not any(ipaddress.IPv4Network(f"10.{number}.0.0/16").overlaps(network) for network in configured))
+        configured = [
+            service,
+            *(network for network, _ in rings if network is not None),
+            *map(_network, self.bmcs.values()),
+        ]
+        base = next(
+            number
+            for number in range(90, 250)
+            if not any(ipaddress.IPv4Network(f"10.{number}.0.0/16").overlaps(network) for network in configured)
+        )
         networks: dict[str, Any] = {}
         if has_storage:
             networks["storage"] = {"role": "storage", "subnet": f"10.{base}.3.0/24"}
@@ -239,13 +310,22 @@ class Layout:
         if self.device:
             networks["service"]["device"] = self.device
         for index, (network, _) in enumerate(rings):
-            networks[self._link_name(index)] = {"role": "heartbeat", "subnet": str(network or f"10.{base}.{10 + index}.0/24")}
+            networks[self._link_name(index)] = {
+                "role": "heartbeat",
+                "subnet": str(network or f"10.{base}.{10 + index}.0/24"),
+            }
             if network is None and self.rings[index][0] is not None:
                 for node in self._nodes.values():
                     assert self._config.corosync is not None  # the nodes come from its nodelist
-                    line = next((directive.line for directive in node.body or () if directive.name == f"ring{index}_addr"), node.line)
-                    self._dispositions.record(self._config.corosync.source.at(line), "stood in",
-                                    f"link {index} is moved out of the clients' network, so that each can be cut separately")
+                    line = next(
+                        (directive.line for directive in node.body or () if directive.name == f"ring{index}_addr"),
+                        node.line,
+                    )
+                    self._dispositions.record(
+                        self._config.corosync.source.at(line),
+                        "stood in",
+                        f"link {index} is moved out of the clients' network, so that each can be cut separately",
+                    )
         management = next(map(_network, self.bmcs.values()), f"10.{base}.4.0/24")
         networks["management"] = {"role": "management", "subnet": str(management)}
         return networks
@@ -254,9 +334,15 @@ class Layout:
         """Return the effective token and consensus timeouts, calculated as Corosync does. The judge relies on them."""
         corosync = self._config.corosync
         token_setting = corosync.last("totem", "token") if corosync else None
-        token = int(token_setting.value) / 1000 if token_setting and re.fullmatch(r"[1-9]\d{0,6}", token_setting.value) else 3.0
+        token = (
+            int(token_setting.value) / 1000
+            if token_setting and re.fullmatch(r"[1-9]\d{0,6}", token_setting.value)
+            else 3.0
+        )
         coefficient = corosync.last("totem", "token_coefficient") if corosync else None
-        per_node = int(coefficient.value) / 1000 if coefficient and re.fullmatch(r"\d{1,6}", coefficient.value) else 0.65
+        per_node = (
+            int(coefficient.value) / 1000 if coefficient and re.fullmatch(r"\d{1,6}", coefficient.value) else 0.65
+        )
         effective_token = max(0.1, token + per_node * max(0, len(self.names) - 2))
         consensus = corosync.last("totem", "consensus") if corosync else None
         timing = {"token": format_duration(round(effective_token, 3))}

@@ -49,7 +49,9 @@ class Pdus:
         """Return the devices of each level: as in the fencing topology, or else BMCs before PDUs."""
         by_index: dict[int, list[str]] = {}
         known = {device.id: device for device in self._cib.devices}
-        for level in (level for block in self._cib.root.all("fencing-topology") for level in block.all("fencing-level")):
+        for level in (
+            level for block in self._cib.root.all("fencing-topology") for level in block.all("fencing-level")
+        ):
             for name in level_devices(level):
                 if name in known and level.get("index").isdigit():
                     by_index.setdefault(int(level.get("index")), []).append(self._kind(known[name]))
@@ -61,7 +63,8 @@ class Pdus:
 
     def _fences_all(self, level: list[str], machines: set[str]) -> bool:
         return bool({IPMI, SBD} & set(level)) or machines <= {
-            machine for pdu in level for machine in self.raw[pdu].values()}
+            machine for pdu in level for machine in self.raw[pdu].values()
+        }
 
     def _kind(self, device: Primitive) -> str:
         return self.pdu_of.get(device.id) or (SBD if is_sbd(device) else IPMI)
@@ -70,8 +73,11 @@ class Pdus:
         """Return the PDUs' keys of the topology's ``fencing``. Empty if there is no PDU."""
         if not self.raw:
             return {}
-        return {"method": "levels", "levels": self.levels(),
-                "pdus": {pdu: {"outlets": plugged} for pdu, plugged in self.raw.items()}}
+        return {
+            "method": "levels",
+            "levels": self.levels(),
+            "pdus": {pdu: {"outlets": plugged} for pdu, plugged in self.raw.items()},
+        }
 
 
 def _plugs(device: Primitive) -> list[tuple[str, int]]:

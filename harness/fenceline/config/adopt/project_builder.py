@@ -21,7 +21,14 @@ from fenceline.config.adopt.corosync_writer import corosync_text
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.acceptance_feature import feature_text, diagnostics_by_scenario
 from fenceline.config.lint.diagnostic import Diagnostic, run_rules
-from fenceline.config.source.input_files import NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE_FILE, InputFile, unread_messages
+from fenceline.config.source.input_files import (
+    NO_TEXT,
+    SBD_DUMP,
+    SBD_SETTINGS,
+    SERVICE_FILE,
+    InputFile,
+    unread_messages,
+)
 from fenceline.config.source.source_config import MembershipOnlyError, SourceConfig, read_source_config
 from fenceline.config.source.tool_readers import verification_errors
 from fenceline.config.adopt.project_paths import harmless_name, is_executed_on_host, is_guest_path
@@ -57,8 +64,13 @@ __pycache__/
 """
 
 
-def make_project(files: list[InputFile], name: str | None = None, explicit_budget: str | None = None,
-                 forced_stubs: frozenset[str] = frozenset(), tools: Tools | None = None) -> Project:
+def make_project(
+    files: list[InputFile],
+    name: str | None = None,
+    explicit_budget: str | None = None,
+    forced_stubs: frozenset[str] = frozenset(),
+    tools: Tools | None = None,
+) -> Project:
     """Build the project for the cluster in ``files``. Only the copies in ``config/`` contain the files' secrets.
 
     Args:
@@ -74,8 +86,13 @@ def make_project(files: list[InputFile], name: str | None = None, explicit_budge
     """
     sources = without_secrets([file.source for file in files])
     try:
-        project = _adopt([replace(file, source=source) for file, source in zip(files, sources, strict=True)],
-                         name, explicit_budget, forced_stubs, tools)
+        project = _adopt(
+            [replace(file, source=source) for file, source in zip(files, sources, strict=True)],
+            name,
+            explicit_budget,
+            forced_stubs,
+            tools,
+        )
     except FencelineError as error:
         raise FencelineError("\n  ".join((error.message, *unread_messages(sources))), error.detail) from error
     for file in files:
@@ -84,15 +101,22 @@ def make_project(files: list[InputFile], name: str | None = None, explicit_budge
     return project
 
 
-def _adopt(files: list[InputFile], name: str | None, explicit_budget: str | None, forced_stubs: frozenset[str],
-           tools: Tools | None) -> Project:
+def _adopt(
+    files: list[InputFile],
+    name: str | None,
+    explicit_budget: str | None,
+    forced_stubs: frozenset[str],
+    tools: Tools | None,
+) -> Project:
     """Do the same as ``make_project`` for ``files`` without secrets, but leave out ``config/``."""
     try:
         config = read_source_config(files, tools)
     except MembershipOnlyError as error:
         raise _with_diagnostics(error, run_rules(error.config, DEFAULT_BUDGET_S)) from error
     budget = failover_budget(config, explicit_budget)
-    diagnostics = [replace(diagnostic, message=one_line(diagnostic.message)) for diagnostic in run_rules(config, budget.total)]
+    diagnostics = [
+        replace(diagnostic, message=one_line(diagnostic.message)) for diagnostic in run_rules(config, budget.total)
+    ]
     try:
         return _build_project(config, name, budget, diagnostics, forced_stubs, tools)
     except FencelineError as error:
@@ -101,13 +125,24 @@ def _adopt(files: list[InputFile], name: str | None, explicit_budget: str | None
 
 def _with_diagnostics(error: FencelineError, diagnostics: list[Diagnostic]) -> FencelineError:
     """Return ``error`` with the diagnostics appended to its message."""
-    listed = "".join(f"\n  {diagnostic.location}: {diagnostic.message}" for diagnostic in diagnostics if not diagnostic.is_note)
-    return FencelineError(f"{error.message}\nDiagnostics for the part that could be read:{listed}",
-                          error.detail) if listed else error
+    listed = "".join(
+        f"\n  {diagnostic.location}: {diagnostic.message}" for diagnostic in diagnostics if not diagnostic.is_note
+    )
+    return (
+        FencelineError(f"{error.message}\nDiagnostics for the part that could be read:{listed}", error.detail)
+        if listed
+        else error
+    )
 
 
-def _build_project(config: SourceConfig, name: str | None, budget: Budget, diagnostics: list[Diagnostic],
-             forced_stubs: frozenset[str], tools: Tools | None) -> Project:
+def _build_project(
+    config: SourceConfig,
+    name: str | None,
+    budget: Budget,
+    diagnostics: list[Diagnostic],
+    forced_stubs: frozenset[str],
+    tools: Tools | None,
+) -> Project:
     dispositions = Dispositions()
     for file_name, reason in config.skipped_files:
         dispositions.record(file_name, "left out", reason)
@@ -124,22 +159,31 @@ def _build_project(config: SourceConfig, name: str | None, budget: Budget, diagn
         raw, generated, questions = converted_topology(config, topology_name, budget, dispositions), {}, []
         topology = validate_topology(raw, config.files[0].name)
     else:
-        raw, generated, questions, topology = _adopt_cib(runnable, topology_name, budget, dispositions, forced_stubs,
-                                                      _suspect_resources(runnable, diagnostics))
+        raw, generated, questions, topology = _adopt_cib(
+            runnable, topology_name, budget, dispositions, forced_stubs, _suspect_resources(runnable, diagnostics)
+        )
     _add_service_files(runnable, dispositions, generated)
     project = Project(config, topology, budget, diagnostics, dispositions, questions)
     project.tool_messages = list(config.tool_warnings)
     if tools is not None and config.cib is not None:
         try:
-            project.tool_messages += verification_errors(tools, config.cib.source, config.cib.as_written, generated["adopted/cib.xml"][0],
-                                       generated.get("adopted/corosync.conf", ("", 0))[0])
+            project.tool_messages += verification_errors(
+                tools,
+                config.cib.source,
+                config.cib.as_written,
+                generated["adopted/cib.xml"][0],
+                generated.get("adopted/corosync.conf", ("", 0))[0],
+            )
         except ToolsError as error:
             project.tool_messages += [(config.cib.source.name, f"crm_verify could not be run: {error}")]
     project.files = generated | {
         f"topologies/{topology.name}.yaml": (_topology_header(budget) + yaml.safe_dump(raw, sort_keys=False), 0o644),
         "features/acceptance.feature": (feature_text(topology, budget, diagnostics), 0o644),
-        "adoption.md": (mask(adoption_page(project)), 0o644), "adoption.json": (_adoption_json(project), 0o644),
-        "pytest.ini": (_PYTEST_INI, 0o644), ".gitignore": (_GITIGNORE, 0o644)}
+        "adoption.md": (mask(adoption_page(project)), 0o644),
+        "adoption.json": (_adoption_json(project), 0o644),
+        "pytest.ini": (_PYTEST_INI, 0o644),
+        ".gitignore": (_GITIGNORE, 0o644),
+    }
     return project
 
 
@@ -147,8 +191,12 @@ def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) ->
     """Return ``config`` with the CIB for its cluster.conf, and record what the translation drops."""
     assert config.cluster_conf is not None
     source, root = config.cluster_conf
-    dispositions.record(source.name, "translated", "Pacemaker replaces cman and rgmanager, with the same failover domains, "
-                                         "recovery, votes, fence devices and start order")
+    dispositions.record(
+        source.name,
+        "translated",
+        "Pacemaker replaces cman and rgmanager, with the same failover domains, "
+        "recovery, votes, fence devices and start order",
+    )
     for element, pairs in untranslated_attributes(root):
         dispositions.record(source.at(element.line), "left out", f"<{element.tag}> {', '.join(pairs)}")
     return with_cluster_conf_cib(config)
@@ -156,24 +204,51 @@ def _translate_cluster_conf(config: SourceConfig, dispositions: Dispositions) ->
 
 def _suspect_resources(config: SourceConfig, diagnostics: list[Diagnostic]) -> frozenset[str]:
     """Return the ids of the resources whose failure would not be detected or recovered. Scenarios kill these."""
-    return frozenset(resource.id for resource in config.require_cib.resources for diagnostic in diagnostics
-                     if not diagnostic.is_note and "is killed" in diagnostic.shown_by and re.match(
-                         rf"{re.escape(resource.id)}[: ]", diagnostic.message))
+    return frozenset(
+        resource.id
+        for resource in config.require_cib.resources
+        for diagnostic in diagnostics
+        if not diagnostic.is_note
+        and "is killed" in diagnostic.shown_by
+        and re.match(rf"{re.escape(resource.id)}[: ]", diagnostic.message)
+    )
 
 
 def _adoption_json(project: Project) -> str:
     """Return the text of adoption.json, from which the acceptance report is built."""
+
     def as_json(diagnostic: Diagnostic) -> dict[str, Any]:
-        return diagnostic.to_json() | {"lines": [_line_text(project.config, location) for location in diagnostic.locations]}
-    dispositions = {kind: [[location, text] for location, text in project.dispositions.all(kind)]
-             for kind in ("kept", "translated", "stood in", "left out")}
-    return json.dumps(_masked({
-        "topology": project.topology.name, "files": [file.name for file in project.config.files],
-        "budget": project.budget.total, "budget_shown": project.budget.explanation(),
-        "findings": [as_json(diagnostic) for diagnostic in project.diagnostics],
-        "shows": {title: [as_json(diagnostic) for diagnostic in demonstrated] for title, demonstrated in diagnostics_by_scenario(
-            project.topology, project.budget, project.diagnostics).items()},
-        "fates": dispositions, "questions": [list(question) for question in project.questions]}), indent=1) + "\n"
+        return diagnostic.to_json() | {
+            "lines": [_line_text(project.config, location) for location in diagnostic.locations]
+        }
+
+    dispositions = {
+        kind: [[location, text] for location, text in project.dispositions.all(kind)]
+        for kind in ("kept", "translated", "stood in", "left out")
+    }
+    return (
+        json.dumps(
+            _masked(
+                {
+                    "topology": project.topology.name,
+                    "files": [file.name for file in project.config.files],
+                    "budget": project.budget.total,
+                    "budget_shown": project.budget.explanation(),
+                    "findings": [as_json(diagnostic) for diagnostic in project.diagnostics],
+                    "shows": {
+                        title: [as_json(diagnostic) for diagnostic in demonstrated]
+                        for title, demonstrated in diagnostics_by_scenario(
+                            project.topology, project.budget, project.diagnostics
+                        ).items()
+                    },
+                    "fates": dispositions,
+                    "questions": [list(question) for question in project.questions],
+                }
+            ),
+            indent=1,
+        )
+        + "\n"
+    )
 
 
 def _masked(data: Any) -> Any:
@@ -196,7 +271,7 @@ def _line_text(config: SourceConfig, location: str) -> str:
 
 
 def _topology_header(budget: Budget) -> str:
-    return (f"# Generated by `fenceline adopt`: the expected behaviour of the cluster. adoption.md explains each value.\n# failover_budget: {one_line(budget.explanation())}\n")
+    return f"# Generated by `fenceline adopt`: the expected behaviour of the cluster. adoption.md explains each value.\n# failover_budget: {one_line(budget.explanation())}\n"
 
 
 def _cluster_name(config: SourceConfig) -> str:
@@ -211,33 +286,60 @@ def _cluster_name(config: SourceConfig) -> str:
     return "adopted"
 
 
-def _adopt_cib(config: SourceConfig, name: str, budget: Budget, dispositions: Dispositions, forced_stubs: frozenset[str],
-              suspects: frozenset[str]) -> tuple[dict[str, Any], dict[str, tuple[str, int]],
-                                               list[tuple[str, str, str]], Topology]:
+def _adopt_cib(
+    config: SourceConfig,
+    name: str,
+    budget: Budget,
+    dispositions: Dispositions,
+    forced_stubs: frozenset[str],
+    suspects: frozenset[str],
+) -> tuple[dict[str, Any], dict[str, tuple[str, int]], list[tuple[str, str, str]], Topology]:
     cib = config.require_cib
     check_names(cib.source, cib.as_written)
     check_unique_ids(cib)
     known = {resource.id for resource in cib.resources}
     if forced_stubs - known:
-        raise FencelineError(f"--stand-in {', '.join(sorted(forced_stubs - known))}: no such resource; there are "
-                             f"{', '.join(sorted(known))}")
+        raise FencelineError(
+            f"--stand-in {', '.join(sorted(forced_stubs - known))}: no such resource; there are "
+            f"{', '.join(sorted(known))}"
+        )
     cib_topology = CibTopology(config, name, budget, dispositions, forced_stubs, suspects)
     topology = validate_topology(cib_topology.raw, cib.source.name)
     writer = CibWriter(cib_topology, dispositions)
     generated = {"adopted/cib.xml": (writer.text, 0o600)}
     if config.corosync is not None:
-        generated["adopted/corosync.conf"] = (corosync_text(config.corosync, cib_topology.layout, topology, dispositions), 0o644)
+        generated["adopted/corosync.conf"] = (
+            corosync_text(config.corosync, cib_topology.layout, topology, dispositions),
+            0o644,
+        )
     else:
-        dispositions.record(cib.source.name, "kept", "unchanged; timing, votes and links come from a generated corosync.conf")
-        cib_topology.questions.append((cib.source.name, "Which token timeout, votes and links does corosync.conf set?",
-                                f"{topology.stack.quorum.policy}, token {topology.stack.token:g} s, one link; add corosync.conf to the input"))
+        dispositions.record(
+            cib.source.name, "kept", "unchanged; timing, votes and links come from a generated corosync.conf"
+        )
+        cib_topology.questions.append(
+            (
+                cib.source.name,
+                "Which token timeout, votes and links does corosync.conf set?",
+                f"{topology.stack.quorum.policy}, token {topology.stack.token:g} s, one link; add corosync.conf to the input",
+            )
+        )
     if config.members_inferred_from:
-        cib_topology.questions.append((cib.source.name, "Which nodes are the members? No file lists them.",
-                                f"{', '.join(config.members)}, inferred from {config.members_inferred_from}"))
+        cib_topology.questions.append(
+            (
+                cib.source.name,
+                "Which nodes are the members? No file lists them.",
+                f"{', '.join(config.members)}, inferred from {config.members_inferred_from}",
+            )
+        )
     for path, content in writer.files.items():
         generated[f"adopted/files{path}"] = content
-    setup = [*writer.setup, *_pages_setup(cib_topology.volumes.pages), *_web_server_setup(config),
-             *_locks_setup(config, topology), *_tickets_setup(config, dispositions)]
+    setup = [
+        *writer.setup,
+        *_pages_setup(cib_topology.volumes.pages),
+        *_web_server_setup(config),
+        *_locks_setup(config, topology),
+        *_tickets_setup(config, dispositions),
+    ]
     if setup:
         generated["adopted/setup.sh"] = ("#!/bin/sh\n" + "\n".join(setup) + "\n", 0o755)
     return cib_topology.raw, generated, cib_topology.questions, topology
@@ -248,16 +350,20 @@ def _web_server_setup(config: SourceConfig) -> list[str]:
     types = {resource.type for resource in config.require_cib.resources}
     lines = []
     if types & {"apache", "apache2"}:
-        lines += ["mkdir -p /var/log/apache2 /run/apache2 /etc/apache2/conf-enabled /etc/apache2/mods-enabled",
-                  "ln -sf ../mods-available/headers.load /etc/apache2/mods-enabled/headers.load",
-                  'printf \'Header always set X-Node "%s"\\n\' "$(cat /etc/hostname)" '
-                  "> /etc/apache2/conf-enabled/fenceline.conf",
-                  "cd /etc/apache2/sites-available && for s in *.conf; do case $s in 000-default.conf|"
-                  "default-ssl.conf) ;; *) ln -sf ../sites-available/$s ../sites-enabled/$s; "
-                  "rm -f ../sites-enabled/000-default.conf;; esac; done; cd /"]
+        lines += [
+            "mkdir -p /var/log/apache2 /run/apache2 /etc/apache2/conf-enabled /etc/apache2/mods-enabled",
+            "ln -sf ../mods-available/headers.load /etc/apache2/mods-enabled/headers.load",
+            'printf \'Header always set X-Node "%s"\\n\' "$(cat /etc/hostname)" '
+            "> /etc/apache2/conf-enabled/fenceline.conf",
+            "cd /etc/apache2/sites-available && for s in *.conf; do case $s in 000-default.conf|"
+            "default-ssl.conf) ;; *) ln -sf ../sites-available/$s ../sites-enabled/$s; "
+            "rm -f ../sites-enabled/000-default.conf;; esac; done; cd /",
+        ]
     if "nginx" in types:
-        lines += ["mkdir -p /var/lib/nginx /var/log/nginx /etc/nginx/conf.d",
-                  "printf 'add_header X-Node $hostname always;\\n' > /etc/nginx/conf.d/fenceline.conf"]
+        lines += [
+            "mkdir -p /var/lib/nginx /var/log/nginx /etc/nginx/conf.d",
+            "printf 'add_header X-Node $hostname always;\\n' > /etc/nginx/conf.d/fenceline.conf",
+        ]
         if any("nginx" in (file.path_on_node or "") for file in config.service_files):
             lines.append("rm -f /etc/nginx/sites-enabled/default")
     return lines
@@ -265,7 +371,9 @@ def _web_server_setup(config: SourceConfig) -> list[str]:
 
 def _locks_setup(config: SourceConfig, topology: Topology) -> list[str]:
     """Return the shell command that starts the lock manager, if one is needed and Pacemaker does not start it."""
-    if not topology.cluster_mountpoints or any(resource.type == "controld" for resource in config.require_cib.resources):
+    if not topology.cluster_mountpoints or any(
+        resource.type == "controld" for resource in config.require_cib.resources
+    ):
         return []
     return ["(until corosync-quorumtool -s; do sleep 1; done; systemctl start dlm) </dev/null >/dev/null 2>&1 &"]
 
@@ -276,12 +384,16 @@ def _pages_setup(pages: dict[str, dict[str, str]]) -> list[str]:
     for mountpoint, files in pages.items():
         commands = []
         for name, text in files.items():
-            folder, path = (shlex.quote(str(target)) for target in ((PurePosixPath(mountpoint) / name).parent,
-                                                              PurePosixPath(mountpoint) / name))
+            folder, path = (
+                shlex.quote(str(target))
+                for target in ((PurePosixPath(mountpoint) / name).parent, PurePosixPath(mountpoint) / name)
+            )
             commands.append(f"mkdir -p {folder}; printf %s {shlex.quote(text)} >{path}")
         if commands:
-            lines.append(f"(until grep -q ' {mountpoint} ' /proc/mounts; do sleep 1; done; {'; '.join(commands)}) </dev/null "
-                         ">/dev/null 2>&1 &")
+            lines.append(
+                f"(until grep -q ' {mountpoint} ' /proc/mounts; do sleep 1; done; {'; '.join(commands)}) </dev/null "
+                ">/dev/null 2>&1 &"
+            )
     return lines
 
 
@@ -290,7 +402,11 @@ def _tickets_setup(config: SourceConfig, dispositions: Dispositions) -> list[str
     lines = []
     for constraint in config.require_cib.constraints("rsc_ticket"):
         name = constraint.get("ticket")
-        dispositions.record(config.require_cib.at(constraint), "kept", f"{constraint.get('id')}: the ticket {name} is granted at every start, because there is only one site and no booth")
+        dispositions.record(
+            config.require_cib.at(constraint),
+            "kept",
+            f"{constraint.get('id')}: the ticket {name} is granted at every start, because there is only one site and no booth",
+        )
         command = f"crm_ticket --ticket {shlex.quote(name)} --grant --force"
         lines.append(f"(until {command}; do sleep 1; done) </dev/null >/dev/null 2>&1 &")
     return list(dict.fromkeys(lines))
@@ -301,23 +417,35 @@ def _add_service_files(config: SourceConfig, dispositions: Dispositions, generat
     texts = with_throwaway_keys({file.name: file.source.text for file in config.files if file.kind == SERVICE_FILE})
     for file in config.files:
         if file.kind in (SBD_DUMP, SBD_SETTINGS):
-            dispositions.record(file.name, "translated", "converted to fencing.sbd in the topology, which sets the disk headers")
+            dispositions.record(
+                file.name, "translated", "converted to fencing.sbd in the topology, which sets the disk headers"
+            )
         if file.kind != SERVICE_FILE:
             continue
         path = file.path_on_node or _referenced_path(config, file)
         if any(file.name == booth.name for booth, _, _ in booth_files(config)):
-            dispositions.record(file.name, "left out", "booth is not run: there is only one site, and it has all tickets")
+            dispositions.record(
+                file.name, "left out", "booth is not run: there is only one site, and it has all tickets"
+            )
             continue
         if config.cib is None:
-            dispositions.record(file.name, "left out", "a service's file: with this cluster software, Fenceline configures the services itself")
+            dispositions.record(
+                file.name,
+                "left out",
+                "a service's file: with this cluster software, Fenceline configures the services itself",
+            )
         elif path is None and (tool := tool_that_printed(file.source.text)):
             dispositions.record(file.name, "left out", f"the output of {tool} is not a configuration")
         elif path is None:
-            dispositions.record(file.name, "left out", "its path on a node is unknown: add a first line that is a comment with the path")
+            dispositions.record(
+                file.name, "left out", "its path on a node is unknown: add a first line that is a comment with the path"
+            )
         elif not path.startswith(_ALLOWED_FOLDERS) or not is_guest_path(path) or path.endswith("/"):
             dispositions.record(file.name, "left out", f"{path}: a service's file may not be installed there")
         elif is_executed_on_host(path):
-            dispositions.record(file.name, "left out", f"{path}: pytest or git would act on a file of this name on the host")
+            dispositions.record(
+                file.name, "left out", f"{path}: pytest or git would act on a file of this name on the host"
+            )
         elif f"adopted/files{path}" in generated:
             dispositions.record(file.name, "stood in", f"{path} is replaced by a stub")
         else:

@@ -9,8 +9,11 @@ _GUEST_PATH = re.compile(r"(/(?!\.\.?(/|$))[A-Za-z0-9_.:@+=,%-]{1,255})+/?")
 #: Leaves room for a file name within the limit of a topology's guest paths.
 _MAX_PATH_LENGTH = 768
 #: What pytest runs or reads as its settings, with its defaults or with Fenceline's plugin; and git's own files.
-_ACTIVE_NAME = re.compile(r"conftest\.py|test_.*\.py|.*_test\.py|__init__\.py|test.*\.txt|.*\.feature|"
-                          r"\.?pytest\.(ini|toml)|tox\.ini|setup\.cfg|pyproject\.toml|\.git.*", re.IGNORECASE)
+_ACTIVE_NAME = re.compile(
+    r"conftest\.py|test_.*\.py|.*_test\.py|__init__\.py|test.*\.txt|.*\.feature|"
+    r"\.?pytest\.(ini|toml)|tox\.ini|setup\.cfg|pyproject\.toml|\.git.*",
+    re.IGNORECASE,
+)
 
 
 def is_guest_path(path: str) -> bool:

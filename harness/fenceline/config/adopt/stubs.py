@@ -37,7 +37,7 @@ class Stub:
     @property
     def process(self) -> str:
         """Its name for ``pgrep -x``. Process names have at most 15 characters, so long ids are hashed."""
-        name = self.id if len(self.id) < 8 else f"{self.id[:3]}{zlib.crc32(self.id.encode()) & 0xffff:04x}"
+        name = self.id if len(self.id) < 8 else f"{self.id[:3]}{zlib.crc32(self.id.encode()) & 0xFFFF:04x}"
         return f"standin-{name}".replace("/", "-")
 
     @property
@@ -166,8 +166,12 @@ esac
 def systemd_unit(stub: Stub) -> str:
     """Return the systemd unit that replaces a service's real unit."""
     stops = f"ExecStop=/bin/sleep {stub.stop_s:g}\n" if stub.stop_s else ""
-    command = (f"/usr/bin/python3 -S {SERVER_PATH} {shlex.quote(stub.process)} {stub.port} {stub.start_s:g} "
-               f"{shlex.quote(stub.folder)}" if stub.port else "/bin/sleep infinity")
+    command = (
+        f"/usr/bin/python3 -S {SERVER_PATH} {shlex.quote(stub.process)} {stub.port} {stub.start_s:g} "
+        f"{shlex.quote(stub.folder)}"
+        if stub.port
+        else "/bin/sleep infinity"
+    )
     return f"""\
 [Unit]
 Description=Fenceline's stand-in for {stub.id}

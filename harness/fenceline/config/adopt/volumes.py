@@ -33,15 +33,18 @@ class Volumes:
 
     def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
         self._config, self._cib, self.dispositions = config, config.require_cib, dispositions
-        self.has_locks = any(resource.type == "controld" or resource.value("fstype").lower() in CLUSTER_FILESYSTEMS
-                              for resource in self._cib.resources)
+        self.has_locks = any(
+            resource.type == "controld" or resource.value("fstype").lower() in CLUSTER_FILESYSTEMS
+            for resource in self._cib.resources
+        )
         self.drbd = DrbdResources(config, dispositions)
         self.raw: dict[str, Any] = {"drbd": self.drbd.raw} if self.drbd.raw else {}
         self.links: dict[str, str] = {}
         #: {resource id: {parameter: new value}}. "@device PATH@", "@group PATH@" and "@volume PATH@" stand for the
         #: device, volume group and logical volume that the topology mounts at PATH.
         self.parameters: dict[str, dict[str, str]] = {
-            name: {"drbd_resource": drbd_name} for name, drbd_name in self.drbd.names.items()}
+            name: {"drbd_resource": drbd_name} for name, drbd_name in self.drbd.names.items()
+        }
         #: {mount point: {relative path: text}} for cluster file systems, which can be filled only once mounted.
         self.pages: dict[str, dict[str, str]] = {}
         #: The group entry of each file system, by mount point.
@@ -51,8 +54,11 @@ class Volumes:
 
     def disks(self) -> list[str]:
         """Return the device paths, on a member, of the LUNs that have a file system."""
-        return [f"/dev/fenceline/{lun['name']}" for lun in self.raw.get("iscsi", {}).get("luns", ())
-                if lun.get("filesystem", "ext4")]
+        return [
+            f"/dev/fenceline/{lun['name']}"
+            for lun in self.raw.get("iscsi", {}).get("luns", ())
+            if lun.get("filesystem", "ext4")
+        ]
 
     def luns(self) -> list[dict[str, Any]]:
         """Return the storage host's list of LUNs. The caller may append to it."""
@@ -62,14 +68,27 @@ class Volumes:
         """Yield the group entry for a Filesystem resource, and create its disk or export. Yield nothing if it is not
         observed.
         """
-        device, mountpoint, fstype = resource.value("device"), resource.value("directory"), resource.value("fstype").lower()
+        device, mountpoint, fstype = (
+            resource.value("device"),
+            resource.value("directory"),
+            resource.value("fstype").lower(),
+        )
         is_mounted_twice = device in self._names and fstype not in CLUSTER_FILESYSTEMS
         is_valid_path = is_guest_path(mountpoint) and re.fullmatch(r"[A-Za-z0-9/_.-]+", mountpoint)
         if not is_valid_path or mountpoint in self.mounts or is_mounted_twice:
-            self.dispositions.record(resource.location, "left out", f"{resource.id}: {mountpoint or 'no directory'}: runs, but is not observed")
+            self.dispositions.record(
+                resource.location,
+                "left out",
+                f"{resource.id}: {mountpoint or 'no directory'}: runs, but is not observed",
+            )
             return
-        part = {"kind": "filesystem", "mountpoint": mountpoint, "options": resource.value("options") or "defaults",
-                "monitor_depth": 0, **monitor_setting(resource)}
+        part = {
+            "kind": "filesystem",
+            "mountpoint": mountpoint,
+            "options": resource.value("options") or "defaults",
+            "monitor_depth": 0,
+            **monitor_setting(resource),
+        }
         if NFS_DEVICE.match(device) or fstype.startswith("nfs"):
             name = self._volume_name(device, PurePosixPath(device.rpartition(":")[2] or mountpoint).name)
             nfs = self.raw.setdefault("nfs", {"server": NFS_HOST, "exports": []})
@@ -80,8 +99,11 @@ class Volumes:
                 nfs.setdefault("version", version)
                 if version == "3" and "nolock" not in resource.value("options"):
                     self.parameters[resource.id]["options"] = f"{resource.value('options')},nolock"
-            self.dispositions.record(resource.parameters.get("device", ("", resource.location))[1], "stood in",
-                           f"{device}: replaced by the export {name} on the machine {NFS_HOST}")
+            self.dispositions.record(
+                resource.parameters.get("device", ("", resource.location))[1],
+                "stood in",
+                f"{device}: replaced by the export {name} on the machine {NFS_HOST}",
+            )
             self.mounts[mountpoint] = {**part, "export": name}
             yield self.mounts[mountpoint]
             return
@@ -113,31 +135,50 @@ class Volumes:
         if fstype not in ("ext3", "ext4"):
             self._use_ext4(resource, device, fstype)
         self.mounts[mountpoint] = {**part, "lun": name}
-        self.dispositions.record(resource.parameters.get("device", ("", resource.location))[1], "stood in",
-                       f"{device}: links to a LUN on the machine {STORAGE_HOST}")
+        self.dispositions.record(
+            resource.parameters.get("device", ("", resource.location))[1],
+            "stood in",
+            f"{device}: links to a LUN on the machine {STORAGE_HOST}",
+        )
         yield self.mounts[mountpoint]
 
     def _use_ext4(self, resource: Primitive, device: str, fstype: str) -> None:
         """Replace an unsupported file system type with ext4, in the CIB too."""
         self.parameters[resource.id] = {"fstype": "ext4"}
-        self.dispositions.record(resource.parameters.get("fstype", ("", resource.location))[1], "stood in",
-                       f"{fstype or 'the file system'} on {device}: replaced by ext4")
+        self.dispositions.record(
+            resource.parameters.get("fstype", ("", resource.location))[1],
+            "stood in",
+            f"{fstype or 'the file system'} on {device}: replaced by ext4",
+        )
 
     def _shared_lun(self, resource: Primitive, device: str, mountpoint: str, fstype: str) -> str:
         """Add a LUN with a cluster file system, on a shared volume group if the source uses one. Return its name."""
-        volume = next((other for other in self._cib.resources if other.type == "LVM-activate"
-                       and other.value("vgname") and other.value("vgname") in device.split("/")), None)
+        volume = next(
+            (
+                other
+                for other in self._cib.resources
+                if other.type == "LVM-activate" and other.value("vgname") and other.value("vgname") in device.split("/")
+            ),
+            None,
+        )
         name = self._volume_name(device, PurePosixPath(device).name)
         lun: dict[str, Any] = {"name": name, "filesystem": fstype, "size": "256M"}
         if volume is not None:
             lun["clustered_lvm"] = True
             self.parameters[volume.id] = {"vgname": f"@group {mountpoint}@", "lvname": f"@volume {mountpoint}@"}
-            self.dispositions.record(volume.location, "stood in", f"the volume group {volume.value('vgname')} is renamed, and is on the LUN {name} of {STORAGE_HOST}")
+            self.dispositions.record(
+                volume.location,
+                "stood in",
+                f"the volume group {volume.value('vgname')} is renamed, and is on the LUN {name} of {STORAGE_HOST}",
+            )
         self.parameters[resource.id] = {"device": f"@device {mountpoint}@"}
         self.luns().append(lun)
         self.pages[mountpoint] = dict(_expected_files(self._config, mountpoint, self.dispositions))
-        self.dispositions.record(resource.parameters.get("device", ("", resource.location))[1], "stood in",
-                       f"{device}: {fstype} on the LUN {name}")
+        self.dispositions.record(
+            resource.parameters.get("device", ("", resource.location))[1],
+            "stood in",
+            f"{device}: {fstype} on the LUN {name}",
+        )
         return name
 
     def _volume_name(self, device: str, wanted: str) -> str:
@@ -168,8 +209,11 @@ def _expected_files(config: SourceConfig, mountpoint: str, dispositions: Disposi
                 continue
             relative = full_path.relative_to(mountpoint)
             if not is_guest_path(str(full_path)) or str(relative)[0] in ".-":
-                dispositions.record(file.source.at(file.source.line_of(match.start())), "left out",
-                          f"{path}: no page is created there: use a plain path without '..'")
+                dispositions.record(
+                    file.source.at(file.source.line_of(match.start())),
+                    "left out",
+                    f"{path}: no page is created there: use a plain path without '..'",
+                )
                 continue
             if directive.lower() in ("documentroot", "root"):
                 yield f"{relative}/index.html", "adopted\n"

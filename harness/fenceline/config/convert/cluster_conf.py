@@ -18,7 +18,14 @@ from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.cib.fencing import CONNECTION_PARAMETERS
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 from fenceline.config.formats.cib.builder import add_pairs, remove_pairs, set_pairs
-from fenceline.config.formats.cluster_conf import cman_as_corosync_conf, by_name, is_flag_set, section_items, service_resources, shared_resources
+from fenceline.config.formats.cluster_conf import (
+    cman_as_corosync_conf,
+    by_name,
+    is_flag_set,
+    section_items,
+    service_resources,
+    shared_resources,
+)
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
@@ -29,8 +36,10 @@ _SECTIONS = ("cman", "clusternodes", "fencedevices", "fence_daemon", "totem", "q
 _KNOWN = KNOWN_ATTRIBUTES | {
     "service": {"name", "domain", "recovery", "autostart", "exclusive", "depend", "depend_mode"},
     "device": {"name", "delay", "action", "option", *CONNECTION_PARAMETERS},
-    "nfsclient": {"name", "ref", "path", "options", "fsid"}, "drbd": {"name", "ref", "resource"},
-    **dict.fromkeys(("fs", "clusterfs"), KNOWN_ATTRIBUTES["fs"] | {"force_fsck"})}
+    "nfsclient": {"name", "ref", "path", "options", "fsid"},
+    "drbd": {"name", "ref", "resource"},
+    **dict.fromkeys(("fs", "clusterfs"), KNOWN_ATTRIBUTES["fs"] | {"force_fsck"}),
+}
 _RECOVERY_POLICIES = ("restart", "relocate", "restart-disable", "disable")
 _LOWEST_PRIORITY = 100
 
@@ -88,7 +97,9 @@ def _note_cluster_settings(draft: Draft, source: Source, root: Element) -> None:
     if cman is not None and cman.get("two_node", "0") not in ("0", "1"):
         draft.note(source.at(cman.line), f"cman two_node={cman.get('two_node')}: no effect: only 1 enables it")
     if disk is not None:
-        draft.note(source.at(disk.line), f"quorum disk {disk.get('label') or disk.get('device')}: replaced by a quorum device")
+        draft.note(
+            source.at(disk.line), f"quorum disk {disk.get('label') or disk.get('device')}: replaced by a quorum device"
+        )
     note_cman_settings(draft, source, root)
     for section in root.children:
         if section.tag not in _SECTIONS:
@@ -106,8 +117,11 @@ def _note_services(draft: Draft, source: Source, rm: Element) -> None:
     referenced = {(element.tag, element.get("ref")) for element in rm.walk()}
     used_domains = {child.get("domain").lower() for child in rm.children}
     unused = [(resource, key[1]) for key, resource in shared_resources(rm).items() if key not in referenced]
-    unused += [(domain, domain.get("name")) for domain in section_items(rm, "failoverdomains", "failoverdomain")
-               if domain.get("name").lower() not in used_domains]
+    unused += [
+        (domain, domain.get("name"))
+        for domain in section_items(rm, "failoverdomains", "failoverdomain")
+        if domain.get("name").lower() not in used_domains
+    ]
     for element, name in unused:
         draft.note(source.at(element.line), f"<{element.tag}> {name}: no service uses it")
 
@@ -118,16 +132,23 @@ def _note_service(draft: Draft, source: Source, rm: Element, service: Element) -
     if not booleans.RGMANAGER.is_false(service.get("exclusive", "0")):
         draft.note(location, f"{name}: exclusive: not expressed: other services may run on the same node")
     if service.get("depend") and service.get("depend_mode", "hard") != "hard":
-        draft.note(location, f"{name}: depend_mode={service.get('depend_mode')}: not expressed: it is stopped when {service.get('depend').rpartition(':')[2]} stops")
+        draft.note(
+            location,
+            f"{name}: depend_mode={service.get('depend_mode')}: not expressed: it is stopped when {service.get('depend').rpartition(':')[2]} stops",
+        )
     for element in service.walk():
         if element.get("ref") and (element.tag, element.get("ref")) not in shared:
-            draft.note(source.at(element.line), f"{name}: <{element.tag} ref={element.get('ref')!r}> is not defined; left out")
+            draft.note(
+                source.at(element.line), f"{name}: <{element.tag} ref={element.get('ref')!r}> is not defined; left out"
+            )
     resources = service_resources(service, shared)
     if not resources:
         draft.note(location, f"{name} has no resources; left out")
     for element, definition in resources:
         if element is not definition:
-            note_unknown_attributes(draft, source, element, {"ref"}, f"{name}: <{element.tag} ref={element.get('ref')}>")
+            note_unknown_attributes(
+                draft, source, element, {"ref"}, f"{name}: <{element.tag} ref={element.get('ref')}>"
+            )
         _note_resource(draft, source, element, definition)
 
 
@@ -155,7 +176,9 @@ def _normalise_domains(draft: Draft, source: Source, root: Element, rm: Element)
             service.attributes["domain"] = domain.get("name")
             used[domain.get("name")] = domain
         elif name:
-            draft.note(source.at(service.line), f"the failover domain {name} does not exist: the service may run on any node")
+            draft.note(
+                source.at(service.line), f"the failover domain {name} does not exist: the service may run on any node"
+            )
     for name, domain in used.items():
         entries: dict[str, Element] = {}
         for entry in domain.all("failoverdomainnode"):
@@ -163,19 +186,27 @@ def _normalise_domains(draft: Draft, source: Source, root: Element, rm: Element)
                 priority = _priority(draft, source, entry)
                 entries.setdefault(member, Element(entry.tag, {"name": member, "priority": priority}, entry.line))
             else:
-                draft.note(source.at(entry.line), f"{entry.get('name')} in the failover domain {name} is not a clusternode")
+                draft.note(
+                    source.at(entry.line), f"{entry.get('name')} in the failover domain {name} is not a clusternode"
+                )
         domain.children = list(entries.values())
         if not entries:
             domain.attributes["restricted"] = "0"
         if is_flag_set(domain, "ordered") and len({entry.get("priority") for entry in domain.children}) < len(entries):
-            draft.note(source.at(domain.line), f"the failover domain {name} has nodes with the same priority: in an ordered topology domain, the first of them is preferred")
+            draft.note(
+                source.at(domain.line),
+                f"the failover domain {name} has nodes with the same priority: in an ordered topology domain, the first of them is preferred",
+            )
 
 
 def _priority(draft: Draft, source: Source, entry: Element) -> str:
     text = entry.get("priority", "0")
     priority = str(int(text)) if re.fullmatch(r"\d{1,3}", text) and int(text) <= _LOWEST_PRIORITY else "0"
     if text != priority and priority == "0":
-        draft.note(source.at(entry.line), f"{entry.get('name')}: priority {text} is not between 1 and {_LOWEST_PRIORITY}: rgmanager uses 0, which ranks before 1")
+        draft.note(
+            source.at(entry.line),
+            f"{entry.get('name')}: priority {text} is not between 1 and {_LOWEST_PRIORITY}: rgmanager uses 0, which ranks before 1",
+        )
     return priority
 
 
@@ -213,11 +244,17 @@ def _set_fencing(draft: Draft, source: Source, root: Element, configuration: Ele
             action = _fence_action(methods[0], devices)
             common_action = common_action or action
             if action != common_action:
-                draft.note(source.at(node.line), f"{name} is fenced by {action} and another node by {common_action}: the topology uses {common_action} for all")
+                draft.note(
+                    source.at(node.line),
+                    f"{name} is fenced by {action} and another node by {common_action}: the topology uses {common_action} for all",
+                )
     for name, device in devices.items():
         if name not in used:
             draft.note(source.at(device.line), f"<fencedevice> {name}: no node uses it")
-    properties = {"stonith-enabled": "true" if devices else "false", "stonith-action": "off" if common_action == "off" else ""}
+    properties = {
+        "stonith-enabled": "true" if devices else "false",
+        "stonith-action": "off" if common_action == "off" else "",
+    }
     set_pairs(next(configuration.all("crm_config")), "cluster_property_set", properties.items(), root.line)
     for element in configuration.walk():
         if element.get("class") == "stonith":
@@ -229,10 +266,14 @@ def _fence_action(uses: Sequence[Element], devices: Mapping[str, Element]) -> st
 
     Before RHEL 6, ``action`` was called ``option``.
     """
-    actions = [action.lower() for use in uses for device in [devices.get(use.get("name"), use)]
-               if (action := use.get("action") or use.get("option") or device.get("action") or device.get("option"))]
+    actions = [
+        action.lower()
+        for use in uses
+        for device in [devices.get(use.get("name"), use)]
+        if (action := use.get("action") or use.get("option") or device.get("action") or device.get("option"))
+    ]
     off = [index for index, action in enumerate(actions) if action in ("off", "poweroff", "powerdown")]
-    return "off" if off and not any(action in ("on", "reboot", "cycle") for action in actions[off[0]:]) else "reboot"
+    return "off" if off and not any(action in ("on", "reboot", "cycle") for action in actions[off[0] :]) else "reboot"
 
 
 def _adapt_storage_resources(draft: Draft, source: Source, service: TranslatedService) -> None:
@@ -247,9 +288,16 @@ def _adapt_storage_resources(draft: Draft, source: Source, service: TranslatedSe
         if resource.tag in ("nfsexport", "nfsserver"):
             primitive.attributes["type"], has_nfs_server = "nfsserver", True
         elif resource.tag == "nfsclient":
-            set_pairs(primitive, "instance_attributes", [("directory", resource.get("path") or mountpoint),
-                                                         ("fsid", resource.get("fsid")),
-                                                         ("options", resource.get("options"))], resource.line)
+            set_pairs(
+                primitive,
+                "instance_attributes",
+                [
+                    ("directory", resource.get("path") or mountpoint),
+                    ("fsid", resource.get("fsid")),
+                    ("options", resource.get("options")),
+                ],
+                resource.line,
+            )
         elif resource.tag == "drbd":
             _add_drbd_resource(draft, source, resource, list(definitions))
 
@@ -258,8 +306,11 @@ def _add_drbd_resource(draft: Draft, source: Source, drbd: Element, resources: S
     """Add a DRBD resource. Unless drbd.conf says otherwise, it holds the next DRBD device that starts after it."""
     is_in_drbd_conf = f"drbddisk::{drbd.get('resource')}" in draft.drbd_devices
     name = draft.drbd_resource(drbd.get("resource"), source.at(drbd.line))
-    devices = [resource.get("device") for resource in resources[resources.index(drbd):]
-               if resource.get("device").startswith("/dev/drbd")]
+    devices = [
+        resource.get("device")
+        for resource in resources[resources.index(drbd) :]
+        if resource.get("device").startswith("/dev/drbd")
+    ]
     if devices and not is_in_drbd_conf:
         draft.drbd_devices.setdefault(devices[0], name)
 
@@ -275,8 +326,18 @@ def _set_recovery(draft: Draft, source: Source, services: Sequence[TranslatedSer
         if recovery in _RECOVERY_POLICIES and counts[name] == 1:
             draft.raw["services"][name]["recovery"] = recovery
         else:
-            draft.note(source.at(service.source.line), f"{service.source.get('name')}: recovery {recovery}: replaced by restart")
+            draft.note(
+                source.at(service.source.line),
+                f"{service.source.get('name')}: recovery {recovery}: replaced by restart",
+            )
 
 
-register_file_kind(FileKind(name="cluster.conf", order=100, tags=("cluster",), companions=frozenset({"drbd.conf"}),
-                            read=lambda draft, files: import_cluster_conf(draft, files["cluster.conf"][0])))
+register_file_kind(
+    FileKind(
+        name="cluster.conf",
+        order=100,
+        tags=("cluster",),
+        companions=frozenset({"drbd.conf"}),
+        read=lambda draft, files: import_cluster_conf(draft, files["cluster.conf"][0]),
+    )
+)

@@ -14,7 +14,13 @@ from dataclasses import dataclass
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.builder import CibBuilder, Word, add_element, add_operation, add_pairs
 from fenceline.config.formats.cib.values import format_pair, parse_seconds
-from fenceline.config.formats.cluster_conf import by_name, is_flag_set, section_items, service_resources, shared_resources
+from fenceline.config.formats.cluster_conf import (
+    by_name,
+    is_flag_set,
+    section_items,
+    service_resources,
+    shared_resources,
+)
 from fenceline.config.formats.xml_tree import Element
 
 #: Higher than any domain preference (at most 1000), and lower than the INFINITY that `crm_resource --move` sets.
@@ -22,24 +28,60 @@ _NO_FAILBACK_STICKINESS = "10000"
 #: Fence agents that wait for an administrator's confirmation.
 _MANUAL_AGENTS = ("fence_manual", "fence_ack_manual")
 #: The ocf:heartbeat agent for each rgmanager resource type that has one.
-_AGENTS = {"ip": "IPaddr2", "fs": "Filesystem", "netfs": "Filesystem", "clusterfs": "Filesystem", "lvm": "LVM",
-           "vm": "VirtualDomain", "nfsexport": "exportfs", "nfsclient": "exportfs"}
-_FILESYSTEM_ATTRIBUTES = {"name", "ref", "device", "mountpoint", "fstype", "options", "fsid", "force_unmount",
-                          "self_fence"}
+_AGENTS = {
+    "ip": "IPaddr2",
+    "fs": "Filesystem",
+    "netfs": "Filesystem",
+    "clusterfs": "Filesystem",
+    "lvm": "LVM",
+    "vm": "VirtualDomain",
+    "nfsexport": "exportfs",
+    "nfsclient": "exportfs",
+}
+_FILESYSTEM_ATTRIBUTES = {
+    "name",
+    "ref",
+    "device",
+    "mountpoint",
+    "fstype",
+    "options",
+    "fsid",
+    "force_unmount",
+    "self_fence",
+}
 #: By element: the attributes that are translated, or that have no effect on failover.
 KNOWN_ATTRIBUTES = {
-    "cluster": {"name", "config_version", "alias"}, "cman": {"expected_votes", "two_node"},
-    "totem": {"token", "consensus"}, "clusternode": {"name", "nodeid", "votes"}, "altname": {"name"},
-    "method": {"name"}, "rm": {"log_level", "log_facility"},
-    "failoverdomain": {"name", "ordered", "restricted", "nofailback"}, "failoverdomainnode": {"name", "priority"},
+    "cluster": {"name", "config_version", "alias"},
+    "cman": {"expected_votes", "two_node"},
+    "totem": {"token", "consensus"},
+    "clusternode": {"name", "nodeid", "votes"},
+    "altname": {"name"},
+    "method": {"name"},
+    "rm": {"log_level", "log_facility"},
+    "failoverdomain": {"name", "ordered", "restricted", "nofailback"},
+    "failoverdomainnode": {"name", "priority"},
     "service": {"name", "domain", "autostart", "recovery", "max_restarts", "restart_expire_time", "depend"},
-    "ip": {"address", "ref"}, "action": {"name", "interval"}, "fence_daemon": {"post_fail_delay", "clean_start"},
-    "fs": _FILESYSTEM_ATTRIBUTES, "clusterfs": _FILESYSTEM_ATTRIBUTES,
+    "ip": {"address", "ref"},
+    "action": {"name", "interval"},
+    "fence_daemon": {"post_fail_delay", "clean_start"},
+    "fs": _FILESYSTEM_ATTRIBUTES,
+    "clusterfs": _FILESYSTEM_ATTRIBUTES,
     "netfs": {"name", "ref", "host", "export", "mountpoint", "fstype", "options", "force_unmount"},
-    "script": {"name", "ref", "file"}, "lvm": {"name", "ref", "vg_name", "lv_name", "self_fence"}}
+    "script": {"name", "ref", "file"},
+    "lvm": {"name", "ref", "vg_name", "lv_name", "self_fence"},
+}
 #: Elements whose attributes are never reported as untranslated.
-_UNCHECKED_ELEMENTS = ("logging", "logging_daemon", "fence", "clusternodes", "fencedevices", "failoverdomains",
-                       "resources", "fencedevice", "device")
+_UNCHECKED_ELEMENTS = (
+    "logging",
+    "logging_daemon",
+    "fence",
+    "clusternodes",
+    "fencedevices",
+    "failoverdomains",
+    "resources",
+    "fencedevice",
+    "device",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,16 +109,32 @@ class CibTranslation:
         for name, node in self._members.items():
             add_element(self._builder.section("nodes"), "node", node.line, id=node.get("nodeid"), uname=name)
         has_cluster_filesystem = any(element.tag == "clusterfs" for element in root.walk())
-        add_pairs(self._builder.section("crm_config"), "cluster_property_set", [
-            ("stonith-enabled", "true"), ("stonith-timeout", "120s"), ("cluster-name", root.get("name", "cman")),
-            ("no-quorum-policy", "freeze" if has_cluster_filesystem else "stop")], root.line)
-        devices = {device.get("name"): device for device in section_items(root, "fencedevices", "fencedevice")
-                   if device.get("agent") not in skipped_agents}
+        add_pairs(
+            self._builder.section("crm_config"),
+            "cluster_property_set",
+            [
+                ("stonith-enabled", "true"),
+                ("stonith-timeout", "120s"),
+                ("cluster-name", root.get("name", "cman")),
+                ("no-quorum-policy", "freeze" if has_cluster_filesystem else "stop"),
+            ],
+            root.line,
+        )
+        devices = {
+            device.get("name"): device
+            for device in section_items(root, "fencedevices", "fencedevice")
+            if device.get("agent") not in skipped_agents
+        }
         methods = {name: section_items(node, "fence", "method") for name, node in self._members.items()}
         self._add_fencing_levels(methods, devices)
         for name, device in devices.items():
-            uses = [(host, use) for host in methods for method in methods[host] for use in method.all("device")
-                    if use.get("name") == name]
+            uses = [
+                (host, use)
+                for host in methods
+                for method in methods[host]
+                for use in method.all("device")
+                if use.get("name") == name
+            ]
             if uses:
                 self._add_fence_device(device, uses)
         rm = root.first("rm") or Element("rm", {}, 1)
@@ -88,16 +146,26 @@ class CibTranslation:
 
     def _add_fencing_levels(self, methods: dict[str, list[Element]], devices: Collection[str]) -> None:
         """Add a level for each fence method, unless every node has just one method with one device."""
+
         def device_names(method: Element) -> list[str]:
             return list(dict.fromkeys(use.get("name") for use in method.all("device")))
-        if not any(len(node_methods) > 1 or any(len(device_names(method)) > 1 for method in node_methods)
-                   for node_methods in methods.values()):
+
+        if not any(
+            len(node_methods) > 1 or any(len(device_names(method)) > 1 for method in node_methods)
+            for node_methods in methods.values()
+        ):
             return
         for host, node_methods in methods.items():
             for index, method in enumerate(node_methods, 1):
                 if ids := dict.fromkeys(_cib_id(name) for name in device_names(method) if name in devices):
-                    add_element(self._builder.section("fencing-topology"), "fencing-level", method.line,
-                                index=str(index), target=host, devices=",".join(ids))
+                    add_element(
+                        self._builder.section("fencing-topology"),
+                        "fencing-level",
+                        method.line,
+                        index=str(index),
+                        target=host,
+                        devices=",".join(ids),
+                    )
 
     def _add_fence_device(self, device: Element, uses: list[tuple[str, Element]]) -> None:
         """Add a ``<fencedevice>``. ``uses`` has (node name, ``<device>``) for each reference to it."""
@@ -116,11 +184,19 @@ class CibTranslation:
         else:
             pairs.append((Word("pcmk_host_list", line), " ".join(ports)))
         if delays:
-            pairs.append((Word("pcmk_delay_base", line), ";".join(f"{host}:{delays.get(host, '0')}s" for host in ports)))
+            pairs.append(
+                (Word("pcmk_delay_base", line), ";".join(f"{host}:{delays.get(host, '0')}s" for host in ports))
+            )
         elif device.get("delay"):
             pairs.append(("pcmk_delay_base", f"{device.get('delay')}s"))
-        primitive = add_element(self._builder.section("resources"), "primitive", device.line,
-                                id=_cib_id(device.get("name")), **{"class": "stonith"}, type=device.get("agent"))
+        primitive = add_element(
+            self._builder.section("resources"),
+            "primitive",
+            device.line,
+            id=_cib_id(device.get("name")),
+            **{"class": "stonith"},
+            type=device.get("agent"),
+        )
         add_pairs(primitive, "instance_attributes", pairs, device.line)
         add_operation(primitive, ["monitor", "interval=60s", "timeout=60s"], device.line)
 
@@ -128,8 +204,9 @@ class CibTranslation:
         """Add a group for the service, and the constraints for its domain and its dependency."""
         group_id = _cib_id(service.get("name") or "service")
         resources = service_resources(service, self._shared) if service.tag == "service" else [(service, service)]
-        definitions = {self._add_primitive(service, group_id, element, definition): definition
-                       for element, definition in resources}
+        definitions = {
+            self._add_primitive(service, group_id, element, definition): definition for element, definition in resources
+        }
         group = self._builder.wrap(list(definitions), "group", group_id, service.line)
         if group is None:
             return
@@ -138,8 +215,13 @@ class CibTranslation:
         if domain is not None:
             self._add_locations(group_id, domain)
         if service.get("depend"):
-            self._builder.constraint("rsc_order", f"{group_id}-depends", service.line, then=group_id,
-                                     first=_cib_id(service.get("depend").rpartition(":")[2]))
+            self._builder.constraint(
+                "rsc_order",
+                f"{group_id}-depends",
+                service.line,
+                then=group_id,
+                first=_cib_id(service.get("depend").rpartition(":")[2]),
+            )
 
     def _add_primitive(self, service: Element, group_id: str, element: Element, definition: Element) -> str:
         """Add one resource of ``service``, and return its id."""
@@ -147,12 +229,17 @@ class CibTranslation:
         primitive_id = f"{group_id}-{_cib_id(name)}"
         while self._builder.find(primitive_id):
             primitive_id += "-x"
-        primitive = add_element(self._builder.section("resources"), "primitive", element.line, id=primitive_id,
-                                **_agent(definition))
+        primitive = add_element(
+            self._builder.section("resources"), "primitive", element.line, id=primitive_id, **_agent(definition)
+        )
         # If several services share a definition, a diagnostic must point at each reference.
         line = definition.line if self._reference_counts[element.tag, element.get("ref")] == 1 else element.line
-        add_pairs(primitive, "instance_attributes", ((Word(key, line), value) for key, value in _parameters(definition)),
-                  element.line)
+        add_pairs(
+            primitive,
+            "instance_attributes",
+            ((Word(key, line), value) for key, value in _parameters(definition)),
+            element.line,
+        )
         status = status_action(element, definition)
         interval = parse_seconds(status.get("interval")) if status else 20 if definition.tag == "ip" else 30
         on_fail = ["on-fail=stop"] if service.get("recovery") in ("disable", "restart-disable") else []
@@ -172,14 +259,26 @@ class CibTranslation:
                 score = "-INFINITY"
             else:
                 continue
-            self._builder.constraint("rsc_location", f"{group_id}-on-{_cib_id(node)}", (entry or domain).line,
-                                     rsc=group_id, node=node, score=score)
+            self._builder.constraint(
+                "rsc_location",
+                f"{group_id}-on-{_cib_id(node)}",
+                (entry or domain).line,
+                rsc=group_id,
+                node=node,
+                score=score,
+            )
 
 
 def status_action(element: Element, definition: Element) -> Element | None:
     """Return the ``<action>`` that sets a resource's monitor interval, if it has one."""
-    return next((action for action in (*element.all("action"), *definition.all("action"))
-                 if action.get("name") in ("status", "monitor") and parse_seconds(action.get("interval"))), None)
+    return next(
+        (
+            action
+            for action in (*element.all("action"), *definition.all("action"))
+            if action.get("name") in ("status", "monitor") and parse_seconds(action.get("interval"))
+        ),
+        None,
+    )
 
 
 def untranslated_attributes(root: Element) -> Iterator[tuple[Element, list[str]]]:
@@ -208,9 +307,12 @@ def _parameters(resource: Element) -> list[tuple[str, str]]:
     if resource.tag == "lvm":
         parameters = {"volgrpname": resource.get("vg_name")}
     elif resource.tag in ("fs", "netfs", "clusterfs"):
-        parameters = {"device": resource.get("device") or f"{resource.get('host')}:{resource.get('export')}",
-                      "directory": resource.get("mountpoint"), "options": resource.get("options"),
-                      "fstype": resource.get("fstype", "nfs" if resource.tag == "netfs" else "ext3")}
+        parameters = {
+            "device": resource.get("device") or f"{resource.get('host')}:{resource.get('export')}",
+            "directory": resource.get("mountpoint"),
+            "options": resource.get("options"),
+            "fstype": resource.get("fstype", "nfs" if resource.tag == "netfs" else "ext3"),
+        }
     return [(name, value) for name, value in parameters.items() if value]
 
 
@@ -222,8 +324,10 @@ def _meta_attributes(service: Element, domain: Element | None) -> list[tuple[str
     if service.get("recovery") == "relocate":
         meta += [("migration-threshold", "1"), ("failure-timeout", "60s")]
     elif max_restarts != "0":
-        meta += [("migration-threshold", str(int(max_restarts) + 1 if max_restarts.isdecimal() else 1)),
-                 ("failure-timeout", f"{service.get('restart_expire_time', '0')}s")]
+        meta += [
+            ("migration-threshold", str(int(max_restarts) + 1 if max_restarts.isdecimal() else 1)),
+            ("failure-timeout", f"{service.get('restart_expire_time', '0')}s"),
+        ]
     if booleans.RGMANAGER.is_false(service.get("autostart", "1")):
         meta.append(("target-role", "Stopped"))
     return meta

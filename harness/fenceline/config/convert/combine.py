@@ -5,7 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.file_kinds import FileKind, Files, UnrecognisedError, file_kinds, is_cluster_file, detect_kind
+from fenceline.config.convert.file_kinds import (
+    FileKind,
+    Files,
+    UnrecognisedError,
+    file_kinds,
+    is_cluster_file,
+    detect_kind,
+)
 from fenceline.config.convert.inputs.documents import extract_code_blocks
 from fenceline.config.convert.inputs.unknown_values import resolve_unknown_values
 from fenceline.config.formats.source import DocumentExcerpt, Source, SplicedSource, join_sources
@@ -41,7 +48,9 @@ def _sort_by_kind(sources: Sequence[Source]) -> tuple[dict[str, list[Source]], d
         except UnrecognisedError as error:
             unrecognised[source.name] = error
     command_files = [source for source, kind in detected if kind.name in ("crm", "pcs")]
-    scripts, sourced_by = inline_sourced_files(command_files, [candidate for candidate in sources if candidate not in command_files])
+    scripts, sourced_by = inline_sourced_files(
+        command_files, [candidate for candidate in sources if candidate not in command_files]
+    )
     expanded = {candidate.name: candidate for candidate in scripts}
     detected = [(expanded.get(source.name, source), kind) for source, kind in detected if source.name not in sourced_by]
     unrecognised = {name: error for name, error in unrecognised.items() if name not in sourced_by}
@@ -69,18 +78,35 @@ def _convert_files(sources: Sequence[Source], unknown_notes: Sequence[tuple[str,
     # A kind that is a companion of another given kind does not define a second cluster.
     clusters = [kind for kind in clusters if not any(kind.name in other.companions for other in clusters)]
     if len(clusters) > 1:
-        raise FencelineError(f"{' and '.join(files[kind.name][0].name for kind in clusters)} are of two clusters: "
-                             f"{' and '.join(kind.name for kind in clusters)} can't be imported together")
+        raise FencelineError(
+            f"{' and '.join(files[kind.name][0].name for kind in clusters)} are of two clusters: "
+            f"{' and '.join(kind.name for kind in clusters)} can't be imported together"
+        )
     draft = Draft(name, _describe_origin(files))
     for location, text in unknown_notes:
         draft.note(location, text)
     for other, error in unrecognised.items():
-        writes = any(isinstance(candidate, SplicedSource) and candidate.name.startswith(f"{other}.") for candidate in sources)
-        draft.note(other, "only the files that this script writes are read" if writes else
-                   f"{error.description}: the file is ignored")
+        writes = any(
+            isinstance(candidate, SplicedSource) and candidate.name.startswith(f"{other}.") for candidate in sources
+        )
+        draft.note(
+            other,
+            "only the files that this script writes are read"
+            if writes
+            else f"{error.description}: the file is ignored",
+        )
     for page in dict.fromkeys(candidate.page for candidate in sources if isinstance(candidate, DocumentExcerpt)):
-        start_lines = ", ".join(str(line) for line in sorted({
-            line for candidate in sources if isinstance(candidate, DocumentExcerpt) and candidate.page == page for line in candidate.start_lines}))
+        start_lines = ", ".join(
+            str(line)
+            for line in sorted(
+                {
+                    line
+                    for candidate in sources
+                    if isinstance(candidate, DocumentExcerpt) and candidate.page == page
+                    for line in candidate.start_lines
+                }
+            )
+        )
         draft.note(page, f"a document: only the code blocks that start at these lines are read: {start_lines}")
     if not clusters:
         if len(given) != 1 or given[0].read_alone is None:
@@ -114,9 +140,21 @@ def _describe_origin(files: Files) -> str:
     return f"{', '.join(first)} and {last}" if first else last
 
 
-def _missing_files_error(files: Files, given: Sequence[FileKind], unrecognised: Mapping[str, UnrecognisedError]) -> FencelineError:
-    listing = ", ".join([*(f"{source.name} ({name})" for name, sources in files.items() for source in sources),
-                      *(f"{name} ({error.description})" for name, error in unrecognised.items())])
-    wanted = next((kind.required_files if isinstance(kind.required_files, str) else kind.required_files(files[kind.name][0])
-                   for kind in given if kind.required_files), "the cluster's main files")
+def _missing_files_error(
+    files: Files, given: Sequence[FileKind], unrecognised: Mapping[str, UnrecognisedError]
+) -> FencelineError:
+    listing = ", ".join(
+        [
+            *(f"{source.name} ({name})" for name, sources in files.items() for source in sources),
+            *(f"{name} ({error.description})" for name, error in unrecognised.items()),
+        ]
+    )
+    wanted = next(
+        (
+            kind.required_files if isinstance(kind.required_files, str) else kind.required_files(files[kind.name][0])
+            for kind in given
+            if kind.required_files
+        ),
+        "the cluster's main files",
+    )
     return FencelineError(f"there is only {listing}: give {wanted} together")

@@ -25,9 +25,16 @@ class Draft(DraftResources):
     def __init__(self, name: str, origin: str) -> None:
         super().__init__()
         self._origin = origin
-        self.raw: dict[str, Any] = {"name": name, "description": f"imported from {origin}", "nodes": {},
-                                    "networks": {}, "storage": {}, "stack": {}, "fencing": {"method": "none"},
-                                    "services": {}}
+        self.raw: dict[str, Any] = {
+            "name": name,
+            "description": f"imported from {origin}",
+            "nodes": {},
+            "networks": {},
+            "storage": {},
+            "stack": {},
+            "fencing": {"method": "none"},
+            "services": {},
+        }
         #: {device path, or "drbddisk::" + source name: name in storage.drbd}
         self.drbd_devices: dict[str, str] = {}
         #: {DRBD resource: location of its definition}
@@ -44,8 +51,11 @@ class Draft(DraftResources):
         The short and the fully qualified name of a host refer to the same node.
         """
         known = self.known_node(source_name)
-        if known is not None and (source_name.lower() in self._nodes or "." not in source_name
-                                  or not self._nodes_named(source_name, full=True)):
+        if known is not None and (
+            source_name.lower() in self._nodes
+            or "." not in source_name
+            or not self._nodes_named(source_name, full=True)
+        ):
             return known
         short = source_name if is_address(source_name) else source_name.split(".")[0]
         name = self._unique_name(identifier(short, "node"), {*self.raw["nodes"], CLIENT_NAME})
@@ -65,8 +75,14 @@ class Draft(DraftResources):
     def _nodes_named(self, source_name: str, full: bool = False) -> list[str]:
         """Return the nodes that share the short name of ``source_name``; with ``full``, only fully qualified ones."""
         short = source_name.lower().split(".")[0]
-        return [name for other, name in self._nodes.items() if not is_address(source_name) and not is_address(other)
-                and other.split(".")[0] == short and ("." in other or not full)]
+        return [
+            name
+            for other, name in self._nodes.items()
+            if not is_address(source_name)
+            and not is_address(other)
+            and other.split(".")[0] == short
+            and ("." in other or not full)
+        ]
 
     def alias(self, source_name: str, name: str) -> None:
         """Register ``source_name`` (an address, or a name on another network) as an alias of the node ``name``."""
@@ -84,8 +100,14 @@ class Draft(DraftResources):
         self.raw["nodes"].setdefault(name, {"role": role, "memory": "256M"})
         return name
 
-    def service(self, source_name: str, location: str, group: list[dict[str, Any]], domain: dict[str, Any],
-                everywhere: bool = False) -> str | None:
+    def service(
+        self,
+        source_name: str,
+        location: str,
+        group: list[dict[str, Any]],
+        domain: dict[str, Any],
+        everywhere: bool = False,
+    ) -> str | None:
         """Add a service and return its name, or None (with a note) if none of its resources could be converted.
 
         With ``everywhere``, the service is active on all nodes.
@@ -103,15 +125,18 @@ class Draft(DraftResources):
         for resource in group:
             if resource["kind"] == "daemon" and "real_servers" not in resource:
                 self._configure_application(resource, location, name, "filesystem" in kinds)
-        service = self.raw["services"][name] = {"group": group, **({"active": "all"} if everywhere else
-                                                                {"domain": domain})}
+        service = self.raw["services"][name] = {
+            "group": group,
+            **({"active": "all"} if everywhere else {"domain": domain}),
+        }
         if "export" in kinds:
             service["client"] = {"node": self.helper_node(_NFS_CLIENT, "client")}
             self.note(location, f"{name}: its client is the machine {_NFS_CLIENT}, which mounts the export")
         return name
 
-    def export(self, directory: str, fsid: str, options: str, location: str,
-               group: list[dict[str, Any]]) -> dict[str, Any] | None:
+    def export(
+        self, directory: str, fsid: str, options: str, location: str, group: list[dict[str, Any]]
+    ) -> dict[str, Any] | None:
         """Return an NFS export of the group's file system, or None (with a note) if there is none to export."""
         return nfs.convert_export(self.note, directory, fsid, options, location, group)
 
@@ -119,47 +144,77 @@ class Draft(DraftResources):
         """Give an application a document root, and avoid conflicts with the applications of other services."""
         if resource["name"] == "nginx" and not has_disk:
             resource["document_root"] = "/var/www/html"
-        applications = [other for existing in self.raw["services"].values() for other in existing["group"] if other["kind"] == "daemon"]
+        applications = [
+            other
+            for existing in self.raw["services"].values()
+            for other in existing["group"]
+            if other["kind"] == "daemon"
+        ]
         if resource["name"] == "nginx":
             taken = {other.get("port", 80) for other in applications}
             port = next(port for port in (80, *range(8080, 65536)) if port not in taken)
             if port != 80:
                 resource["port"] = port
-                self.note(location, f"{service}: clients use port {port}, because port 80 is taken on a node where both services may run")
-        if "agent" in resource and any(other["name"] == resource["name"] and "agent" in other for other in applications):
+                self.note(
+                    location,
+                    f"{service}: clients use port {port}, because port 80 is taken on a node where both services may run",
+                )
+        if "agent" in resource and any(
+            other["name"] == resource["name"] and "agent" in other for other in applications
+        ):
             del resource["agent"]
-            self.note(location, f"{service}: started by an OCF agent, because a script or unit can start only one {resource['name']} on a node")
+            self.note(
+                location,
+                f"{service}: started by an OCF agent, because a script or unit can start only one {resource['name']} on a node",
+            )
 
     def finish(self, heartbeat_networks: int = 1) -> Draft:
         """Add what a topology requires but source files do not have: the networks and failover budgets."""
         raw = self.raw
         # The budget is 30 s for the failover itself, plus the time until a node is declared dead.
         stack = raw["stack"]
-        detection_s = {"pacemaker": 2.2 * parse_duration(stack.get("token", 1.0)),
-                "keepalived": 4 * parse_duration(stack.get("advert_interval", 1.0))}.get(
-            stack["kind"], parse_duration(stack.get("deadtime", 0.0)))
+        detection_s = {
+            "pacemaker": 2.2 * parse_duration(stack.get("token", 1.0)),
+            "keepalived": 4 * parse_duration(stack.get("advert_interval", 1.0)),
+        }.get(stack["kind"], parse_duration(stack.get("deadtime", 0.0)))
         for entry in raw["services"].values():
             entry["failover_budget"] = format_duration(round(30 + detection_s))
         if len(self.cluster_nodes) != 2:
             self._replace_drbd_with_luns()
         service_network = self._service_net or FALLBACK_NETWORK
-        base = next(number for number in range(90, 250)
-                    if not ipaddress.IPv4Network(f"10.{number}.0.0/16").overlaps(service_network))
+        base = next(
+            number
+            for number in range(90, 250)
+            if not ipaddress.IPv4Network(f"10.{number}.0.0/16").overlaps(service_network)
+        )
         prefix = longest_prefix(node.get("role", "cluster") for node in raw["nodes"].values())
 
         def subnet(number: int) -> str:
             return f"10.{base}.{number if prefix == 24 else 4 * number}.0/{prefix}"
+
         if raw["storage"]:
             raw["networks"]["storage"] = {"role": "storage", "subnet": subnet(3)}
         else:
             del raw["storage"]
         raw["networks"]["service"] = {"role": "service", "subnet": str(service_network.supernet(new_prefix=prefix))}
-        shared_location = next((location for address, location in self.link_addresses.items()
-                       if is_address(address) and ipaddress.ip_address(address) in service_network), None)
+        shared_location = next(
+            (
+                location
+                for address, location in self.link_addresses.items()
+                if is_address(address) and ipaddress.ip_address(address) in service_network
+            ),
+            None,
+        )
         if shared_location:
-            self.note(shared_location, "heartbeats use the clients' network in the source: the topology gives them a separate network")
+            self.note(
+                shared_location,
+                "heartbeats use the clients' network in the source: the topology gives them a separate network",
+            )
         if heartbeat_networks > 1 and self.has_cluster_filesystem():
-            self.note(self._origin, f"{heartbeat_networks} links: only one is kept, because the lock manager of a cluster file system supports only one")
+            self.note(
+                self._origin,
+                f"{heartbeat_networks} links: only one is kept, because the lock manager of a cluster file system supports only one",
+            )
             heartbeat_networks = 1
         for index in range(heartbeat_networks):
             name = "heartbeat" if heartbeat_networks == 1 else f"heartbeat-{index + 1}"
@@ -170,8 +225,10 @@ class Draft(DraftResources):
     def has_cluster_filesystem(self) -> bool:
         """Return whether the topology has a cluster file system."""
         storage = self.raw.get("storage", {})
-        return any(disk.get("filesystem") in CLUSTER_FILESYSTEMS.values()
-                   for disk in (*storage.get("iscsi", {}).get("luns", ()), *storage.get("drbd", ())))
+        return any(
+            disk.get("filesystem") in CLUSTER_FILESYSTEMS.values()
+            for disk in (*storage.get("iscsi", {}).get("luns", ()), *storage.get("drbd", ()))
+        )
 
     def _replace_drbd_with_luns(self) -> None:
         """Replace DRBD resources with shared iSCSI LUNs, since a topology supports DRBD only on two nodes."""
@@ -181,14 +238,27 @@ class Draft(DraftResources):
         for resource in (resource for service in self.raw["services"].values() for resource in service["group"]):
             if (mirror := mirrors.get(resource.get("drbd"))) is None:
                 continue
-            luns = storage.setdefault("iscsi", {"target": self.helper_node("storage-host", "storage"), "luns": []})["luns"]
+            luns = storage.setdefault("iscsi", {"target": self.helper_node("storage-host", "storage"), "luns": []})[
+                "luns"
+            ]
             name = resource["lun"] = self._unique_name(resource.pop("drbd"), [lun["name"] for lun in luns])
-            luns.append({"name": name, "filesystem": mirror.get("filesystem", "ext4"), **(
-                {"size": mirror["size"]} if "size" in mirror else {})})
-            self.note(self.drbd_locations[mirror["name"]], f"{mirror['name']}: a topology supports DRBD only on two nodes, and there are {len(self.cluster_nodes)}: replaced by the iSCSI LUN {name}")
+            luns.append(
+                {
+                    "name": name,
+                    "filesystem": mirror.get("filesystem", "ext4"),
+                    **({"size": mirror["size"]} if "size" in mirror else {}),
+                }
+            )
+            self.note(
+                self.drbd_locations[mirror["name"]],
+                f"{mirror['name']}: a topology supports DRBD only on two nodes, and there are {len(self.cluster_nodes)}: replaced by the iSCSI LUN {name}",
+            )
             used.add(mirror["name"])
         for name in mirrors.keys() - used:
-            self.note(self.drbd_locations[name], f"the resource {name} is mounted by no service: it is left out, because a topology supports DRBD only on two nodes, and there are {len(self.cluster_nodes)}")
+            self.note(
+                self.drbd_locations[name],
+                f"the resource {name} is mounted by no service: it is left out, because a topology supports DRBD only on two nodes, and there are {len(self.cluster_nodes)}",
+            )
 
     @staticmethod
     def _unique_name(name: str, taken: Any) -> str:

@@ -15,14 +15,33 @@ from fenceline.core.errors import FencelineError
 from fenceline.model.addressing import VIP_FIRST
 
 #: {name of a script or agent: the application that a topology runs for it}
-DAEMONS = {**dict.fromkeys(("httpd", "apache", "apache2", "nginx", "lighttpd"), "nginx"),
-           **dict.fromkeys(("mysql", "mysqld", "mariadb", "mariadbd"), "mariadb"),
-           **dict.fromkeys(("nfsserver", "nfs-server", "nfs-kernel-server", "nfs"), "nfs-server")}
+DAEMONS = {
+    **dict.fromkeys(("httpd", "apache", "apache2", "nginx", "lighttpd"), "nginx"),
+    **dict.fromkeys(("mysql", "mysqld", "mariadb", "mariadbd"), "mariadb"),
+    **dict.fromkeys(("nfsserver", "nfs-server", "nfs-kernel-server", "nfs"), "nfs-server"),
+}
 #: {agent that starts no application: why it is not converted}
-_NON_APPLICATION_AGENTS = {**dict.fromkeys(("lvm", "lvm-activate", "clvm"), "the topology uses the disk directly, without a volume group"),
-               **dict.fromkeys(("portblock", "nfsnotify", "mailto", "sendarp", "route", "ipsrcaddr", "clustermon",
-                                "sysinfo", "healthcpu", "healthsmart", "dummy", "delay"), "it serves no client"),
-               "remote": "it is the connection to a remote node"}
+_NON_APPLICATION_AGENTS = {
+    **dict.fromkeys(("lvm", "lvm-activate", "clvm"), "the topology uses the disk directly, without a volume group"),
+    **dict.fromkeys(
+        (
+            "portblock",
+            "nfsnotify",
+            "mailto",
+            "sendarp",
+            "route",
+            "ipsrcaddr",
+            "clustermon",
+            "sysinfo",
+            "healthcpu",
+            "healthsmart",
+            "dummy",
+            "delay",
+        ),
+        "it serves no client",
+    ),
+    "remote": "it is the connection to a remote node",
+}
 #: {application: the scripts and agents that start exactly that application}
 _AGENTS = {"nginx": ("nginx",), "mariadb": ("mariadb",), "nfs-server": ("nfsserver",)}
 #: {cluster file system: its equivalent in a topology}
@@ -57,16 +76,21 @@ class DraftResources(NoteCollector):
             self.note(location, f"{text}: a service can have only one address; left out")
             return None
         if not _IPV4.match(text):
-            self.note(location, f"{text} is not an IPv4 address; left out{placeholder_hint(text)}" if text else
-                      "the resource has no address; left out")
+            self.note(
+                location,
+                f"{text} is not an IPv4 address; left out{placeholder_hint(text)}"
+                if text
+                else "the resource has no address; left out",
+            )
             return None
         try:
             source_address = ipaddress.IPv4Address(text.split("/")[0])
         except ValueError as error:
             raise FencelineError(f"{location}: {text} is not a valid address: {error}") from error
         if len(self._vips) > 254 - VIP_FIRST:
-            self.note(location, f"{text}: there are {len(self._vips)} floating addresses already, no more are free; left "
-                             "out")
+            self.note(
+                location, f"{text}: there are {len(self._vips)} floating addresses already, no more are free; left out"
+            )
             return None
         network = ipaddress.IPv4Network(f"{source_address}/24", strict=False)
         if not any(source_address in private for private in _PRIVATE_NETWORKS):
@@ -87,15 +111,26 @@ class DraftResources(NoteCollector):
         if is_duplicate:
             self.note(location, f"{source_address} is used twice: replaced by {address}")
         elif address != source_address:
-            self.note(location, f"{source_address} becomes {address}: floating addresses are .{VIP_FIRST} and above, private, "
-                             "in one service network")
+            self.note(
+                location,
+                f"{source_address} becomes {address}: floating addresses are .{VIP_FIRST} and above, private, "
+                "in one service network",
+            )
         prefix = _prefix_length(text)
         if prefix not in ("", "24"):
             self.note(location, f"{source_address}/{prefix}: the topology uses the prefix of its network, /24")
         return {"kind": "vip", "address": str(address)}
 
-    def filesystem(self, device: str, mountpoint: str, fstype: str, options: str, location: str,
-                   group: list[dict[str, Any]], everywhere: bool = False) -> dict[str, Any] | None:
+    def filesystem(
+        self,
+        device: str,
+        mountpoint: str,
+        fstype: str,
+        options: str,
+        location: str,
+        group: list[dict[str, Any]],
+        everywhere: bool = False,
+    ) -> dict[str, Any] | None:
         """Return a file system on a DRBD resource, NFS export (``server:path``) or iSCSI LUN, or None with a note.
 
         With ``everywhere``, it is a cluster file system that all nodes mount.
@@ -111,8 +146,12 @@ class DraftResources(NoteCollector):
             return None
         if not _MOUNTPOINT.match(mountpoint) or mountpoint in self._mountpoints:
             reason = "is mounted twice" if mountpoint in self._mountpoints else "is not a valid path"
-            self.note(location, f"{mountpoint} {reason}; left out" if mountpoint else
-                      f"{device or 'a file system'} has no mount point: left out")
+            self.note(
+                location,
+                f"{mountpoint} {reason}; left out"
+                if mountpoint
+                else f"{device or 'a file system'} has no mount point: left out",
+            )
             return None
         if device in self._volumes:
             self.note(location, f"{device}: another service mounts it already; left out")
@@ -130,8 +169,9 @@ class DraftResources(NoteCollector):
         if device in self.drbd_devices:
             name = self._volumes[device] = self.drbd_devices[device]
             return {**resource, "drbd": self._format_drbd(name, fstype, location, everywhere)}
-        name = self._unique_name(identifier(PurePosixPath(device.rpartition(":")[2] or mountpoint).name, "disk"),
-                          self._volumes.values())
+        name = self._unique_name(
+            identifier(PurePosixPath(device.rpartition(":")[2] or mountpoint).name, "disk"), self._volumes.values()
+        )
         self._volumes[device] = name
         if is_nfs:
             server = self.helper_node("nfs-server", "storage")
@@ -139,7 +179,8 @@ class DraftResources(NoteCollector):
             nfs["exports"].append({"name": name})
             remaining, nfs_settings = nfs_options(options)
             resource = {option: value for option, value in resource.items() if option != "options"} | (
-                {"options": remaining} if remaining not in ("", "defaults") else {})
+                {"options": remaining} if remaining not in ("", "defaults") else {}
+            )
             for option, value in nfs_settings.items():
                 if nfs.setdefault(option, value) != value:
                     self.note(location, f"{device}: {option} {value}: it is {nfs[option]} for all exports")
@@ -147,7 +188,8 @@ class DraftResources(NoteCollector):
             return {**resource, "export": name}
         host = self.helper_node("storage-host", "storage")
         self.raw["storage"].setdefault("iscsi", {"target": host, "luns": []})["luns"].append(
-            {"name": name, **self._filesystem_settings(fstype, device, location, everywhere)})
+            {"name": name, **self._filesystem_settings(fstype, device, location, everywhere)}
+        )
         self.note(location, f"{device}: an iSCSI LUN {name} of the machine {host}")
         return {**resource, "lun": name}
 
@@ -161,11 +203,16 @@ class DraftResources(NoteCollector):
         if name is None:
             mirrors = self.raw["storage"].setdefault("drbd", [])
             name = self._unique_name(identifier(source_name, "resource"), [mirror["name"] for mirror in mirrors])
-            self.note(location, f"the DRBD resource {source_name} uses DRBD's defaults (also give drbd.conf to import its settings)")
+            self.note(
+                location,
+                f"the DRBD resource {source_name} uses DRBD's defaults (also give drbd.conf to import its settings)",
+            )
             mirrors.append({"name": name})
             self.drbd_locations[name] = location
-            self.drbd_devices |= dict.fromkeys((f"drbddisk::{source_name}", f"/dev/drbd/by-res/{source_name}",
-                                                f"/dev/drbd/by-res/{source_name}/0"), name)
+            self.drbd_devices |= dict.fromkeys(
+                (f"drbddisk::{source_name}", f"/dev/drbd/by-res/{source_name}", f"/dev/drbd/by-res/{source_name}/0"),
+                name,
+            )
         return name
 
     def _format_drbd(self, resource: str, fstype: str, location: str, everywhere: bool) -> str:
@@ -174,7 +221,9 @@ class DraftResources(NoteCollector):
         mirror |= self._filesystem_settings(fstype, f"the DRBD resource {resource}", location, everywhere)
         if everywhere and not mirror.get("dual_primary"):
             mirror["dual_primary"] = True
-            self.note(location, f"the DRBD resource {resource}: both nodes are primary in the topology, because both mount it")
+            self.note(
+                location, f"the DRBD resource {resource}: both nodes are primary in the topology, because both mount it"
+            )
         return resource
 
     def _filesystem_settings(self, fstype: str, disk: str, location: str, everywhere: bool) -> dict[str, Any]:
@@ -186,8 +235,9 @@ class DraftResources(NoteCollector):
             fstype = "ext4"
         return {"filesystem": fstype}
 
-    def daemon(self, source_name: str, location: str, group: list[dict[str, Any]],
-               agent: str | None = None) -> dict[str, Any] | None:
+    def daemon(
+        self, source_name: str, location: str, group: list[dict[str, Any]], agent: str | None = None
+    ) -> dict[str, Any] | None:
         """Return the application for the script or agent ``source_name``, or None (with a note) if there is none."""
         name = DAEMONS.get(source_name.lower())
         if source_name.lower() == "haproxy":
@@ -197,24 +247,35 @@ class DraftResources(NoteCollector):
             self.note(location, f"{source_name}: not expressed: {_NON_APPLICATION_AGENTS[source_name.lower()]}")
             return None
         if name is None:
-            self.note(location, f"{source_name}: not expressed: a topology has no such daemon (there are "
-                             f"{', '.join(sorted(set(DAEMONS.values())))})")
+            self.note(
+                location,
+                f"{source_name}: not expressed: a topology has no such daemon (there are "
+                f"{', '.join(sorted(set(DAEMONS.values())))})",
+            )
             return None
         if any(resource["kind"] == "daemon" for resource in group):
             self.note(location, f"{source_name}: a service can have only one daemon; left out")
             return None
         if name == "mariadb":
             disk = next((resource for resource in group if resource["kind"] == "filesystem"), None)
-            databases = [other for service in self.raw["services"].values() for other in service["group"]
-                      if other.get("name") == "mariadb"]
+            databases = [
+                other
+                for service in self.raw["services"].values()
+                for other in service["group"]
+                if other.get("name") == "mariadb"
+            ]
             if disk is None or databases:
                 reason = "there is one already" if databases else "it needs a file system that starts before it"
                 self.note(location, f"{source_name}: not expressed: {reason}")
                 return None
             self._enlarge_for_database(disk)
-        if name == "nfs-server" and not any(resource["kind"] == "filesystem" and "export" not in resource for resource in group):
-            self.note(location, f"{source_name}: not expressed: an nfs-server needs a file system that starts before it, on "
-                             "a disk")
+        if name == "nfs-server" and not any(
+            resource["kind"] == "filesystem" and "export" not in resource for resource in group
+        ):
+            self.note(
+                location,
+                f"{source_name}: not expressed: an nfs-server needs a file system that starts before it, on a disk",
+            )
             return None
         if source_name not in _AGENTS[name]:
             self.note(location, f"{source_name}: replaced by {_AGENTS[name][0]}")
@@ -224,8 +285,11 @@ class DraftResources(NoteCollector):
     def _enlarge_for_database(self, disk: dict[str, Any]) -> None:
         """Make the volume under the file system ``disk`` large enough for a database."""
         storage = self.raw["storage"]
-        for volume in (*storage.get("iscsi", {}).get("luns", ()), *storage.get("nfs", {}).get("exports", ()),
-                    *storage.get("drbd", ())):
+        for volume in (
+            *storage.get("iscsi", {}).get("luns", ()),
+            *storage.get("nfs", {}).get("exports", ()),
+            *storage.get("drbd", ()),
+        ):
             if volume["name"] in (disk.get("lun"), disk.get("export"), disk.get("drbd")):
                 volume["size"] = _DATABASE_SIZE
 

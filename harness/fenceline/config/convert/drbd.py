@@ -22,17 +22,39 @@ from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration, parse_size
 
 _AFTER_SPLIT = {
-    "after-sb-0pri": ("disconnect", "discard-younger-primary", "discard-older-primary", "discard-zero-changes",
-                      "discard-least-changes", "discard-local", "discard-remote"),
+    "after-sb-0pri": (
+        "disconnect",
+        "discard-younger-primary",
+        "discard-older-primary",
+        "discard-zero-changes",
+        "discard-least-changes",
+        "discard-local",
+        "discard-remote",
+    ),
     "after-sb-1pri": ("disconnect", "consensus", "violently-as0p", "discard-secondary", "call-pri-lost-after-sb"),
-    "after-sb-2pri": ("disconnect", "violently-as0p", "call-pri-lost-after-sb")}
+    "after-sb-2pri": ("disconnect", "violently-as0p", "call-pri-lost-after-sb"),
+}
 _FENCING = ("dont-care", "resource-only", "resource-and-stonith")
 #: {option: (topology field, seconds per unit, minimum, maximum)}
-_TIMES = {"timeout": ("timeout", 0.1, 0.1, 60.0), "connect-int": ("connect_int", 1.0, 1.0, 120.0),
-          "ping-int": ("ping_int", 1.0, 1.0, 120.0)}
+_TIMES = {
+    "timeout": ("timeout", 0.1, 0.1, 60.0),
+    "connect-int": ("connect_int", 1.0, 1.0, 120.0),
+    "ping-int": ("ping_int", 1.0, 1.0, 120.0),
+}
 #: Options that are irrelevant to a topology, such as device paths and addresses.
-_IRRELEVANT_OPTIONS = frozenset({"floating", "device", "disk", "meta-disk", "flexible-meta-disk", "address", "node-id",
-                     "usage-count", "become-primary-on"})
+_IRRELEVANT_OPTIONS = frozenset(
+    {
+        "floating",
+        "device",
+        "disk",
+        "meta-disk",
+        "flexible-meta-disk",
+        "address",
+        "node-id",
+        "usage-count",
+        "become-primary-on",
+    }
+)
 #: Handlers that Fenceline configures itself.
 _BUILT_IN_HANDLERS = ("crm-fence-peer", "crm-unfence-peer")
 _SECTIONS = ("net", "disk", "syncer", "options", "startup", "handlers")
@@ -65,7 +87,10 @@ class DrbdFiles:
             wanted = resource.get("fencing", "dont-care")
             if wanted != "dont-care" and raw["stack"]["kind"] != "pacemaker":
                 resource["fencing"] = "dont-care"
-                draft.note(location, f"fencing {wanted}: dont-care, because {raw['stack']['kind']} cannot keep an outdated replica from being promoted")
+                draft.note(
+                    location,
+                    f"fencing {wanted}: dont-care, because {raw['stack']['kind']} cannot keep an outdated replica from being promoted",
+                )
             elif wanted == "resource-and-stonith" and raw["fencing"]["method"] == "none":
                 resource["fencing"] = "resource-only"
                 draft.note(location, f"fencing {wanted}: resource-only, because the cluster has no fencing")
@@ -80,8 +105,12 @@ def import_drbd(draft: Draft, sources: Sequence[Source]) -> DrbdFiles:
     drbd = DrbdFiles()
     parsed = [(source, parse_blocks(source, "#", by_line=False)) for source in sources]
     commons = [(source, directive) for source, root in parsed for directive in root.all("common")]
-    resources = [(source, directive) for source, root in parsed for directive in root.all("resource")
-                 if directive.body is not None and len(directive.words) > 1]
+    resources = [
+        (source, directive)
+        for source, root in parsed
+        for directive in root.all("resource")
+        if directive.body is not None and len(directive.words) > 1
+    ]
     for source, root in parsed:
         for directive in root.children:
             if directive.name == "include" and not find_included(directive.value, source, sources):
@@ -92,11 +121,16 @@ def import_drbd(draft: Draft, sources: Sequence[Source]) -> DrbdFiles:
         _note_unknown_options(draft, source, directive)
     for source, directive in resources:
         if lower := directive.last("stacked-on-top-of"):
-            draft.note(source.at(directive.line), f"{directive.value} is stacked on {lower.value}, to replicate to a third site: the topology has no third site, and uses {lower.value} directly")
+            draft.note(
+                source.at(directive.line),
+                f"{directive.value} is stacked on {lower.value}, to replicate to a third site: the topology has no third site, and uses {lower.value} directly",
+            )
         else:
             _import_resource(draft, source, directive, commons, drbd)
     for _, directive in resources:
-        if (lower := directive.last("stacked-on-top-of")) and (name := draft.drbd_devices.get(f"drbddisk::{lower.value}")):
+        if (lower := directive.last("stacked-on-top-of")) and (
+            name := draft.drbd_devices.get(f"drbddisk::{lower.value}")
+        ):
             draft.drbd_devices |= dict.fromkeys((*device_paths(directive), f"drbddisk::{directive.value}"), name)
     if not drbd.resource_locations:
         draft.note(sources[0].name, "the file defines no resource: give the *.res files as well")
@@ -112,40 +146,64 @@ def _build_default_cluster(draft: Draft, drbd: DrbdFiles) -> None:
         raise draft.error_with_notes("no resource names its hosts (on HOST { ... }): give the complete drbd.conf")
     for host, location in hosts.items():
         draft.node(host, location)
-    draft.raw["stack"] = {"kind": "pacemaker", "quorum": {"policy": "two_node" if len(draft.cluster_nodes) == 2 else
-                                                          "majority"}}
+    draft.raw["stack"] = {
+        "kind": "pacemaker",
+        "quorum": {"policy": "two_node" if len(draft.cluster_nodes) == 2 else "majority"},
+    }
     draft.raw["fencing"] = {"method": "ipmi"}
     for name, location in drbd.resource_locations.items():
-        draft.note(location, f"no cluster configuration was given: Pacemaker promotes {name}, and mounts it on /srv/{name}")
-        draft.service(name, location, [{"kind": "filesystem", "drbd": name, "mountpoint": f"/srv/{name}"}],
-                      {"ordered": False})
+        draft.note(
+            location, f"no cluster configuration was given: Pacemaker promotes {name}, and mounts it on /srv/{name}"
+        )
+        draft.service(
+            name, location, [{"kind": "filesystem", "drbd": name, "mountpoint": f"/srv/{name}"}], {"ordered": False}
+        )
 
 
-def _import_resource(draft: Draft, source: Source, block: Directive, commons: Iterable[tuple[Source, Directive]],
-              drbd: DrbdFiles) -> None:
+def _import_resource(
+    draft: Draft, source: Source, block: Directive, commons: Iterable[tuple[Source, Directive]], drbd: DrbdFiles
+) -> None:
     resource_name = block.words[1]
     hosts = [directive for directive in block.all("on") if directive.body is not None]
     for directive in hosts:
         for host in directive.words[1:]:
             drbd.hosts.setdefault(host, source.at(directive.line))
     for directive in block.all("floating"):
-        drbd.hosts.setdefault(directive.words[1].rpartition(":")[0] if len(directive.words) > 1 else resource_name,
-                                 source.at(directive.line))
+        drbd.hosts.setdefault(
+            directive.words[1].rpartition(":")[0] if len(directive.words) > 1 else resource_name,
+            source.at(directive.line),
+        )
     if not hosts and not any(block.all("floating")):
-        draft.note(source.at(block.line), f"the resource {resource_name} names no host (`on`): the cluster's two nodes are used")
+        draft.note(
+            source.at(block.line),
+            f"the resource {resource_name} names no host (`on`): the cluster's two nodes are used",
+        )
     settings = _convert_options(draft, [*commons, (source, block)])
     for directive in hosts:
-        if any(inner.value == "none" for section in (directive, *directive.all("volume")) for inner in section.all("disk")):
-            draft.note(source.at(directive.line), f"{directive.value} has no disk for {resource_name}: a diskless tie breaker is not expressed")
+        if any(
+            inner.value == "none" for section in (directive, *directive.all("volume")) for inner in section.all("disk")
+        ):
+            draft.note(
+                source.at(directive.line),
+                f"{directive.value} has no disk for {resource_name}: a diskless tie breaker is not expressed",
+            )
         else:
             drbd.replicas |= set(directive.words[1:])
-    volume_blocks = [directive for section in (block, *hosts) for directive in section.all("volume") if directive.body is not None]
+    volume_blocks = [
+        directive for section in (block, *hosts) for directive in section.all("volume") if directive.body is not None
+    ]
     volumes = list(dict.fromkeys(directive.words[1] for directive in volume_blocks if len(directive.words) > 1))
-    names = {number: identifier(resource_name if len(volumes) < 2 else f"{resource_name}-{number}", "resource")
-             for number in volumes or ["0"]}
-    existing = {name for path, name in draft.drbd_devices.items() if path.startswith(f"/dev/drbd/by-res/{resource_name}/")}
+    names = {
+        number: identifier(resource_name if len(volumes) < 2 else f"{resource_name}-{number}", "resource")
+        for number in volumes or ["0"]
+    }
+    existing = {
+        name for path, name in draft.drbd_devices.items() if path.startswith(f"/dev/drbd/by-res/{resource_name}/")
+    }
     if existing - set(names.values()):
-        raise FencelineError(f"{source.at(block.line)}: the resource {resource_name} is defined twice, with different volumes: give only one definition")
+        raise FencelineError(
+            f"{source.at(block.line)}: the resource {resource_name} is defined twice, with different volumes: give only one definition"
+        )
     for number, name in names.items():
         sections = [block, *hosts, *(directive for directive in volume_blocks if directive.words[1:] == (number,))]
         for device in sorted({device for directive in sections for device in section_device_paths(directive)}):
@@ -158,7 +216,10 @@ def _import_resource(draft: Draft, source: Source, block: Directive, commons: It
             drbd.resource_locations[name] = draft.drbd_locations[name] = source.at(block.line)
             draft.raw["storage"].setdefault("drbd", []).append({"name": name, **settings})
     if len(volumes) > 1:
-        draft.note(source.at(block.line), f"{resource_name} has {len(volumes)} volumes: each becomes a separate resource, and is promoted separately")
+        draft.note(
+            source.at(block.line),
+            f"{resource_name} has {len(volumes)} volumes: each becomes a separate resource, and is promoted separately",
+        )
     _note_unknown_options(draft, source, block)
 
 
@@ -170,7 +231,9 @@ def _convert_options(draft: Draft, blocks: Iterable[tuple[Source, Directive]]) -
         for directive in (block, *block.all("net", "disk", "syncer"), *connection_nets):
             for option in directive.body or ():
                 if option.body is None:
-                    fields.update(_convert_option(draft, source, directive.name if directive is not block else "", option))
+                    fields.update(
+                        _convert_option(draft, source, directive.name if directive is not block else "", option)
+                    )
     return fields
 
 
@@ -207,8 +270,12 @@ def _convert_option(draft: Draft, source: Source, section: str, option: Directiv
 def _note_unknown_options(draft: Draft, source: Source, block: Directive) -> None:
     """Add a note for each option of a resource or ``common`` section that the topology does not have."""
     connections = list(block.all(*_CONNECTIONS))
-    for section in (block, *block.all(*_SECTIONS, "on", "volume"), *connections,
-                    *(directive for connection in connections for directive in connection.all("net"))):
+    for section in (
+        block,
+        *block.all(*_SECTIONS, "on", "volume"),
+        *connections,
+        *(directive for connection in connections for directive in connection.all("net")),
+    ):
         name = "" if section is block else section.name
         for directive in section.body or ():
             if name in _CONNECTIONS and directive.name in ("host", "hosts", "net"):
@@ -217,7 +284,11 @@ def _note_unknown_options(draft: Draft, source: Source, block: Directive) -> Non
                 if directive.name not in (*_SECTIONS, *_CONNECTIONS, "on", "volume"):
                     draft.note(source.at(directive.line), f"{' '.join(directive.words)}: not expressed")
                 continue
-            known = directive.name in _IRRELEVANT_OPTIONS and name in ("", "on", "volume", "startup") and directive.value != "both"
+            known = (
+                directive.name in _IRRELEVANT_OPTIONS
+                and name in ("", "on", "volume", "startup")
+                and directive.value != "both"
+            )
             known = known or bool(_option_is_known(name, directive))
             if name == "handlers" and any(word in directive.value for word in _BUILT_IN_HANDLERS):
                 continue
@@ -238,7 +309,12 @@ def _option_is_known(section: str, option: Directive) -> bool:
     if option.name == "rate":
         return section == "syncer"
     return section in ("", "net", "disk") and option.name in (
-        "protocol", "allow-two-primaries", "shared-secret", "resync-rate", *_TIMES)
+        "protocol",
+        "allow-two-primaries",
+        "shared-secret",
+        "resync-rate",
+        *_TIMES,
+    )
 
 
 def _read_before(draft: Draft, sources: Sequence[Source]) -> Callable[[Draft], None]:
@@ -254,9 +330,19 @@ def _read_alone(draft: Draft, sources: Sequence[Source]) -> None:
     draft.finish()
 
 
-register_file_kind(FileKind(
-    name="drbd.conf", order=50, label="drbd.conf (or *.res)", allows_several=True, read_before=_read_before,
-    read_alone=_read_alone,
-    # Exclude lvm.conf, which has such blocks but with equals signs, and nginx, which includes *.conf.
-    pattern=re.compile(r'^\s*((resource[ \t]+"?[\w.@:-]+"?|common|global)[ \t]*(#[^\n]*)?\s*\{(?!\s*[\w./]+\s*=)|'
-                     r'include\s+"?[^;\n]*(\.res|(drbd|global_common)[^;\n/]*\.conf)"?\s*;)', re.MULTILINE)))
+register_file_kind(
+    FileKind(
+        name="drbd.conf",
+        order=50,
+        label="drbd.conf (or *.res)",
+        allows_several=True,
+        read_before=_read_before,
+        read_alone=_read_alone,
+        # Exclude lvm.conf, which has such blocks but with equals signs, and nginx, which includes *.conf.
+        pattern=re.compile(
+            r'^\s*((resource[ \t]+"?[\w.@:-]+"?|common|global)[ \t]*(#[^\n]*)?\s*\{(?!\s*[\w./]+\s*=)|'
+            r'include\s+"?[^;\n]*(\.res|(drbd|global_common)[^;\n/]*\.conf)"?\s*;)',
+            re.MULTILINE,
+        ),
+    )
+)

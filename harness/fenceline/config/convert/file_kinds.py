@@ -32,13 +32,18 @@ _TOOL_OUTPUT = {
     "corosync-quorumtool": r"^Votequorum information\s*$",
     "clustat": r"^Cluster Status for ",
     "drbdadm status": r"^\S+ role:(Primary|Secondary)\b|^version: \d+\.\d.*\(api:",
-    "ipvsadm": r"^IP Virtual Server version "}
+    "ipvsadm": r"^IP Virtual Server version ",
+}
 
 
 #: pcs commands that change the configuration. A text without any is a transcript of queries.
-_PCS_CHANGE = re.compile(r"pcs\s[^\n]*\b(setup|create|set|add|then|prefers|avoids|clone|promotable|defaults|meta|update)\b")
-_TOOL_CALL = re.compile(r"\b(pcs|crm)\s+(?:-\S+\s+)*"
-                    r"(?:cluster|resource|stonith|property|constraint|quorum|node|configure)\b")
+_PCS_CHANGE = re.compile(
+    r"pcs\s[^\n]*\b(setup|create|set|add|then|prefers|avoids|clone|promotable|defaults|meta|update)\b"
+)
+_TOOL_CALL = re.compile(
+    r"\b(pcs|crm)\s+(?:-\S+\s+)*"
+    r"(?:cluster|resource|stonith|property|constraint|quorum|node|configure)\b"
+)
 #: Kinds with such weak patterns that an application's file may match them.
 _WEAK_KINDS = ("ha.cf", "haresources", "authkeys")
 #: Kinds whose lines start with ordinary English words.
@@ -120,26 +125,37 @@ def detect_kind(source: Source) -> FileKind:
         raise FencelineError(f"{source.name} is empty")
     if is_document(source):
         description = f"a document that {source.reason}" if isinstance(source, UnusableDocument) else "a document"
-        raise UnrecognisedError(source.name, description, ": copy the commands or the configuration "
-                                f"{'of one cluster ' if isinstance(source, UnusableDocument) else ''}into a separate file")
+        raise UnrecognisedError(
+            source.name,
+            description,
+            ": copy the commands or the configuration "
+            f"{'of one cluster ' if isinstance(source, UnusableDocument) else ''}into a separate file",
+        )
     text = _without_comments(source.text)
     if source.text.startswith("#!"):
         text = _GO_TEMPLATE.sub("", text)
     if mark := _TEMPLATE_MARK.search(text):
-        line = text[:mark.start()].count("\n") + 1
-        raise FencelineError(f"{source.at(line)}: {mark[0]}: it is a template: give the rendered file, as it is on a node")
+        line = text[: mark.start()].count("\n") + 1
+        raise FencelineError(
+            f"{source.at(line)}: {mark[0]}: it is a template: give the rendered file, as it is on a node"
+        )
     if source.text.lstrip().startswith("<"):
         return _detect_xml_kind(source)
     joined = text.replace("\\\n", "  ")  # keeps the offsets
-    matches = [(kind, match.start()) for kind in file_kinds() if kind.pattern and (match := kind.pattern.search(joined))
-             and _matches_enough_lines(kind, source, joined)]
+    matches = [
+        (kind, match.start())
+        for kind in file_kinds()
+        if kind.pattern and (match := kind.pattern.search(joined)) and _matches_enough_lines(kind, source, joined)
+    ]
     if source.text.startswith("#!") and not any(kind.name in ("crm", "pcs") for kind, _ in matches):
         # The command may be an argument of a wrapper function: run pcs resource create ...
         matches = [(IMPORTERS[match[1]], match.start()) for match in _TOOL_CALL.finditer(joined)][:1] or matches
     if matches:
         # The earliest match decides, because comments may quote other files.
-        kind = min(matches, key=lambda entry: (-max(0, entry[0].precedence), entry[0].precedence < 0, entry[1],
-                                           -entry[0].precedence))[0]
+        kind = min(
+            matches,
+            key=lambda entry: (-max(0, entry[0].precedence), entry[0].precedence < 0, entry[1], -entry[0].precedence),
+        )[0]
         if kind.name == "pcs" and not _PCS_CHANGE.search(joined) and (tool := tool_that_printed(source.text)):
             raise _tool_output_error(source, tool)
         return kind
@@ -147,8 +163,9 @@ def detect_kind(source: Source) -> FileKind:
     if kind_by_name is not None and kind_by_name.pattern:
         return kind_by_name  # go by the file name, as a file like haresources may contain any words
     if not text.strip():
-        raise FencelineError(f"{source.name} has only comments: it names no service and no node, nothing that could be "
-                             "imported")
+        raise FencelineError(
+            f"{source.name} has only comments: it names no service and no node, nothing that could be imported"
+        )
     if tool := tool_that_printed(source.text):
         raise _tool_output_error(source, tool)
     known = ", ".join(kind.label or kind.name for kind in file_kinds())
@@ -158,19 +175,25 @@ def detect_kind(source: Source) -> FileKind:
 def is_document(source: Source) -> bool:
     """Return whether ``source`` is a document for people, which may show files and commands."""
     suffix = PurePosixPath(source.name).suffix.lower()
-    return suffix in _DOCUMENT_SUFFIXES or (suffix in ("", ".txt") and not source.text.startswith("#!")
-                                and bool(_CODE_BLOCK.search(source.text)))
+    return suffix in _DOCUMENT_SUFFIXES or (
+        suffix in ("", ".txt") and not source.text.startswith("#!") and bool(_CODE_BLOCK.search(source.text))
+    )
 
 
 def is_script(source: Source) -> bool:
     """Return whether ``source`` is a shell script, and not just a list of pcs or crm commands."""
-    return source.text.startswith("#!") or (not source.text.lstrip().startswith("<")
-                                            and bool(_SHELL_SYNTAX.search(source.text)))
+    return source.text.startswith("#!") or (
+        not source.text.lstrip().startswith("<") and bool(_SHELL_SYNTAX.search(source.text))
+    )
 
 
 def _tool_output_error(source: Source, tool: str) -> UnrecognisedError:
-    return UnrecognisedError(source.name, f"the output of {tool}", ", not a configuration: give the configuration "
-                             "files; for Pacemaker, the CIB (cibadmin --query > cib.xml on one node)")
+    return UnrecognisedError(
+        source.name,
+        f"the output of {tool}",
+        ", not a configuration: give the configuration "
+        "files; for Pacemaker, the CIB (cibadmin --query > cib.xml on one node)",
+    )
 
 
 def is_cluster_file(source: Source, kind: FileKind, alone: bool = False) -> bool:
@@ -183,8 +206,12 @@ def is_cluster_file(source: Source, kind: FileKind, alone: bool = False) -> bool
         return kind.name in ("crm", "pcs")
     if kind.name == "corosync.conf" and not alone and not _TOTEM.search(source.text):
         return False  # e.g. service.d/pcmk, which supplements corosync.conf
-    return (alone or isinstance(source, DocumentExcerpt) or kind.name not in _WEAK_KINDS
-            or kind.name in PurePosixPath(source.name).name.lower())
+    return (
+        alone
+        or isinstance(source, DocumentExcerpt)
+        or kind.name not in _WEAK_KINDS
+        or kind.name in PurePosixPath(source.name).name.lower()
+    )
 
 
 def _matches_enough_lines(kind: FileKind, source: Source, text: str) -> bool:
@@ -207,7 +234,9 @@ def _detect_xml_kind(source: Source) -> FileKind:
         root = parse_xml(source).tag
     except FencelineError:
         first_tag = _FIRST_TAG.match(source.text)
-        if source.text.lstrip().startswith("<?xml") or (first_tag and any(first_tag[1] in kind.tags for kind in xml_kinds)):
+        if source.text.lstrip().startswith("<?xml") or (
+            first_tag and any(first_tag[1] in kind.tags for kind in xml_kinds)
+        ):
             raise
         # e.g. Apache's <Location /status>, or <?php
         raise UnrecognisedError(source.name, "neither XML nor a cluster configuration file") from None
@@ -215,11 +244,18 @@ def _detect_xml_kind(source: Source) -> FileKind:
         if root in kind.tags:
             return kind
     if root in ("resources", "constraints", "crm_config", "nodes", "status", "rsc_defaults", "op_defaults"):
-        raise FencelineError(f"{source.name}: <{root}> is a part of a CIB: give the whole CIB (cibadmin --query > cib.xml)")
+        raise FencelineError(
+            f"{source.name}: <{root}> is a part of a CIB: give the whole CIB (cibadmin --query > cib.xml)"
+        )
     if root in ("crm_mon", "pacemaker-result"):
-        raise FencelineError(f"{source.name} is the output of crm_mon, not a configuration: give the CIB (cibadmin --query > cib.xml on one node)")
-    raise UnrecognisedError(source.name, "an XML document", f": <{root}> is neither "
-                            + " nor ".join(kind.label or f"a {kind.name}" for kind in xml_kinds))
+        raise FencelineError(
+            f"{source.name} is the output of crm_mon, not a configuration: give the CIB (cibadmin --query > cib.xml on one node)"
+        )
+    raise UnrecognisedError(
+        source.name,
+        "an XML document",
+        f": <{root}> is neither " + " nor ".join(kind.label or f"a {kind.name}" for kind in xml_kinds),
+    )
 
 
 def _without_comments(text: str) -> str:

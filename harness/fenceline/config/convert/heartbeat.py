@@ -19,8 +19,25 @@ from fenceline.model.addressing import CLIENT_NAME
 from fenceline.model.units import format_duration
 
 _MIN_KEEPALIVE_S = 0.05  # the shortest keepalive that a topology accepts
-_KNOWN_DIRECTIVES = frozenset({*TIMES, "node", "udpport", "ucast", "mcast", "bcast", "serial", "ping", "ping_group", "respawn",
-                   "auto_failback", "nice_failback", "stonith", "stonith_host", "crm"})
+_KNOWN_DIRECTIVES = frozenset(
+    {
+        *TIMES,
+        "node",
+        "udpport",
+        "ucast",
+        "mcast",
+        "bcast",
+        "serial",
+        "ping",
+        "ping_group",
+        "respawn",
+        "auto_failback",
+        "nice_failback",
+        "stonith",
+        "stonith_host",
+        "crm",
+    }
+)
 _MAX_LINKS = 8
 #: An address in haresources with its interface: IPaddr::192.168.50.200/24/eth0:1
 _ADDRESS_WITH_INTERFACE = re.compile(r"(?:^|::)([\d.]+)/(?:\d+/)?([A-Za-z][\w.]*)")
@@ -38,11 +55,14 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
             draft.node(node, line.location)
     lines = _resource_lines(haresources)
     if not draft.cluster_nodes:
-        raise FencelineError(f"{ha_cf.name} names no node: there must be `node` directives (autojoin can't be "
-                             "imported)")
+        raise FencelineError(
+            f"{ha_cf.name} names no node: there must be `node` directives (autojoin can't be imported)"
+        )
     if len(draft.cluster_nodes) != 2:
-        raise FencelineError(f"{settings['node'][0].location}: haresources are for two nodes, and there are "
-                             f"{len(draft.cluster_nodes)}: {', '.join(draft.cluster_nodes)}")
+        raise FencelineError(
+            f"{settings['node'][0].location}: haresources are for two nodes, and there are "
+            f"{len(draft.cluster_nodes)}: {', '.join(draft.cluster_nodes)}"
+        )
     if not lines:
         raise FencelineError(f"{haresources.name} names no service")
     links = _count_links(draft, settings, lines)
@@ -61,11 +81,19 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
         for entry in entries:
             script, *arguments = entry.split("::")
             volume_groups |= set(arguments[:1]) if script == "LVM" else set()
-            if script == "Filesystem" and promoted and arguments and arguments[0] not in draft.drbd_devices and (
-                    arguments[0].startswith("/dev/drbd") or volume_groups & set(arguments[0].split("/"))):
+            if (
+                script == "Filesystem"
+                and promoted
+                and arguments
+                and arguments[0] not in draft.drbd_devices
+                and (arguments[0].startswith("/dev/drbd") or volume_groups & set(arguments[0].split("/")))
+            ):
                 # Without drbd.conf, assume a resource promoted earlier in the line, or a volume on it.
                 if len(promoted) > 1:
-                    draft.note(location, f"it is not known which DRBD resource {arguments[0]} is, of {', '.join(promoted)}: they are matched in order (give drbd.conf as well)")
+                    draft.note(
+                        location,
+                        f"it is not known which DRBD resource {arguments[0]} is, of {', '.join(promoted)}: they are matched in order (give drbd.conf as well)",
+                    )
                 draft.drbd_devices[arguments[0]] = promoted[0]
             mounted = draft.drbd_devices.get(arguments[0]) if script == "Filesystem" and arguments else None
             promoted = [drbd_name for drbd_name in promoted if drbd_name != mounted]
@@ -83,7 +111,9 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
 
 def _fails_back(settings: dict[str, list[HaCfLine]]) -> bool:
     """Return whether resources fail back. ``auto_failback legacy`` counts as on."""
-    return _is_legacy(settings) or any(booleans.HEARTBEAT.is_true(line.text) for line in settings.get("auto_failback", ())[-1:])
+    return _is_legacy(settings) or any(
+        booleans.HEARTBEAT.is_true(line.text) for line in settings.get("auto_failback", ())[-1:]
+    )
 
 
 def _is_legacy(settings: dict[str, list[HaCfLine]]) -> bool:
@@ -121,8 +151,12 @@ def _count_links(draft: Draft, settings: dict[str, list[HaCfLine]], lines: list[
             if medium == "ucast" and is_address(words[-1]):
                 draft.link_addresses[words[-1]] = line.location
     # An address on the interface of a link is in that link's network.
-    draft.link_addresses |= {match[1]: devices[match[2]] for _, _, resources in lines for resource in resources
-                    if (match := _ADDRESS_WITH_INTERFACE.search(resource)) and match[2] in devices}
+    draft.link_addresses |= {
+        match[1]: devices[match[2]]
+        for _, _, resources in lines
+        for resource in resources
+        if (match := _ADDRESS_WITH_INTERFACE.search(resource)) and match[2] in devices
+    }
     if len(devices) > _MAX_LINKS:
         draft.note(list(devices.values())[_MAX_LINKS], f"{len(devices)} links: only {_MAX_LINKS} are kept")
     return max(1, min(len(devices), _MAX_LINKS))
@@ -135,7 +169,10 @@ def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLi
             stack[key] = format_duration(draft.parse_seconds(settings[key][-1].text, settings[key][-1].location))
     _fill_default_times(draft, source, stack)
     if draft.parse_seconds(stack["keepalive"], source.name) < _MIN_KEEPALIVE_S:
-        draft.note(settings["keepalive"][-1].location, f"keepalive {settings['keepalive'][-1].text}: the minimum in a topology is {format_duration(_MIN_KEEPALIVE_S)}")
+        draft.note(
+            settings["keepalive"][-1].location,
+            f"keepalive {settings['keepalive'][-1].text}: the minimum in a topology is {format_duration(_MIN_KEEPALIVE_S)}",
+        )
         stack["keepalive"] = format_duration(_MIN_KEEPALIVE_S)
     if "udpport" in settings:
         stack["udpport"] = draft.parse_number(settings["udpport"][-1].text, settings["udpport"][-1].location)
@@ -144,12 +181,18 @@ def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLi
     _import_respawns(draft, settings, stack)
     for line in settings.get("crm", ()):
         if not booleans.HEARTBEAT.is_false(line.text):
-            draft.note(line.location, f"crm {line.text}: with a resource manager, heartbeat ignores haresources; imported without the resource manager")
+            draft.note(
+                line.location,
+                f"crm {line.text}: with a resource manager, heartbeat ignores haresources; imported without the resource manager",
+            )
     for line in settings.get("autojoin", ()):
         if line.text.lower() != "none":
             draft.note(line.location, f"autojoin {line.text}: the topology has only the listed nodes")
     if not media and "serial" not in settings:
-        draft.note(source.name, "the file names no link (bcast, ucast, mcast), so heartbeat refuses to start: the topology has one link")
+        draft.note(
+            source.name,
+            "the file names no link (bcast, ucast, mcast), so heartbeat refuses to start: the topology has one link",
+        )
     for word, lines in settings.items():
         if word not in _KNOWN_DIRECTIVES and word not in IRRELEVANT_DIRECTIVES:
             for line in lines:
@@ -165,8 +208,9 @@ def _import_media(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict
         if media[0] == "mcast":
             words = settings["mcast"][0].text.split()
             if len(words) < 2:
-                raise FencelineError(f"{settings['mcast'][0].location}: mcast has no group: mcast DEVICE GROUP PORT TTL "
-                                     "LOOP")
+                raise FencelineError(
+                    f"{settings['mcast'][0].location}: mcast has no group: mcast DEVICE GROUP PORT TTL LOOP"
+                )
             if not is_address(words[1]):
                 raise FencelineError(f"{settings['mcast'][0].location}: mcast: {words[1]} is not a group address")
             stack["mcast_group"] = words[1]
@@ -187,7 +231,9 @@ def _import_respawns(draft: Draft, settings: dict[str, list[HaCfLine]], stack: d
         if is_ipfail and not {"ping", "ping_group"} & stack.keys():
             draft.note(line.location, "ipfail: left out: without a ping node it does nothing")
         elif is_ipfail and _is_legacy(settings):
-            draft.note(line.location, "ipfail: left out: it exits at once when auto_failback is legacy, which is the default")
+            draft.note(
+                line.location, "ipfail: left out: it exits at once when auto_failback is legacy, which is the default"
+            )
         elif is_ipfail:
             stack["ipfail"] = True
         else:
@@ -201,7 +247,10 @@ def _import_pings(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict
     for line in settings.get("ping_group", ()):
         group, _, addresses = line.text.partition(" ")
         stack.setdefault("ping_group", {})[identifier(group, "group")] = [CLIENT_NAME]
-        draft.note(line.location, f"ping_group {group} ({addresses}): replaced by Fenceline's own address on the client network")
+        draft.note(
+            line.location,
+            f"ping_group {group} ({addresses}): replaced by Fenceline's own address on the client network",
+        )
 
 
 def _fill_default_times(draft: Draft, source: Source, stack: dict[str, Any]) -> None:
@@ -228,12 +277,17 @@ def _import_authkeys(draft: Draft, source: Source | None) -> None:
         return
     chosen = lines["auth"][-1].text
     if chosen not in lines:
-        draft.note(lines["auth"][-1].location, f"auth {chosen}: there is no such key, so heartbeat refuses to start: replaced by sha1")
+        draft.note(
+            lines["auth"][-1].location,
+            f"auth {chosen}: there is no such key, so heartbeat refuses to start: replaced by sha1",
+        )
         return
     method = lines[chosen][-1]
     word = (method.text.split() or [""])[0]
     if word not in ("crc", "md5", "sha1"):
-        raise FencelineError(f"{method.location}: auth {chosen} chooses {word or 'nothing'}: it must be crc, md5 or sha1")
+        raise FencelineError(
+            f"{method.location}: auth {chosen} chooses {word or 'nothing'}: it must be crc, md5 or sha1"
+        )
     draft.raw["stack"]["auth"] = word
 
 
@@ -247,12 +301,18 @@ def _import_fencing(draft: Draft, settings: dict[str, list[HaCfLine]]) -> None:
     kinds = [[*line.text.split(), "nothing", "nothing"][type_index] for _, type_index, line in devices]
     for (directive, _, line), kind in zip(devices, kinds, strict=True):
         if set(kinds) <= set(DUMMY_AGENTS):
-            draft.note(line.location, f"{directive}: {kind} reports a node as off without switching it off: the topology has no fencing either")
+            draft.note(
+                line.location,
+                f"{directive}: {kind} reports a node as off without switching it off: the topology has no fencing either",
+            )
             continue
         draft.raw["fencing"] = {"method": "ipmi"}
         if "ipmi" not in kind:
-            draft.note(line.location, f"{directive}: STONITH by {kind}: replaced by a virtual BMC and external/ipmi"
-                                   + stronger_fencing_remark(kind))
+            draft.note(
+                line.location,
+                f"{directive}: STONITH by {kind}: replaced by a virtual BMC and external/ipmi"
+                + stronger_fencing_remark(kind),
+            )
 
 
 def _convert_resource(draft: Draft, entry: str, location: str, group: list[dict[str, Any]]) -> dict[str, Any] | None:
@@ -262,7 +322,10 @@ def _convert_resource(draft: Draft, entry: str, location: str, group: list[dict[
         draft.drbd_resource(arguments[0], location)
         return None  # promoted where its file system is mounted
     if script == "drbddisk":
-        draft.note(location, "drbddisk without a name promotes every DRBD resource: the topology promotes each where its file system is mounted")
+        draft.note(
+            location,
+            "drbddisk without a name promotes every DRBD resource: the topology promotes each where its file system is mounted",
+        )
         return None
     if re.fullmatch(r"\d+\.\d+\.\d+\.\d+(/.*)?", script):
         script, arguments = "IPaddr", [script]
@@ -271,8 +334,14 @@ def _convert_resource(draft: Draft, entry: str, location: str, group: list[dict[
     if script in ("IPaddr", "IPaddr2") and arguments:
         return draft.vip(arguments[0], location, group)
     if script == "Filesystem" and len(arguments) >= 2:
-        return draft.filesystem(arguments[0], arguments[1], arguments[2] if len(arguments) > 2 else "",
-                                arguments[3] if len(arguments) > 3 else "", location, group)
+        return draft.filesystem(
+            arguments[0],
+            arguments[1],
+            arguments[2] if len(arguments) > 2 else "",
+            arguments[3] if len(arguments) > 3 else "",
+            location,
+            group,
+        )
     if script == "OCF" and arguments:
         script = arguments[0]
     elif script in ("Filesystem", "LVM", "MailTo", "portblock"):
@@ -289,18 +358,40 @@ def _convert_files(draft: Draft, files: Files) -> None:
 
 
 _REQUIRED_FILES = "ha.cf and haresources"
-register_file_kind(FileKind(
-    name="ha.cf", order=10, read=_convert_files, needs=frozenset({"haresources"}),
-    required_files=lambda source: "a CIB (cibadmin --query) and ha.cf" if runs_pacemaker(source) else _REQUIRED_FILES,
-    companions=frozenset({"haresources", "authkeys", "drbd.conf"}),
-    pattern=re.compile(r"^\s*(node|keepalive|deadtime|warntime|initdead|deadping|udpport|ucast|mcast|bcast|auto_failback|"
-                     r"ping|ping_group|respawn|stonith|stonith_host|use_logd|logfacility|debugfile|logfile|"
-                     r"crm(?=[ \t]+(?:on|off|yes|no|y|n|true|false|0|1|respawn|manual)\b)|"
-                     r"baud|serial|autojoin|watchdog)(?![\w.-])", re.MULTILINE)))
-register_file_kind(FileKind(
-    # other files easily match this pattern
-    name="haresources", order=20, required_files=_REQUIRED_FILES, precedence=-1,
-    pattern=re.compile(r"^\s*(?:\$\(?)?[A-Za-z0-9][\w.)-]*[ \t].*(::|\d+\.\d+\.\d+\.\d+)", re.MULTILINE)))
-register_file_kind(FileKind(
-    name="authkeys", order=30, required_files=_REQUIRED_FILES,
-    pattern=re.compile(r"^\s*auth[ \t]+\d+[ \t]*(#.*)?$", re.MULTILINE)))
+register_file_kind(
+    FileKind(
+        name="ha.cf",
+        order=10,
+        read=_convert_files,
+        needs=frozenset({"haresources"}),
+        required_files=lambda source: (
+            "a CIB (cibadmin --query) and ha.cf" if runs_pacemaker(source) else _REQUIRED_FILES
+        ),
+        companions=frozenset({"haresources", "authkeys", "drbd.conf"}),
+        pattern=re.compile(
+            r"^\s*(node|keepalive|deadtime|warntime|initdead|deadping|udpport|ucast|mcast|bcast|auto_failback|"
+            r"ping|ping_group|respawn|stonith|stonith_host|use_logd|logfacility|debugfile|logfile|"
+            r"crm(?=[ \t]+(?:on|off|yes|no|y|n|true|false|0|1|respawn|manual)\b)|"
+            r"baud|serial|autojoin|watchdog)(?![\w.-])",
+            re.MULTILINE,
+        ),
+    )
+)
+register_file_kind(
+    FileKind(
+        # other files easily match this pattern
+        name="haresources",
+        order=20,
+        required_files=_REQUIRED_FILES,
+        precedence=-1,
+        pattern=re.compile(r"^\s*(?:\$\(?)?[A-Za-z0-9][\w.)-]*[ \t].*(::|\d+\.\d+\.\d+\.\d+)", re.MULTILINE),
+    )
+)
+register_file_kind(
+    FileKind(
+        name="authkeys",
+        order=30,
+        required_files=_REQUIRED_FILES,
+        pattern=re.compile(r"^\s*auth[ \t]+\d+[ \t]*(#.*)?$", re.MULTILINE),
+    )
+)

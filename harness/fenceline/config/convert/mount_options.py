@@ -8,9 +8,36 @@ from typing import Any
 from fenceline.model.units import format_duration
 
 #: Options that every file system accepts.
-_GENERIC_OPTIONS = frozenset({"defaults", "ro", "rw", "sync", "async", "dirsync", "atime", "noatime", "diratime", "nodiratime",
-                  "relatime", "norelatime", "strictatime", "lazytime", "exec", "noexec", "suid", "nosuid", "dev",
-                  "nodev", "_netdev", "auto", "noauto", "user", "nouser", "nofail"})
+_GENERIC_OPTIONS = frozenset(
+    {
+        "defaults",
+        "ro",
+        "rw",
+        "sync",
+        "async",
+        "dirsync",
+        "atime",
+        "noatime",
+        "diratime",
+        "nodiratime",
+        "relatime",
+        "norelatime",
+        "strictatime",
+        "lazytime",
+        "exec",
+        "noexec",
+        "suid",
+        "nosuid",
+        "dev",
+        "nodev",
+        "_netdev",
+        "auto",
+        "noauto",
+        "user",
+        "nouser",
+        "nofail",
+    }
+)
 
 
 def is_bind(fstype: str, options: str) -> bool:
@@ -26,8 +53,10 @@ def ext4_options(fstype: str, options: str) -> tuple[str, list[str]]:
     entries = [option.strip() for option in options.split(",") if option.strip()]
     if fstype in ("", "auto", "ext2", "ext3", "ext4"):
         return options, []
-    return (",".join(option for option in entries if option in _GENERIC_OPTIONS),
-            [option.partition("=")[0] for option in entries if option not in _GENERIC_OPTIONS])
+    return (
+        ",".join(option for option in entries if option in _GENERIC_OPTIONS),
+        [option.partition("=")[0] for option in entries if option not in _GENERIC_OPTIONS],
+    )
 
 
 def nfs_options(options: str) -> tuple[str, dict[str, Any]]:
@@ -38,7 +67,9 @@ def nfs_options(options: str) -> tuple[str, dict[str, Any]]:
         name, _, value = option.partition("=")
         if name in ("vers", "nfsvers", "minorversion"):
             minor = value if name == "minorversion" else value.partition(".")[2]
-            settings["version"] = "3" if value[:1] == "3" and name != "minorversion" else "4.2" if minor == "2" else "4.1"
+            settings["version"] = (
+                "3" if value[:1] == "3" and name != "minorversion" else "4.2" if minor == "2" else "4.1"
+            )
         elif option in ("hard", "soft"):
             settings["hard"] = option == "hard"
         elif name == "timeo" and re.fullmatch(r"[1-9]\d{0,5}", value):

@@ -14,10 +14,15 @@ Group = list[dict[str, Any]]
 Note = Callable[[str, str], None]
 
 
-def convert_export(note: Note, directory: str, fsid: str, options: str, location: str, group: Group) -> dict[str, Any] | None:
+def convert_export(
+    note: Note, directory: str, fsid: str, options: str, location: str, group: Group
+) -> dict[str, Any] | None:
     """Return an NFS export of the group's file system, or None (with a note) if there is none to export."""
     disks = [resource for resource in group if resource["kind"] == "filesystem"]
-    disk = next((candidate for candidate in disks if f"{directory}/".startswith(f"{candidate['mountpoint']}/")), next(iter(disks), None))
+    disk = next(
+        (candidate for candidate in disks if f"{directory}/".startswith(f"{candidate['mountpoint']}/")),
+        next(iter(disks), None),
+    )
     if any(resource["kind"] == "export" for resource in group):
         note(location, f"{directory}: a service can have only one export; left out")
         return None
@@ -25,7 +30,10 @@ def convert_export(note: Note, directory: str, fsid: str, options: str, location
         note(location, f"{directory}: not expressed: an export needs a file system on a disk that starts before it")
         return None
     if disk is not disks[0]:
-        note(location, f"{disk['mountpoint']} is mounted before {disks[0]['mountpoint']} in the topology, which exports the first file system")
+        note(
+            location,
+            f"{disk['mountpoint']} is mounted before {disks[0]['mountpoint']} in the topology, which exports the first file system",
+        )
         group.insert(group.index(disks[0]), group.pop(group.index(disk)))
     if directory.rstrip("/") != disk["mountpoint"]:
         note(location, f"{directory}: the whole of {disk['mountpoint']} is exported")
@@ -52,17 +60,29 @@ def complete_nfs_group(note: Note, source_name: str, location: str, group: Group
         note(location, f"{source_name}: a topology supports an NFS server only with Pacemaker; left out")
         return _without_nfs(group)
     if disk is None or "vip" not in kinds:
-        missing = [label for kind, label in (("nfs-server", "nfsserver"), ("export", "exportfs"), ("vip", "address"))
-                   if kind not in kinds]
+        missing = [
+            label
+            for kind, label in (("nfs-server", "nfsserver"), ("export", "exportfs"), ("vip", "address"))
+            if kind not in kinds
+        ]
         if missing:
-            note(location, f"{source_name}: an NFS server needs an nfsserver, an exportfs and an address in one service: there is no {' and no '.join(missing)}; the rest is left out")
+            note(
+                location,
+                f"{source_name}: an NFS server needs an nfsserver, an exportfs and an address in one service: there is no {' and no '.join(missing)}; the rest is left out",
+            )
             return _without_nfs(group)
     elif "export" not in kinds:
-        note(location, f"{source_name}: there is no exportfs: /etc/exports is not read, the whole of "
-                    f"{disk['mountpoint']} is exported")
+        note(
+            location,
+            f"{source_name}: there is no exportfs: /etc/exports is not read, the whole of "
+            f"{disk['mountpoint']} is exported",
+        )
         group.insert(kinds.index("nfs-server") + 1, {"kind": "export", "fsid": 1})
     elif "nfs-server" not in kinds:
-        note(location, f"{source_name}: the NFS server runs on every node in the source: in the topology it starts with its export, and has Fenceline's default monitoring")
+        note(
+            location,
+            f"{source_name}: the NFS server runs on every node in the source: in the topology it starts with its export, and has Fenceline's default monitoring",
+        )
         group.insert(kinds.index("export"), {"kind": "daemon", "name": "nfs-server"})
     return group
 

@@ -26,10 +26,14 @@ def validate_topology(raw: dict[str, Any], origin: str, note: Callable[[str], No
             return parse_topology(raw, origin)
         except TopologyError as error:
             message = str(error)
-        mistakes = list(dict.fromkeys(re.findall(r"to seed this defect on purpose, set mistakes: \[([\w-]+)\]", message)))
+        mistakes = list(
+            dict.fromkeys(re.findall(r"to seed this defect on purpose, set mistakes: \[([\w-]+)\]", message))
+        )
         if not mistakes or "mistakes" in raw:
             break
         raw["mistakes"] = mistakes
         for mistake in mistakes:
             note(f"the configuration has a mistake that a topology normally rejects; it is kept: {mistake}")
-    raise FencelineError(f"{origin}: this configuration cannot be run as a topology", "\n".join(message.splitlines()[1:]))
+    raise FencelineError(
+        f"{origin}: this configuration cannot be run as a topology", "\n".join(message.splitlines()[1:])
+    )

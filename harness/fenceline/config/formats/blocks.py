@@ -18,8 +18,24 @@ _TOKEN = re.compile(r'"(?P<quoted>[^"\n]*)"|(?P<mark>[{};])|(?P<word>(?:\$\{\w+\
 
 
 #: DRBD keywords that start a directive. One of them on a continuation line means that a semicolon is missing.
-_DRBD_KEYWORDS = frozenset({"on", "device", "disk", "address", "meta-disk", "protocol", "net", "syncer", "startup", "handlers",
-                     "volume", "options", "connection", "node-id"})
+_DRBD_KEYWORDS = frozenset(
+    {
+        "on",
+        "device",
+        "disk",
+        "address",
+        "meta-disk",
+        "protocol",
+        "net",
+        "syncer",
+        "startup",
+        "handlers",
+        "volume",
+        "options",
+        "connection",
+        "node-id",
+    }
+)
 
 
 @dataclass
@@ -99,7 +115,9 @@ def parse_blocks(source: Source, comments: str, by_line: bool) -> Directive:
                     _attach_brace(stack[-1], source, number, by_line)
                 stack.append(stack[-1].children[-1])
                 if len(stack) > MAX_DEPTH:
-                    raise InputLimitError(f"{source.at(number)}: blocks are nested more than {MAX_DEPTH} deep: check the braces")
+                    raise InputLimitError(
+                        f"{source.at(number)}: blocks are nested more than {MAX_DEPTH} deep: check the braces"
+                    )
             elif token == "}":
                 if words and not by_line:
                     raise _missing_semicolon(source, start_line, words)
@@ -133,7 +151,9 @@ def _check_complete(source: Source, last_line: int, words: list[str], stack: lis
     if words:
         raise FencelineError(f"{source.at(last_line)}: the file ends within `{' '.join(words)}`")
     if len(stack) > 1:
-        raise FencelineError(f"{source.at(stack[-1].line)}: the block `{' '.join(stack[-1].words)}` is not closed: the file is incomplete")
+        raise FencelineError(
+            f"{source.at(stack[-1].line)}: the block `{' '.join(stack[-1].words)}` is not closed: the file is incomplete"
+        )
 
 
 def _missing_semicolon(source: Source, line: int, words: list[str]) -> FencelineError:
@@ -141,8 +161,7 @@ def _missing_semicolon(source: Source, line: int, words: list[str]) -> Fenceline
 
 
 def _tokens(source: Source, number: int, text: str, comments: str) -> Iterator[str]:
-    """Yield the tokens of a line. A quoted word keeps its opening quote, so that it cannot be mistaken for punctuation.
-    """
+    """Yield the tokens of a line. A quoted word keeps its opening quote, so that it cannot be mistaken for punctuation."""
     position = 0
     while match := _TOKEN.search(text, position):
         position = match.end()
@@ -151,6 +170,6 @@ def _tokens(source: Source, number: int, text: str, comments: str) -> Iterator[s
         if match["word"] and match["word"][0] in comments:
             return
         if match["word"] and "!" in comments and (comment_start := re.search(r"(?<!\\)[#!]", match["word"])):
-            yield match["word"][:comment_start.start()]  # in keepalived, a comment may start in the middle of a word
+            yield match["word"][: comment_start.start()]  # in keepalived, a comment may start in the middle of a word
             return
         yield f'"{match["quoted"]}' if match["quoted"] is not None else match["mark"] or match["word"]

@@ -79,10 +79,13 @@ CTDB_VARIABLES = BooleanSyntax(("yes",), ("no",))
 #: vsftpd.conf: vsf_parseconf_load_setting in parseconf.c.
 VSFTPD = BooleanSyntax(("yes", "true", "1"), ("no", "false", "0"))
 #: postgresql.conf: parse_bool in src/backend/utils/adt/bool.c, which also accepts unambiguous prefixes.
-POSTGRESQL = BooleanSyntax(("on", "true", "tru", "tr", "t", "yes", "ye", "y", "1"),
-                           ("off", "of", "false", "fals", "fal", "fa", "f", "no", "n", "0"))
+POSTGRESQL = BooleanSyntax(
+    ("on", "true", "tru", "tr", "t", "yes", "ye", "y", "1"),
+    ("off", "of", "false", "fals", "fal", "fa", "f", "no", "n", "0"),
+)
 #: my.cnf: get_bool_argument in mysys/my_getopt. It warns about any other value, such as "no", and uses false.
 MYSQL = BooleanSyntax(("on", "true", "1"), ("off", "false", "0", "no"))
 #: wsrep_provider_options: gu_str2bool in Galera's galerautils/src/gu_utils.c.
-GALERA = BooleanSyntax(("1", "y", "on", "yes", "yep", "true", "sure", "yeah"),
-                       ("0", "n", "no", "off", "none", "nope", "false"))
+GALERA = BooleanSyntax(
+    ("1", "y", "on", "yes", "yep", "true", "sure", "yeah"), ("0", "n", "no", "off", "none", "nope", "false")
+)

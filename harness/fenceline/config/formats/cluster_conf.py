@@ -37,8 +37,11 @@ def is_flag_set(domain: Element, flag: str) -> bool:
 
 def shared_resources(rm: Element) -> SharedResources:
     """Return the resources that services can refer to with ``ref``."""
-    return {(resource.tag, resource.get("address") or resource.get("name")): resource
-            for block in rm.all("resources") for resource in block.children}
+    return {
+        (resource.tag, resource.get("address") or resource.get("name")): resource
+        for block in rm.all("resources")
+        for resource in block.children
+    }
 
 
 def service_resources(service: Element, shared: SharedResources) -> list[tuple[Element, Element]]:
@@ -48,15 +51,20 @@ def service_resources(service: Element, shared: SharedResources) -> list[tuple[E
         (element in the service, its definition) pairs. The two are the same unless the first is a reference.
         A reference to a missing resource is skipped.
     """
-    resolved = [(element, shared.get((element.tag, element.get("ref"))) if element.get("ref") else element)
-                for element in _in_start_order(service) if element.tag != "action"]
+    resolved = [
+        (element, shared.get((element.tag, element.get("ref"))) if element.get("ref") else element)
+        for element in _in_start_order(service)
+        if element.tag != "action"
+    ]
     return [(element, definition) for element, definition in resolved if definition is not None]
 
 
 def _in_start_order(parent: Element) -> list[Element]:
     """Return the descendants of ``parent``: siblings ordered by type, and children after their parent."""
+
     def rank(element: Element) -> int:
         return _START_ORDER.index(element.tag) if element.tag in _START_ORDER else len(_START_ORDER)
+
     return [element for child in sorted(parent.children, key=rank) for element in (child, *_in_start_order(child))]
 
 
@@ -78,9 +86,16 @@ def cman_as_corosync_conf(root: Element) -> Directive:
 
     def settings(line: int, **values: str) -> list[Directive]:
         return [Directive((name, value), line) for name, value in values.items() if value]
+
     # Unlike Corosync, cman does not extend the token timeout for additional nodes.
-    timing = settings(totem.line, version="2", cluster_name=root.get("name"), token=totem.get("token", "10000"),
-                      token_coefficient="0", consensus=totem.get("consensus"))
+    timing = settings(
+        totem.line,
+        version="2",
+        cluster_name=root.get("name"),
+        token=totem.get("token", "10000"),
+        token_coefficient="0",
+        consensus=totem.get("consensus"),
+    )
     quorum = settings(cman.line, provider="corosync_votequorum")
     if disk is not None:
         algorithm = "lms" if quorum_device_votes(root) > 1 else "ffsplit"
@@ -94,7 +109,26 @@ def cman_as_corosync_conf(root: Element) -> Directive:
     nodes = []
     for name, node in by_name(root, "clusternodes", "clusternode").items():
         rings = {f"ring{number}_addr": altname.get("name") for number, altname in enumerate(node.all("altname"), 1)}
-        nodes.append(Directive(("node",), node.line, settings(
-            node.line, name=name, nodeid=node.get("nodeid"), ring0_addr=name, quorum_votes=node.get("votes"), **rings)))
-    return Directive((), 1, [Directive(("totem",), totem.line, timing), Directive(("quorum",), cman.line, quorum),
-                             Directive(("nodelist",), root.line, nodes)])
+        nodes.append(
+            Directive(
+                ("node",),
+                node.line,
+                settings(
+                    node.line,
+                    name=name,
+                    nodeid=node.get("nodeid"),
+                    ring0_addr=name,
+                    quorum_votes=node.get("votes"),
+                    **rings,
+                ),
+            )
+        )
+    return Directive(
+        (),
+        1,
+        [
+            Directive(("totem",), totem.line, timing),
+            Directive(("quorum",), cman.line, quorum),
+            Directive(("nodelist",), root.line, nodes),
+        ],
+    )

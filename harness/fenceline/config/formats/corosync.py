@@ -48,7 +48,11 @@ def node_names(node: Directive) -> list[str]:
 
 def ring_addresses(node: Directive) -> dict[str, str]:
     """Return {``ringX_addr``: address} for a nodelist entry."""
-    return {directive.name.rstrip(":"): directive.value for directive in node.body or () if is_ring_address_key(directive.name)}
+    return {
+        directive.name.rstrip(":"): directive.value
+        for directive in node.body or ()
+        if is_ring_address_key(directive.name)
+    }
 
 
 def is_ring_address_key(key: str) -> bool:
@@ -78,9 +82,17 @@ def _separating_prefix(nodes: Sequence[Directive]) -> int:
     def between(first: set[str], second: set[str]) -> int:
         if None in (networks := {network_of(text) for text in first | second}) or len(networks) > 1:
             return 0
-        return next((bits for bits in range(25, 31) if len({network_of(text, bits) for text in first}) == 1
-                     and len({network_of(text, bits) for text in first | second}) == 2
-                     and len({network_of(text, bits) for text in second}) == 1), 31)
+        return next(
+            (
+                bits
+                for bits in range(25, 31)
+                if len({network_of(text, bits) for text in first}) == 1
+                and len({network_of(text, bits) for text in first | second}) == 2
+                and len({network_of(text, bits) for text in second}) == 1
+            ),
+            31,
+        )
+
     return max((between(first, second) for first, second in combinations(links.values(), 2)), default=0)
 
 
@@ -104,17 +116,30 @@ def count_links(notes: NoteCollector, source: Source, root: Directive, nodes: Se
     by_interfaces = any(mode in ("active", "passive") for mode in modes)
     for node, addresses in zip(nodes, node_addresses, strict=True):
         if addresses and (missing := sorted(links - addresses.keys())) and not by_interfaces:
-            notes.note(source.at(node.line), f"{' '.join(addresses.values())} has no {' and no '.join(missing)}: Corosync refuses to start: in the topology, each node is on every link")
+            notes.note(
+                source.at(node.line),
+                f"{' '.join(addresses.values())} has no {' and no '.join(missing)}: Corosync refuses to start: in the topology, each node is on every link",
+            )
     if one_network := shared_link_network(nodes)[0]:
-        notes.note(source.at(nodes[0].line), f"{one_network}: one switch failure breaks all of them: in the topology, each link has its own network")
-    rings = [_count_rings(totem) for totem, mode in zip(root.all("totem"), modes, strict=True)
-             if mode != "none" and (by_interfaces or not nodes)]
+        notes.note(
+            source.at(nodes[0].line),
+            f"{one_network}: one switch failure breaks all of them: in the topology, each link has its own network",
+        )
+    rings = [
+        _count_rings(totem)
+        for totem, mode in zip(root.all("totem"), modes, strict=True)
+        if mode != "none" and (by_interfaces or not nodes)
+    ]
     return max(len(links), *rings, 1) if rings else max(len(links), 1)
 
 
 def _count_rings(totem: Directive) -> int:
-    return len({value_of(interface, "bindnetaddr") or value_of(interface, "ringnumber") or value_of(interface, "linknumber")
-                for interface in totem.all("interface")})
+    return len(
+        {
+            value_of(interface, "bindnetaddr") or value_of(interface, "ringnumber") or value_of(interface, "linknumber")
+            for interface in totem.all("interface")
+        }
+    )
 
 
 def value_of(block: Directive, key: str) -> str:

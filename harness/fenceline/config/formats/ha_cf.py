@@ -10,9 +10,25 @@ from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 
 #: Directives that do not affect how the cluster reacts to failures.
-IRRELEVANT_DIRECTIVES = frozenset({"logfile", "debugfile", "logfacility", "use_logd", "conn_logd_time", "debug", "coredumps",
-                    "compression", "compression_threshold", "traditional_compression", "apiauth", "hopfudge",
-                    "autojoin", "baud", "syslogmsgfmt"})
+IRRELEVANT_DIRECTIVES = frozenset(
+    {
+        "logfile",
+        "debugfile",
+        "logfacility",
+        "use_logd",
+        "conn_logd_time",
+        "debug",
+        "coredumps",
+        "compression",
+        "compression_threshold",
+        "traditional_compression",
+        "apiauth",
+        "hopfudge",
+        "autojoin",
+        "baud",
+        "syslogmsgfmt",
+    }
+)
 MEDIA = ("ucast", "mcast", "bcast")
 _ALIASES = {"udp": "bcast"}  # obsolete name: current name
 TIMES = ("keepalive", "warntime", "deadtime", "initdead", "deadping")
@@ -49,6 +65,7 @@ def as_corosync_conf(notes: NoteCollector, source: Source) -> Directive:
 
     def directive(name: str, value: str, line: HaCfLine) -> Directive:
         return Directive((name, value), int(line.location.rpartition(":")[2]))
+
     totem = [Directive(("version", "2"), 1), Directive(("token_coefficient", "0"), 1)]
     for line in settings.get("deadtime", ())[-1:]:
         totem.append(directive("token", str(round(1000 * notes.parse_seconds(line.text, line.location))), line))
@@ -56,12 +73,26 @@ def as_corosync_conf(notes: NoteCollector, source: Source) -> Directive:
     if "deadtime" not in settings:
         totem.append(Directive(("token", "30000"), 1))
         notes.note(source.name, "deadtime is not set: heartbeat's default is 30s: replaced by Corosync's token")
-    links = len({device for key in MEDIA for line in settings.get(key, ())
-                 for device in (line.text.split() if key == "bcast" else line.text.split()[:1])})
+    links = len(
+        {
+            device
+            for key in MEDIA
+            for line in settings.get(key, ())
+            for device in (line.text.split() if key == "bcast" else line.text.split()[:1])
+        }
+    )
     nodes = [(name, line) for line in settings.get("node", ()) for name in line.text.split()]
-    members = [Directive(("node",), int(line.location.rpartition(":")[2]), [
-        directive("name", name, line), *(directive(f"ring{number}_addr", name, line) for number in range(max(1, links)))])
-        for name, line in nodes]
+    members = [
+        Directive(
+            ("node",),
+            int(line.location.rpartition(":")[2]),
+            [
+                directive("name", name, line),
+                *(directive(f"ring{number}_addr", name, line) for number in range(max(1, links))),
+            ],
+        )
+        for name, line in nodes
+    ]
     quorum = [Directive(("provider", "corosync_votequorum"), 1)]
     quorum += [Directive(("two_node", "1"), 1)] if len(nodes) == 2 else []
     for key, lines in settings.items():
@@ -75,5 +106,6 @@ def as_corosync_conf(notes: NoteCollector, source: Source) -> Directive:
 def runs_pacemaker(source: Source) -> bool:
     """Return whether ha.cf leaves the resources to Pacemaker, so that haresources is not used."""
     directives = parse_ha_cf(source)
-    return any(not booleans.HEARTBEAT.is_false(line.text) for key in ("crm", "pacemaker")
-               for line in directives.get(key, ()))
+    return any(
+        not booleans.HEARTBEAT.is_false(line.text) for key in ("crm", "pacemaker") for line in directives.get(key, ())
+    )

@@ -102,8 +102,10 @@ def splice_lines(source: Source, lines: Iterable[tuple[str, str]]) -> Source:
     Raises:
         InputLimitError: If the includes multiply beyond ``MAX_LINES`` or ``MAX_FILE_BYTES``.
     """
-    excess = (f"its includes expand to more than {MAX_LINES:,} lines or {MAX_FILE_BYTES // MIB} MiB: include each file "
-              "only once")
+    excess = (
+        f"its includes expand to more than {MAX_LINES:,} lines or {MAX_FILE_BYTES // MIB} MiB: include each file "
+        "only once"
+    )
     line_count, size = Allowance(source.text.count("\n") + MAX_LINES, excess), Allowance(MAX_FILE_BYTES, excess)
     texts, locations = [], []
     for text, location in lines:
@@ -124,9 +126,17 @@ def find_included(pattern: str, parent: Source, sources: Sequence[Source]) -> li
     """
     components = [component for component in PurePosixPath(pattern).parts if component not in ("/", "..")]
     for start in range(len(components)):
-        matches = [source for source in sources if source is not parent and PurePosixPath(source.name).match("/".join(components[start:]))]
+        matches = [
+            source
+            for source in sources
+            if source is not parent and PurePosixPath(source.name).match("/".join(components[start:]))
+        ]
         if matches:
-            siblings = [source for source in matches if PurePosixPath(source.name).is_relative_to(PurePosixPath(parent.name).parent)]
+            siblings = [
+                source
+                for source in matches
+                if PurePosixPath(source.name).is_relative_to(PurePosixPath(parent.name).parent)
+            ]
             return siblings or matches
     return []
 
@@ -156,8 +166,10 @@ def decode_source(path: str, raw: bytes) -> Source:
     """
     _reject_template(path)
     if len(raw) > MAX_FILE_BYTES:
-        raise InputLimitError(f"{path} is larger than {MAX_FILE_BYTES // MIB} MiB, the limit for a configuration file: "
-                              "leave it out, or give only the configuration in it")
+        raise InputLimitError(
+            f"{path} is larger than {MAX_FILE_BYTES // MIB} MiB, the limit for a configuration file: "
+            "leave it out, or give only the configuration in it"
+        )
     declared = _ENCODING.match(raw)
     default_encoding = "utf-16" if raw[:2] in UTF16_BOMS else "utf-8-sig"  # what PowerShell's > writes
     try:
@@ -169,7 +181,9 @@ def decode_source(path: str, raw: bytes) -> Source:
         _reject_invalid_bytes(path, text)
         text = _INVALID_BYTE.sub("\ufffd", text)
     if "\0" in text:
-        raise FencelineError(f"{path}:{text[:text.index(chr(0))].count(chr(10)) + 1}: a NUL byte: this is not a configuration file")
+        raise FencelineError(
+            f"{path}:{text[: text.index(chr(0))].count(chr(10)) + 1}: a NUL byte: this is not a configuration file"
+        )
     text = _COLOURS.sub("", text).replace("\u00a0", " ")  # no-break spaces, from web pages
     return Source(path, text if text.lstrip().startswith("<") else _undo_typography(text))
 
@@ -183,18 +197,22 @@ def _undo_typography(text: str) -> str:
 def _reject_template(path: str) -> None:
     """Raise FencelineError if ``path`` has the suffix of a template."""
     if path.lower().endswith(_TEMPLATE_SUFFIXES):
-        raise FencelineError(f"{path} is a template (.{path.rpartition('.')[2]}): give the rendered file, as it is on a node")
+        raise FencelineError(
+            f"{path} is a template (.{path.rpartition('.')[2]}): give the rendered file, as it is on a node"
+        )
 
 
 def _reject_invalid_bytes(path: str, text: str) -> None:
     """Raise FencelineError if a byte outside a comment is not valid UTF-8."""
     first = text.lstrip()[:1]
     for match in _INVALID_BYTE.finditer(text):
-        before = text[:match.start()]
+        before = text[: match.start()]
         if first == "<":
             in_comment = before.rfind("<!--") > before.rfind("-->")
         else:
             in_comment = bool(re.search(r"(^|\s)[#!]", before.rpartition("\n")[2]))
         if not in_comment:
             line = before.count("\n") + 1
-            raise FencelineError(f"{path}:{line}: byte {len(before.encode(errors='surrogateescape'))} is not valid UTF-8, which is allowed only in comments: convert the file (iconv -f latin1 -t utf-8)")
+            raise FencelineError(
+                f"{path}:{line}: byte {len(before.encode(errors='surrogateescape'))} is not valid UTF-8, which is allowed only in comments: convert the file (iconv -f latin1 -t utf-8)"
+            )

@@ -60,19 +60,23 @@ def parse_xml(source: XmlSource) -> Element:
     parser = expat.ParserCreate("utf-8")
     text = source.text.lstrip()
     # expat allows nothing before the declaration
-    skipped_lines = source.text[:len(source.text) - len(text)].count("\n")
+    skipped_lines = source.text[: len(source.text) - len(text)].count("\n")
     root: list[Element] = []
     open_elements: list[Element] = []
 
     def start(tag: str, attributes: dict[str, str]) -> None:
         element = Element(tag, attributes, parser.CurrentLineNumber + skipped_lines)
         if len(open_elements) > MAX_DEPTH:
-            raise FencelineError(f"{source.at(element.line)}: <{tag}> is nested more than {MAX_DEPTH} deep: check the closing tags")
+            raise FencelineError(
+                f"{source.at(element.line)}: <{tag}> is nested more than {MAX_DEPTH} deep: check the closing tags"
+            )
         (open_elements[-1].children if open_elements else root).append(element)
         open_elements.append(element)
 
     def doctype(*_: object) -> None:
-        raise FencelineError(f"{source.at(parser.CurrentLineNumber + skipped_lines)}: a document type is not allowed in a configuration file")
+        raise FencelineError(
+            f"{source.at(parser.CurrentLineNumber + skipped_lines)}: a document type is not allowed in a configuration file"
+        )
 
     parser.StartElementHandler = start
     parser.EndElementHandler = lambda _tag: open_elements.pop()
@@ -80,5 +84,7 @@ def parse_xml(source: XmlSource) -> Element:
     try:
         parser.Parse(text.rstrip().encode(), True)
     except expat.ExpatError as error:
-        raise FencelineError(f"{source.at(error.lineno + skipped_lines)}: {expat.ErrorString(error.code)}: the file is incomplete, or is not XML") from error
+        raise FencelineError(
+            f"{source.at(error.lineno + skipped_lines)}: {expat.ErrorString(error.code)}: the file is incomplete, or is not XML"
+        ) from error
     return root[0]

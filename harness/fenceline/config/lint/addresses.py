@@ -12,12 +12,18 @@ from fenceline.config.source.source_config import SourceConfig, nodes_of
 
 IPV4_ADDRESS = re.compile(r"(?<![\w.])\d{1,3}(?:\.\d{1,3}){3}(?![\w.]*\d)")
 #: Directives that set an application's listen address.
-LISTEN_DIRECTIVE = re.compile(r"^\s*(?:bind[-_]address|listen[-_]address(?:es)?|listen_addresses|listen(?:-on)?|"
-                      r"bind(?:ip|addr)?|https?_port|network\.host|accept|slapd_services|inet_interfaces|"
-                      r"<VirtualHost)\b\s*[=:]?(.*)$", re.IGNORECASE)
+LISTEN_DIRECTIVE = re.compile(
+    r"^\s*(?:bind[-_]address|listen[-_]address(?:es)?|listen_addresses|listen(?:-on)?|"
+    r"bind(?:ip|addr)?|https?_port|network\.host|accept|slapd_services|inet_interfaces|"
+    r"<VirtualHost)\b\s*[=:]?(.*)$",
+    re.IGNORECASE,
+)
 #: For each kind of database, a pattern for its resource agents and systemd units.
-DATABASES = {"mysql": re.compile(r"mysqld?(@.*)?|mariadb(@.*)?|galera", re.IGNORECASE),
-             "pgsql": re.compile(r"pgsql|postgres(ql)?.*", re.IGNORECASE), "postfix": re.compile(r"postfix(@.*)?")}
+DATABASES = {
+    "mysql": re.compile(r"mysqld?(@.*)?|mariadb(@.*)?|galera", re.IGNORECASE),
+    "pgsql": re.compile(r"pgsql|postgres(ql)?.*", re.IGNORECASE),
+    "postfix": re.compile(r"postfix(@.*)?"),
+}
 MAX_LABEL_LENGTH = 15  # The kernel's limit for an interface label.
 
 
@@ -52,10 +58,18 @@ def floating_addresses(config: SourceConfig) -> set[str]:
         for instance in file.root.all("vrrp_instance"):
             addresses |= {address.name.split("/")[0] for address in instance.inside(*ADDRESS_BLOCKS)}
     # Only the first address counts: the interface and the broadcast address follow it.
-    addresses |= {address for file in config.haresources for _, tokens in file.lines for token in tokens
-              for address in IPV4_ADDRESS.findall(token)[:1] if "Filesystem" not in token}
+    addresses |= {
+        address
+        for file in config.haresources
+        for _, tokens in file.lines
+        for token in tokens
+        for address in IPV4_ADDRESS.findall(token)[:1]
+        if "Filesystem" not in token
+    }
     if config.cluster_conf is not None:
-        addresses |= {element.get("address").partition("/")[0] for element in config.cluster_conf[1].walk() if element.tag == "ip"}
+        addresses |= {
+            element.get("address").partition("/")[0] for element in config.cluster_conf[1].walk() if element.tag == "ip"
+        }
     return addresses - {""}
 
 
@@ -67,11 +81,21 @@ def listen_addresses(line: str) -> list[str]:
 
 def node_addresses(config: SourceConfig) -> set[str]:
     """Return the nodes' fixed addresses, as far as the input files name them."""
-    addresses = {directive.value for node in (nodes_of(config.corosync) if config.corosync else ())
-             for directive in node.body or () if directive.name.startswith("ring")}
-    addresses |= {directive.value for file in config.keepalived for block in file.root.all("vrrp_instance")
-              for directive in block.all("unicast_src_ip", "mcast_src_ip")}
-    return addresses | {arguments[1] for file in config.ha_cf for _, arguments in file.all("ucast") if len(arguments) > 1}
+    addresses = {
+        directive.value
+        for node in (nodes_of(config.corosync) if config.corosync else ())
+        for directive in node.body or ()
+        if directive.name.startswith("ring")
+    }
+    addresses |= {
+        directive.value
+        for file in config.keepalived
+        for block in file.root.all("vrrp_instance")
+        for directive in block.all("unicast_src_ip", "mcast_src_ip")
+    }
+    return addresses | {
+        arguments[1] for file in config.ha_cf for _, arguments in file.all("ucast") if len(arguments) > 1
+    }
 
 
 def network_24(address: str) -> str:

@@ -33,10 +33,17 @@ def _node_numberings(config: SourceConfig) -> Iterator[dict[str, int | None]]:
         if address and name and re.fullmatch(r"[\d.]+", address.value):
             by_ring_address[short_name(name.value)] = trailing_number(address.value)
     yield by_ring_address
-    yield {short_name(host.value): trailing_number(address.words[-1]) for file in config.drbd
-           for block in file.root.all("resource") for host in block.all("on") if (address := host.last("address"))}
+    yield {
+        short_name(host.value): trailing_number(address.words[-1])
+        for file in config.drbd
+        for block in file.root.all("resource")
+        for host in block.all("on")
+        if (address := host.last("address"))
+    }
     yield {name: trailing_number(name) for name in names}
-    ucast_addresses = [arguments[1] for _, arguments in (config.ha_cf[0].all("ucast") if config.ha_cf else ()) if len(arguments) > 1]
+    ucast_addresses = [
+        arguments[1] for _, arguments in (config.ha_cf[0].all("ucast") if config.ha_cf else ()) if len(arguments) > 1
+    ]
     if len(ucast_addresses) == len(names) and names == sorted(names):  # all nodes have the same lines, in node order
         yield dict(zip(names, map(trailing_number, ucast_addresses), strict=True))
 
@@ -50,8 +57,11 @@ def swapped_nodes(config: SourceConfig, bmcs: Mapping[str, str]) -> tuple[str, s
     Args:
         bmcs: {node: BMC address}.
     """
-    bmc_numbers = {name: number for name, address in bmcs.items()
-                   if re.fullmatch(r"[\d.]+", address) and (number := trailing_number(address)) is not None}
+    bmc_numbers = {
+        name: number
+        for name, address in bmcs.items()
+        if re.fullmatch(r"[\d.]+", address) and (number := trailing_number(address)) is not None
+    }
     swapped = None
     for numbering in _node_numberings(config):
         node_numbers = {name: number for name, number in numbering.items() if number is not None}

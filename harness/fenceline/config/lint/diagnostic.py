@@ -84,8 +84,15 @@ class Diagnostic:
 
     def to_json(self) -> dict[str, object]:
         """Return the diagnostic with the keys that an adopted project saves."""
-        return {"places": self.locations, "text": self.message, "rule": self.rule, "reference": self.reference,
-                "shown_by": self.shown_by, "remark": self.is_note, "node": self.node}
+        return {
+            "places": self.locations,
+            "text": self.message,
+            "rule": self.rule,
+            "reference": self.reference,
+            "shown_by": self.shown_by,
+            "remark": self.is_note,
+            "node": self.node,
+        }
 
 
 RuleFunction = Callable[[SourceConfig, float], Iterator[Diagnostic]]
@@ -119,8 +126,13 @@ class Rule:
             return
         for diagnostic in self.function(config, budget):
             shown_by = f"{diagnostic.node} loses its power" if diagnostic.node else self.shown_by
-            yield replace(diagnostic, rule=self.id, reference=self.reference, shown_by=shown_by,
-                          is_note=diagnostic.is_note or self.severity == "note")
+            yield replace(
+                diagnostic,
+                rule=self.id,
+                reference=self.reference,
+                shown_by=shown_by,
+                is_note=diagnostic.is_note or self.severity == "note",
+            )
 
 
 #: All rules, by id.
@@ -132,8 +144,9 @@ def diagnostic_at(*locations: str, message: str, is_note: bool = False, node: st
     return Diagnostic(tuple(dict.fromkeys(locations)), message, is_note=is_note, node=node)
 
 
-def rule(rule_id: str, reference: str, shown_by: str, needs_cib: bool = False,
-         severity: Severity = "error") -> Callable[[RuleFunction], Rule]:
+def rule(
+    rule_id: str, reference: str, shown_by: str, needs_cib: bool = False, severity: Severity = "error"
+) -> Callable[[RuleFunction], Rule]:
     """Return a decorator that registers a function as a lint rule.
 
     Args:
@@ -143,16 +156,21 @@ def rule(rule_id: str, reference: str, shown_by: str, needs_cib: bool = False,
         needs_cib: Run the rule only if the configuration has a CIB.
         severity: ``note`` makes all of the rule's diagnostics notes. An ``error`` rule may still yield single notes.
     """
+
     def register(function: RuleFunction) -> Rule:
         return RULES.register(rule_id, Rule(rule_id, function, reference, shown_by, severity, needs_cib))
+
     return register
 
 
-def cib_rule(rule_id: str, reference: str, shown_by: str,
-             severity: Severity = "error") -> Callable[[CibRuleFunction], Rule]:
+def cib_rule(
+    rule_id: str, reference: str, shown_by: str, severity: Severity = "error"
+) -> Callable[[CibRuleFunction], Rule]:
     """Return a decorator like ``rule``, for a rule that runs only if the configuration has a CIB."""
     # The cast is safe because ``Rule.__call__`` skips the function if there is no CIB.
-    return cast(Callable[[CibRuleFunction], Rule], rule(rule_id, reference, shown_by, needs_cib=True, severity=severity))
+    return cast(
+        Callable[[CibRuleFunction], Rule], rule(rule_id, reference, shown_by, needs_cib=True, severity=severity)
+    )
 
 
 def split_location(location: str) -> tuple[str, int]:
@@ -171,8 +189,12 @@ def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ())
         budget: The longest acceptable downtime of a service, in seconds.
         ignore: Ids of rules to skip.
     """
-    diagnostics = [diagnostic for lint_rule in RULES.values() if lint_rule.id not in ignore
-                   for diagnostic in lint_rule(config, budget)]
+    diagnostics = [
+        diagnostic
+        for lint_rule in RULES.values()
+        if lint_rule.id not in ignore
+        for diagnostic in lint_rule(config, budget)
+    ]
     diagnostics = _merge_by_locations(_merge_across_files(diagnostics))
     diagnostics = _extend_to_copies(config, _drop_explained_differences(diagnostics))
     names = [file.name for file in config.files]
@@ -180,6 +202,7 @@ def run_rules(config: SourceConfig, budget: float, ignore: Collection[str] = ())
     def position(diagnostic: Diagnostic) -> tuple[int, int]:
         name, line = split_location(diagnostic.location)
         return names.index(name) if name in names else len(names), line
+
     return sorted(diagnostics, key=position)
 
 
@@ -211,23 +234,35 @@ def _merge_by_locations(diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
     merged: dict[tuple[str, ...], Diagnostic] = {}
     for diagnostic in diagnostics:
         earlier = merged.get(diagnostic.locations)
-        merged[diagnostic.locations] = diagnostic if earlier is None else Diagnostic(
-            locations=diagnostic.locations,
-            message=_join_unique("; ", earlier.message, diagnostic.message),
-            rule=_join_unique(_RULE_SEPARATOR, earlier.rule, diagnostic.rule),
-            reference=_join_unique("; ", earlier.reference, diagnostic.reference),
-            shown_by=_join_unique("; ", earlier.shown_by, diagnostic.shown_by),
-            is_note=earlier.is_note and diagnostic.is_note,
-            node=earlier.node or diagnostic.node)
+        merged[diagnostic.locations] = (
+            diagnostic
+            if earlier is None
+            else Diagnostic(
+                locations=diagnostic.locations,
+                message=_join_unique("; ", earlier.message, diagnostic.message),
+                rule=_join_unique(_RULE_SEPARATOR, earlier.rule, diagnostic.rule),
+                reference=_join_unique("; ", earlier.reference, diagnostic.reference),
+                shown_by=_join_unique("; ", earlier.shown_by, diagnostic.shown_by),
+                is_note=earlier.is_note and diagnostic.is_note,
+                node=earlier.node or diagnostic.node,
+            )
+        )
     return list(merged.values())
 
 
 def _drop_explained_differences(diagnostics: list[Diagnostic]) -> list[Diagnostic]:
     """Drop each "files differ" diagnostic at a line for which another rule reports the actual problem."""
-    explained = {location for diagnostic in diagnostics if diagnostic.rule not in _DIFFERENCE_RULES
-                 for location in diagnostic.locations}
-    return [diagnostic for diagnostic in diagnostics
-            if diagnostic.rule not in _DIFFERENCE_RULES or explained.isdisjoint(diagnostic.locations)]
+    explained = {
+        location
+        for diagnostic in diagnostics
+        if diagnostic.rule not in _DIFFERENCE_RULES
+        for location in diagnostic.locations
+    }
+    return [
+        diagnostic
+        for diagnostic in diagnostics
+        if diagnostic.rule not in _DIFFERENCE_RULES or explained.isdisjoint(diagnostic.locations)
+    ]
 
 
 def _extend_to_copies(config: SourceConfig, diagnostics: Iterable[Diagnostic]) -> list[Diagnostic]:
@@ -245,5 +280,8 @@ def _locations_in_copies(config: SourceConfig, diagnostic: Diagnostic) -> Iterat
     for location in diagnostic.locations:
         name, _, line = location.rpartition(":")
         if (file := files.get(name)) is not None:
-            yield from (f"{other.name}:{line}" for other in files.values()
-                        if other.kind == file.kind and other.source.text == file.source.text)
+            yield from (
+                f"{other.name}:{line}"
+                for other in files.values()
+                if other.kind == file.kind and other.source.text == file.source.text
+            )

@@ -8,8 +8,14 @@ from fenceline.config.lint.diagnostic import Diagnostic, RULES
 from fenceline.config.source.source_config import SourceConfig
 
 #: Pacemaker rules that compare a group with its applications' files. They apply to rgmanager and Heartbeat services.
-_GROUP_RULES = ("not-on-its-disk", "pages-elsewhere", "volume-group-at-boot", "alias-unknown", "port-twice",
-              "listens-at-another")
+_GROUP_RULES = (
+    "not-on-its-disk",
+    "pages-elsewhere",
+    "volume-group-at-boot",
+    "alias-unknown",
+    "port-twice",
+    "listens-at-another",
+)
 
 
 def run_group_rules(config: SourceConfig, translated: SourceConfig, budget: float) -> Iterator[Diagnostic]:
@@ -17,6 +23,10 @@ def run_group_rules(config: SourceConfig, translated: SourceConfig, budget: floa
 
     Skip the locations that folder-misspelt reports.
     """
-    misspelled = {location for diagnostic in RULES["folder-misspelt"](config, budget) for location in diagnostic.locations}
+    misspelled = {
+        location for diagnostic in RULES["folder-misspelt"](config, budget) for location in diagnostic.locations
+    }
     for name in _GROUP_RULES:
-        yield from (diagnostic for diagnostic in RULES[name](translated, budget) if not misspelled & set(diagnostic.locations))
+        yield from (
+            diagnostic for diagnostic in RULES[name](translated, budget) if not misspelled & set(diagnostic.locations)
+        )

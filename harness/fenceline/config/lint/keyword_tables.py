@@ -12,8 +12,10 @@ from fenceline.config.source.source_config import BlockFile
 from fenceline.config.source.typos import intended_name
 
 #: The keywords of each product, in any version.
-KEYWORDS = {product: frozenset(keywords.split()) for product, keywords in {
-    "keepalived": """
+KEYWORDS = {
+    product: frozenset(keywords.split())
+    for product, keywords in {
+        "keepalived": """
     accept advert_int alpha auth_pass auth_type authentication bind_port bindto connect_ip connect_port connect_timeout
     debug default_interface delay delay_before_retry delay_loop digest dont_track_primary dynamic_interfaces
     enable_script_security fall garp_lower_prio_repeat garp_master_delay garp_master_refresh garp_master_repeat
@@ -32,11 +34,11 @@ KEYWORDS = {product: frozenset(keywords.split()) for product, keywords in {
     vrrp_garp_master_repeat vrrp_gna_interval vrrp_instance vrrp_iptables vrrp_mcast_group4 vrrp_mcast_group6
     vrrp_script vrrp_skip_check_adv_addr vrrp_strict vrrp_sync_group vrrp_track_file vrrp_track_process vrrp_version
     warmup weight HTTP_GET SSL_GET TCP_CHECK SMTP_CHECK MISC_CHECK DNS_CHECK UDP_CHECK PING_CHECK""",
-    # The keepalived blocks that contain only keywords, and no user-defined names.
-    "blocks": """
+        # The keepalived blocks that contain only keywords, and no user-defined names.
+        "blocks": """
     global_defs vrrp_instance vrrp_script vrrp_track_process vrrp_track_file vrrp_sync_group authentication
     virtual_server real_server url HTTP_GET SSL_GET TCP_CHECK SMTP_CHECK MISC_CHECK""",
-    "drbd": """
+        "drbd": """
     address after-resync-target after-sb-0pri after-sb-1pri after-sb-2pri al-extents al-updates allow-two-primaries
     auto-promote become-primary-on before-resync-source before-resync-target c-delay-target c-fill-target c-max-rate
     c-min-rate c-plan-ahead common congestion-extents congestion-fill connect-int connection connection-mesh cpu-mask
@@ -50,7 +52,7 @@ KEYWORDS = {product: frozenset(keywords.split()) for product, keywords in {
     size sndbuf-size socket-check-timeout split-brain stacked-on-top-of stacked-timeouts startup syncer tcp-cork timeout
     transport udev-always-use-vnr unfence-peer unplug-watermark usage-count use-bmbv use-rle verify-alg volume
     wait-after-sb wfc-timeout""",
-    "haproxy": """
+        "haproxy": """
     acl backend balance bind capture chroot compression cookie daemon default-server default_backend defaults
     description dispatch errorfile errorfiles errorloc errorloc302 errorloc303 filter force-persist frontend fullconn
     global group hard-stop-after hash-type http-after-response http-check http-error http-request http-response
@@ -61,17 +63,20 @@ KEYWORDS = {product: frozenset(keywords.split()) for product, keywords in {
     ssl-default-bind-options ssl-default-server-ciphers ssl-default-server-options stats stick stick-table tcp-check
     tcp-request tcp-response timeout ulimit-n unique-id-format unique-id-header use-fcgi-app use-server use_backend
     user userlist""",
-    "heartbeat": """
+        "heartbeat": """
     apiauth auto_failback autojoin baud bcast compression compression_threshold conn_logd_time coredumps coreroot crm
     deadping deadtime debug debugfile enable_config_writes env hbaping hbgenmethod hopfudge initdead keepalive
     log_badpack logfacility logfile max_rexmit_delay mcast mcast6 memreserve msgfmt nice_failback node normalpoll
     pacemaker ping ping_group quorum_server realtime record_config_changes record_pengine_inputs respawn rtprio serial
     stonith stonith_host syslogmsgfmt traditional_compression ucast ucast6 udp udpport use_apphbd use_logd uuidfrom
-    warntime watchdog"""}.items()}
+    warntime watchdog""",
+    }.items()
+}
 
 
-def find_typos(file: BlockFile, block: Directive, known: frozenset[str], within: frozenset[str] | None) -> Iterator[
-        tuple[str, str, str]]:
+def find_typos(
+    file: BlockFile, block: Directive, known: frozenset[str], within: frozenset[str] | None
+) -> Iterator[tuple[str, str, str]]:
     """Yield ``(location, typo, intended keyword)`` for ``block`` and its nested blocks.
 
     Args:
@@ -82,7 +87,11 @@ def find_typos(file: BlockFile, block: Directive, known: frozenset[str], within:
     """
     present = {directive.name for directive in block.body or ()}
     for directive in block.body or ():
-        intended = "" if len(directive.name) < 4 or directive.name.startswith(("$", "@", "~")) else intended_name(directive.name, known)
+        intended = (
+            ""
+            if len(directive.name) < 4 or directive.name.startswith(("$", "@", "~"))
+            else intended_name(directive.name, known)
+        )
         if intended and (directive.body is not None or intended not in present):
             yield file.at(directive), directive.name, intended
         elif directive.body is not None and (within is None or directive.name in within):

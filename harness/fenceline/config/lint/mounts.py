@@ -11,7 +11,11 @@ def mounted_devices(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
     """Yield (device, file system type, location) for each file system that Pacemaker or Heartbeat mounts."""
     for resource in config.cib.resources if config.cib else ():
         if resource.type == "Filesystem":
-            yield resource.value("device"), resource.value("fstype").lower(), resource.parameters.get("device", ("", resource.location))[1]
+            yield (
+                resource.value("device"),
+                resource.value("fstype").lower(),
+                resource.parameters.get("device", ("", resource.location))[1],
+            )
     for location, token in haresources_tokens(config):
         if token.startswith("Filesystem::"):
             _, device, _, fstype, *_ = [*token.split("::"), "", "", ""]
@@ -20,10 +24,16 @@ def mounted_devices(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
 
 def mount_points(config: SourceConfig) -> set[str]:
     """Return the mount points of all cluster-managed file systems, without trailing slashes."""
-    directories = {resource.value("directory") for resource in (config.cib.resources if config.cib else ())
-             if resource.type == "Filesystem"}
-    directories |= {token.split("::")[2] for _, token in haresources_tokens(config) if token.startswith("Filesystem::")
-              and token.count("::") > 1}
+    directories = {
+        resource.value("directory")
+        for resource in (config.cib.resources if config.cib else ())
+        if resource.type == "Filesystem"
+    }
+    directories |= {
+        token.split("::")[2]
+        for _, token in haresources_tokens(config)
+        if token.startswith("Filesystem::") and token.count("::") > 1
+    }
     if config.cluster_conf is not None:
         directories |= {element.get("mountpoint") for element in config.cluster_conf[1].walk()}
     return {directory.rstrip("/") for directory in directories} - {""}
@@ -31,5 +41,9 @@ def mount_points(config: SourceConfig) -> set[str]:
 
 def haresources_tokens(config: SourceConfig) -> Iterator[tuple[str, str]]:
     """Return (location, token) for each token of each haresources file."""
-    return ((file.at_word(line, token), token) for file in config.haresources for line, tokens in file.lines
-            for token in tokens)
+    return (
+        (file.at_word(line, token), token)
+        for file in config.haresources
+        for line, tokens in file.lines
+        for token in tokens
+    )

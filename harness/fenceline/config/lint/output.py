@@ -33,14 +33,17 @@ def format_text(diagnostics: Sequence[Diagnostic], _warnings: Sequence[str]) -> 
 
 def format_json(diagnostics: Sequence[Diagnostic], warnings: Sequence[str]) -> str:
     """Return a JSON object with the lists ``diagnostics`` and ``warnings``."""
-    entries = [{
-        "rules": diagnostic.rule_ids,
-        "severity": diagnostic.severity,
-        "message": diagnostic.message,
-        "locations": [{"file": name, "line": line} for name, line in map(split_location, diagnostic.locations)],
-        "reference": diagnostic.reference,
-        "shown_by": diagnostic.shown_by,
-    } for diagnostic in diagnostics]
+    entries = [
+        {
+            "rules": diagnostic.rule_ids,
+            "severity": diagnostic.severity,
+            "message": diagnostic.message,
+            "locations": [{"file": name, "line": line} for name, line in map(split_location, diagnostic.locations)],
+            "reference": diagnostic.reference,
+            "shown_by": diagnostic.shown_by,
+        }
+        for diagnostic in diagnostics
+    ]
     return json.dumps({"diagnostics": entries, "warnings": list(warnings)}, indent=2)
 
 
@@ -50,29 +53,39 @@ def format_sarif(diagnostics: Sequence[Diagnostic], warnings: Sequence[str]) -> 
     A SARIF result has exactly one rule, so a merged diagnostic gives one result for each of its rules.
     """
     indexes = {rule_id: index for index, rule_id in enumerate(RULES)}
-    results = [{
-        "ruleId": rule_id,
-        "ruleIndex": indexes[rule_id],
-        "level": "note" if RULES[rule_id].severity == "note" else diagnostic.severity,
-        "message": _sarif_message(diagnostic.message),
-        "locations": [_sarif_location(diagnostic.location)],
-        "relatedLocations": [{"id": number, **_sarif_location(location)}
-                             for number, location in enumerate(diagnostic.locations[1:], 1)],
-    } for diagnostic in diagnostics for rule_id in diagnostic.rule_ids]
+    results = [
+        {
+            "ruleId": rule_id,
+            "ruleIndex": indexes[rule_id],
+            "level": "note" if RULES[rule_id].severity == "note" else diagnostic.severity,
+            "message": _sarif_message(diagnostic.message),
+            "locations": [_sarif_location(diagnostic.location)],
+            "relatedLocations": [
+                {"id": number, **_sarif_location(location)}
+                for number, location in enumerate(diagnostic.locations[1:], 1)
+            ],
+        }
+        for diagnostic in diagnostics
+        for rule_id in diagnostic.rule_ids
+    ]
     driver = {"name": "fenceline", "version": version(DISTRIBUTION), "rules": list(map(_sarif_rule, RULES.values()))}
     notifications = [{"level": "warning", "message": _sarif_message(warning)} for warning in warnings]
-    run = {"tool": {"driver": driver},
-           "invocations": [{"executionSuccessful": True, "toolExecutionNotifications": notifications}],
-           "results": results}
+    run = {
+        "tool": {"driver": driver},
+        "invocations": [{"executionSuccessful": True, "toolExecutionNotifications": notifications}],
+        "results": results,
+    }
     return json.dumps({"$schema": _SARIF_SCHEMA, "version": "2.1.0", "runs": [run]}, indent=2)
 
 
 def _sarif_rule(rule: Rule) -> dict[str, object]:
-    return {"id": rule.id,
-            "shortDescription": {"text": rule.summary},
-            "help": {"text": f"Reference: {rule.reference}. Shown by: {rule.shown_by}."},
-            "defaultConfiguration": {"level": rule.severity},
-            "properties": {"tags": [rule.product]}}
+    return {
+        "id": rule.id,
+        "shortDescription": {"text": rule.summary},
+        "help": {"text": f"Reference: {rule.reference}. Shown by: {rule.shown_by}."},
+        "defaultConfiguration": {"level": rule.severity},
+        "properties": {"tags": [rule.product]},
+    }
 
 
 def _sarif_message(text: str) -> dict[str, str]:
@@ -89,4 +102,7 @@ def _sarif_location(location: str) -> dict[str, object]:
 
 #: The formatter for each value of ``--format``.
 FORMATTERS: dict[str, Callable[[Sequence[Diagnostic], Sequence[str]], str]] = {
-    "text": format_text, "json": format_json, "sarif": format_sarif}
+    "text": format_text,
+    "json": format_json,
+    "sarif": format_sarif,
+}

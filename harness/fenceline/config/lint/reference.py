@@ -8,9 +8,20 @@ from fenceline.config.lint.diagnostic import RULES, Rule
 
 #: The heading for each product, in the order of the page. The products of plug-ins follow.
 PRODUCT_TITLES = {
-    "pacemaker": "Pacemaker", "corosync": "Corosync", "sbd": "SBD", "booth": "Booth", "drbd": "DRBD",
-    "storage": "Storage", "databases": "Databases", "samba": "Samba and CTDB", "keepalived": "keepalived",
-    "haproxy": "HAProxy", "heartbeat": "Heartbeat", "cman": "cman and rgmanager", "system": "Node settings"}
+    "pacemaker": "Pacemaker",
+    "corosync": "Corosync",
+    "sbd": "SBD",
+    "booth": "Booth",
+    "drbd": "DRBD",
+    "storage": "Storage",
+    "databases": "Databases",
+    "samba": "Samba and CTDB",
+    "keepalived": "keepalived",
+    "haproxy": "HAProxy",
+    "heartbeat": "Heartbeat",
+    "cman": "cman and rgmanager",
+    "system": "Node settings",
+}
 
 _INTRODUCTION = """\
 # Lint rules
@@ -39,15 +50,19 @@ def reference_page() -> str:
 
 
 def _entry(rule: Rule) -> str:
-    return (f"### `{rule.id}`\n\n{_markdown(rule.summary)}\n\n- Severity: {rule.severity}\n"
-            f"- Reference: {_markdown(rule.reference)}\n- Shown by: {_markdown(rule.shown_by)}\n")
+    return (
+        f"### `{rule.id}`\n\n{_markdown(rule.summary)}\n\n- Severity: {rule.severity}\n"
+        f"- Reference: {_markdown(rule.reference)}\n- Shown by: {_markdown(rule.shown_by)}\n"
+    )
 
 
 def _markdown(text: str) -> str:
     """Convert a docstring's inline code to Markdown, and escape the markup characters outside it."""
     parts = text.split("``")
-    return "`".join(part if index % 2 else re.sub(r"([*\[\]])", r"\\\1", part).replace("<", "&lt;")
-                    for index, part in enumerate(parts))
+    return "`".join(
+        part if index % 2 else re.sub(r"([*\[\]])", r"\\\1", part).replace("<", "&lt;")
+        for index, part in enumerate(parts)
+    )
 
 
 if __name__ == "__main__":

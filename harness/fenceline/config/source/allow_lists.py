@@ -17,14 +17,40 @@ _NAME = r"[A-Za-z0-9_][A-Za-z0-9_.@+-]{0,127}"
 _TYPE = rf"(?:(?:external|rhcs)/)?{_NAME}(?::{_NAME})*"
 _AGENT = re.compile(rf"(?:{_NAME}::?){{0,2}}{_TYPE}")
 _ID = r"[\w.:@+-]+"
-_ATTRIBUTES = {"id": re.compile(_ID), "class": re.compile(_NAME), "provider": re.compile(_NAME),
-               "type": re.compile(_TYPE)}
+_ATTRIBUTES = {
+    "id": re.compile(_ID),
+    "class": re.compile(_NAME),
+    "provider": re.compile(_NAME),
+    "type": re.compile(_TYPE),
+}
 
 #: pcs(8): {command: its subcommands}. None of them runs an agent's action or names a file.
 _PCS_COMMANDS = {
-    "resource": {"create", "update", "delete", "remove", "meta", "op", "defaults", "group", "ungroup", "clone",
-                 "unclone", "promotable", "master", "enable", "disable", "manage", "unmanage", "move",
-                 "move-with-constraint", "ban", "clear", "utilization", "bundle"},
+    "resource": {
+        "create",
+        "update",
+        "delete",
+        "remove",
+        "meta",
+        "op",
+        "defaults",
+        "group",
+        "ungroup",
+        "clone",
+        "unclone",
+        "promotable",
+        "master",
+        "enable",
+        "disable",
+        "manage",
+        "unmanage",
+        "move",
+        "move-with-constraint",
+        "ban",
+        "clear",
+        "utilization",
+        "bundle",
+    },
     "stonith": {"create", "update", "delete", "remove", "meta", "op", "level", "enable", "disable"},
     "constraint": {"location", "order", "colocation", "ticket", "rule", "delete", "remove"},
     "property": {"set", "unset"},
@@ -33,14 +59,39 @@ _PCS_COMMANDS = {
     "acl": {"enable", "disable", "role", "user", "target", "group", "permission"},
     "tag": {"create", "update", "delete", "remove"},
 }
-_PCS_OPTION = re.compile(r"--(group|before|after|clone|master|promotable|promoted|disabled|no-default-ops|all|monitor|"
-                         r"autocorrect|expired|future|force|wait(=\d+\w*)?)|-(\d+|(?i:inf(inity)?))")
+_PCS_OPTION = re.compile(
+    r"--(group|before|after|clone|master|promotable|promoted|disabled|no-default-ops|all|monitor|"
+    r"autocorrect|expired|future|force|wait(=\d+\w*)?)|-(\d+|(?i:inf(inity)?))"
+)
 _PCS_OPTIONS_WITH_VALUE = ("--group", "--before", "--after")
 #: crm(8), "configure": the statements that define an element of the CIB.
 _CRM_STATEMENTS = {
-    "node", "primitive", "rsc_template", "monitor", "group", "clone", "ms", "master", "bundle", "location",
-    "colocation", "collocation", "order", "rsc_ticket", "property", "rsc_defaults", "op_defaults", "fencing_topology",
-    "alert", "tag", "role", "user", "acl_target", "acl_group", "xml"}
+    "node",
+    "primitive",
+    "rsc_template",
+    "monitor",
+    "group",
+    "clone",
+    "ms",
+    "master",
+    "bundle",
+    "location",
+    "colocation",
+    "collocation",
+    "order",
+    "rsc_ticket",
+    "property",
+    "rsc_defaults",
+    "op_defaults",
+    "fencing_topology",
+    "alert",
+    "tag",
+    "role",
+    "user",
+    "acl_target",
+    "acl_group",
+    "xml",
+}
 _SHELL_SYNTAX = re.compile(r"[`;|&\\]|\$[({]")
 
 
@@ -54,8 +105,10 @@ def check_names(source: Source, configuration: Element) -> None:
         for attribute, allowed in _ATTRIBUTES.items() if element.tag in ("primitive", "template") else ():
             value = element.get(attribute)
             if value and not allowed.fullmatch(value):
-                raise FencelineError(f"{source.at(element.line)}: {value!r} is not a valid {attribute} of a resource: "
-                                     "use only letters, digits and _ . @ + -")
+                raise FencelineError(
+                    f"{source.at(element.line)}: {value!r} is not a valid {attribute} of a resource: "
+                    "use only letters, digits and _ . @ + -"
+                )
 
 
 def pcs_objection(words: Sequence[str]) -> str:
@@ -66,8 +119,11 @@ def pcs_objection(words: Sequence[str]) -> str:
         if word.startswith("-") and not _PCS_OPTION.fullmatch(word):
             return f"the option {word.partition('=')[0]!r} is not on the allow list"
     if words[0] in ("resource", "stonith") and words[1] == "create":
-        positional = [word for before, word in zip(words[1:], words[2:], strict=False)
-                      if not word.startswith("--") and before not in _PCS_OPTIONS_WITH_VALUE]
+        positional = [
+            word
+            for before, word in zip(words[1:], words[2:], strict=False)
+            if not word.startswith("--") and before not in _PCS_OPTIONS_WITH_VALUE
+        ]
         if len(positional) < 2 or not re.fullmatch(_ID, positional[0]) or not _AGENT.fullmatch(positional[1]):
             return "its id or its agent is not a plain name"
     return ""
@@ -88,8 +144,9 @@ def crm_objection(statement: str) -> str:
             return "its id or its agent is not a plain name"
     # A bundle may hold a primitive, and crmsh passes node names to other programs.
     is_checked = keyword in ("bundle", "node")
-    if is_checked and _SHELL_SYNTAX.search(re.sub(r'(?<=\w=)"[^"\\]*"', "", statement) if keyword == "bundle"
-                                           else " ".join(arguments[:2])):
+    if is_checked and _SHELL_SYNTAX.search(
+        re.sub(r'(?<=\w=)"[^"\\]*"', "", statement) if keyword == "bundle" else " ".join(arguments[:2])
+    ):
         return "a name in it has shell syntax"
     return ""
 

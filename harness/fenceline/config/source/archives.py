@@ -28,9 +28,11 @@ from fenceline.core.masking import one_line
 from fenceline.core.paths import UnsafePathError, confined
 
 #: The cluster's configuration files in a support report. The rest of a report is mostly logs.
-_CLUSTER_FILE = re.compile(r"(^|/)(cib\.xml|corosync\.conf|cluster\.conf|keepalived\.conf|ha\.cf|haresources|authkeys|"
-                          r"drbd\.conf|drbd\.d/[^/]+\.(res|conf)|booth/[^/]+\.conf|sbd(\.txt)?|crm_configure_show|pcs_config|"
-                          r"ha\.txt|drbd\.txt)$")
+_CLUSTER_FILE = re.compile(
+    r"(^|/)(cib\.xml|corosync\.conf|cluster\.conf|keepalived\.conf|ha\.cf|haresources|authkeys|"
+    r"drbd\.conf|drbd\.d/[^/]+\.(res|conf)|booth/[^/]+\.conf|sbd(\.txt)?|crm_configure_show|pcs_config|"
+    r"ha\.txt|drbd\.txt)$"
+)
 #: Names that identify a sosreport, a crm report or a supportconfig archive.
 _REPORT_MARKERS = ("sos_commands", "analysis.txt", "sysinfo.txt", "basic-environment.txt")
 #: The header of a section in a supportconfig file. Its second line is a file's path or a command.
@@ -130,10 +132,13 @@ class _Reader:
         remedy = "give only the cluster's configuration files"
         self._entries = Allowance(_MAX_ENTRIES, f"the input has more than {_MAX_ENTRIES:,} entries: {remedy}")
         self._files = Allowance(_MAX_FILES, f"the input has more than {_MAX_FILES} files: {remedy}")
-        self._unpacked = Allowance(_MAX_UNPACKED_BYTES, f"the input unpacks to more than {_MAX_UNPACKED_BYTES // MIB} "
-                                                        f"MiB: {remedy}")
-        self._kept = Allowance(_MAX_KEPT_BYTES, "the input's texts and nested archives are larger than "
-                                                f"{_MAX_KEPT_BYTES // MIB} MiB in all: {remedy}")
+        self._unpacked = Allowance(
+            _MAX_UNPACKED_BYTES, f"the input unpacks to more than {_MAX_UNPACKED_BYTES // MIB} MiB: {remedy}"
+        )
+        self._kept = Allowance(
+            _MAX_KEPT_BYTES,
+            f"the input's texts and nested archives are larger than {_MAX_KEPT_BYTES // MIB} MiB in all: {remedy}",
+        )
 
     def read(self, path: str) -> list[Source]:
         """Return the texts at ``path``, which the user named."""
@@ -175,12 +180,22 @@ class _Reader:
             if magic.startswith(b"PK\3\4"):
                 with zipfile.ZipFile(file) as archive:
                     self._entries.spend(len(archive.infolist()), name)
-                    yield from self._read_members([
-                        _Member(entry.filename, PurePosixPath(entry.filename),
-                                _LINK if stat.S_ISLNK(entry.external_attr >> 16) else partial(archive.open, entry))
-                        for entry in archive.infolist() if not entry.filename.endswith("/")], depth)
+                    yield from self._read_members(
+                        [
+                            _Member(
+                                entry.filename,
+                                PurePosixPath(entry.filename),
+                                _LINK if stat.S_ISLNK(entry.external_attr >> 16) else partial(archive.open, entry),
+                            )
+                            for entry in archive.infolist()
+                            if not entry.filename.endswith("/")
+                        ],
+                        depth,
+                    )
                 return
-            stream = cast(IO[bytes], next((opener(file) for start, opener in _COMPRESSED if magic.startswith(start)), file))
+            stream = cast(
+                IO[bytes], next((opener(file) for start, opener in _COMPRESSED if magic.startswith(start)), file)
+            )
             # In this mode tarfile calls only read, seek and tell.
             metered = cast(IO[bytes], _MeteredStream(stream, self._unpacked, name))
             try:
@@ -192,8 +207,16 @@ class _Reader:
                 yield from self._decode(name.rpartition(".")[0] or name, stream.read(MAX_FILE_BYTES + 1))
                 return
             yield from self._read_members(list(self._tar_members(name, tar)), depth)
-        except (OSError, tarfile.TarError, EOFError, zipfile.BadZipFile, lzma.LZMAError, zlib.error, RuntimeError,
-                ValueError) as error:
+        except (
+            OSError,
+            tarfile.TarError,
+            EOFError,
+            zipfile.BadZipFile,
+            lzma.LZMAError,
+            zlib.error,
+            RuntimeError,
+            ValueError,
+        ) as error:
             raise FencelineError(f"{name}: the archive cannot be read: {error}") from error
 
     def _tar_members(self, name: str, tar: tarfile.TarFile) -> Iterator[_Member]:
@@ -201,8 +224,11 @@ class _Reader:
             self._entries.spend(1, name)
             if not entry.isdir():
                 reason = _LINK if entry.issym() or entry.islnk() else _SPECIAL
-                yield _Member(entry.name, PurePosixPath(entry.name),
-                              partial(open_tar_member, tar, entry) if entry.isfile() else reason)
+                yield _Member(
+                    entry.name,
+                    PurePosixPath(entry.name),
+                    partial(open_tar_member, tar, entry) if entry.isfile() else reason,
+                )
 
     def _read_members(self, members: Sequence[_Member], depth: int) -> Iterator[Source]:
         """Yield the texts of ``members``. From a support report, yield only the cluster's configuration files."""
@@ -253,8 +279,11 @@ def _open_regular(path: str | Path) -> IO[bytes]:
 
 
 def _is_packed(name: str, head: bytes) -> bool:
-    return (head.startswith(tuple(magic for magic, _ in _COMPRESSED)) or head[257:262] == b"ustar"
-            or (head.startswith(b"PK\3\4") and name.lower().endswith(".zip")))
+    return (
+        head.startswith(tuple(magic for magic, _ in _COMPRESSED))
+        or head[257:262] == b"ustar"
+        or (head.startswith(b"PK\3\4") and name.lower().endswith(".zip"))
+    )
 
 
 def _split_source(source: Source) -> Iterator[Source]:
@@ -265,9 +294,12 @@ def _split_source(source: Source) -> Iterator[Source]:
         return
     texts: dict[str, str] = {}
     for match, following in zip(headers, [*headers[1:], None], strict=True):
-        name = match[1].strip() if _CLUSTER_FILE.search(match[1].strip()) else next(
-            (name for pattern, name in _COMMAND_OUTPUT_NAMES.items() if re.search(pattern, match[1])), "")
-        text = source.text[match.end():following.start() if following else len(source.text)]
+        name = (
+            match[1].strip()
+            if _CLUSTER_FILE.search(match[1].strip())
+            else next((name for pattern, name in _COMMAND_OUTPUT_NAMES.items() if re.search(pattern, match[1])), "")
+        )
+        text = source.text[match.end() : following.start() if following else len(source.text)]
         if name and text.strip():
             texts.setdefault(name.lstrip("/"), text)
     if "cib.xml" in texts:
@@ -284,7 +316,7 @@ def _strip_quoting(text: str) -> str:
     if len(lines) > 2 and all(re.match(rf"\s*{number}[\t ]", line) for number, line in enumerate(lines, 1)):
         return "".join(re.sub(r"^ *[0-9]+(\t|  |$)", "", line) + "\n" for line in lines)
     document = None if text.lstrip()[:1] == "<" or text.startswith("#!") else _XML_DOCUMENT.search(text)
-    return "\n" * text[:document.start()].count("\n") + document[0] + "\n" if document else text
+    return "\n" * text[: document.start()].count("\n") + document[0] + "\n" if document else text
 
 
 def _split_pasted_text(source: Source) -> Iterator[Source]:
@@ -295,10 +327,15 @@ def _split_pasted_text(source: Source) -> Iterator[Source]:
         yield source
         return
     lines = source.text.splitlines()
-    corosync_lines = {source.text[:match.start()].count("\n") + number for match in blocks
-                   for number in range(match[0].count("\n") + 1)}
-    yield Source(f"{source.name}.corosync.conf", "".join(
-        f"{line if number in corosync_lines else ''}\n" for number, line in enumerate(lines)))
+    corosync_lines = {
+        source.text[: match.start()].count("\n") + number
+        for match in blocks
+        for number in range(match[0].count("\n") + 1)
+    }
+    yield Source(
+        f"{source.name}.corosync.conf",
+        "".join(f"{line if number in corosync_lines else ''}\n" for number, line in enumerate(lines)),
+    )
     yield Source(f"{source.name}.crm.txt", re.sub(r"^```.*$", "", rest, flags=re.MULTILINE))
 
 

@@ -7,12 +7,19 @@ from typing import Literal
 from fenceline.config.formats.xml_tree import Element
 
 #: Properties that became resource or operation defaults: {old name: (section, new name)}.
-_MOVED = {"default-action-timeout": ("op_defaults", "timeout"),
-          "default-resource-stickiness": ("rsc_defaults", "resource-stickiness"),
-          "is-managed-default": ("rsc_defaults", "is-managed")}
+_MOVED = {
+    "default-action-timeout": ("op_defaults", "timeout"),
+    "default-resource-stickiness": ("rsc_defaults", "resource-stickiness"),
+    "is-managed-default": ("rsc_defaults", "is-managed"),
+}
 #: Properties that Pacemaker no longer reads. Corosync counts the votes now, and the schema rejects them here.
-_REMOVED = ("default-migration-threshold", "default-resource-failure-stickiness", "notification-agent",
-         "notification-recipient", "expected-quorum-votes")
+_REMOVED = (
+    "default-migration-threshold",
+    "default-resource-failure-stickiness",
+    "notification-agent",
+    "notification-recipient",
+    "expected-quorum-votes",
+)
 _RENAMED = {"transition-idle-timeout": "cluster-delay"}
 _OLD_STACKS = ("heartbeat", "openais", "classic openais", "classic openais (with plugin)", "cman")
 
@@ -47,7 +54,9 @@ def upgrade_to_pacemaker_2(configuration: Element) -> list[tuple[Element, Litera
         elif element.tag == "rsc_colocation":
             for key in ("score-attribute", "score-attribute-mangle"):  # These never had an effect.
                 element.attributes.pop(key, None)
-        elif element.tag == "nvpair" and element.get("name").startswith("pcmk_") and element.get("name").endswith("_cmd"):
+        elif (
+            element.tag == "nvpair" and element.get("name").startswith("pcmk_") and element.get("name").endswith("_cmd")
+        ):
             element.attributes["name"] = element.get("name").removesuffix("cmd") + "action"
     return changes
 
@@ -58,11 +67,18 @@ def _add_default(configuration: Element, section: str, name: str, pair: Element)
     if block is None:
         block = Element(section, {}, pair.line)
         configuration.children.append(block)
-    unconditional = [attribute_set for attribute_set in block.all("meta_attributes") if not any(True for _ in attribute_set.all("rule"))]
+    unconditional = [
+        attribute_set
+        for attribute_set in block.all("meta_attributes")
+        if not any(True for _ in attribute_set.all("rule"))
+    ]
     if any(existing.get("name") == name for attribute_set in unconditional for existing in attribute_set.all("nvpair")):
         return
     if not unconditional:
         unconditional = [Element("meta_attributes", {"id": f"{section}-of-old"}, pair.line)]
         block.children += unconditional
-    unconditional[0].children.append(Element("nvpair", {"id": pair.get("id") or f"{section}-{name}", "name": name,
-                                                "value": pair.get("value")}, pair.line))
+    unconditional[0].children.append(
+        Element(
+            "nvpair", {"id": pair.get("id") or f"{section}-{name}", "name": name, "value": pair.get("value")}, pair.line
+        )
+    )

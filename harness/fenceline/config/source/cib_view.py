@@ -14,7 +14,15 @@ from dataclasses import dataclass, field
 from fenceline.config.source.typos import intended_name
 from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
 from fenceline.config.formats import booleans
-from fenceline.config.formats.cib.values import canonical_property, merged_section, Settings, is_true, resolve_references, parse_seconds, read_settings
+from fenceline.config.formats.cib.values import (
+    canonical_property,
+    merged_section,
+    Settings,
+    is_true,
+    resolve_references,
+    parse_seconds,
+    read_settings,
+)
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
@@ -36,8 +44,12 @@ def short_name(node: str) -> str:
 
 def deep_copy(element: Element) -> Element:
     """Return a copy of ``element`` and all its descendants."""
-    return Element(element.tag, {str(name): str(value) for name, value in element.attributes.items()}, element.line,
-                   [deep_copy(child) for child in element.children])
+    return Element(
+        element.tag,
+        {str(name): str(value) for name, value in element.attributes.items()},
+        element.line,
+        [deep_copy(child) for child in element.children],
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,7 +114,9 @@ class Primitive:
 def _stop_actions(order: Element, blocks: list[Element]) -> list[bool]:
     """Return, for each side or resource set of an order, whether its action is stop or demote. Empty if none is."""
     actions = [block.get("action") for block in blocks] or [
-        order.get("first-action"), order.get("then-action") or order.get("first-action")]
+        order.get("first-action"),
+        order.get("then-action") or order.get("first-action"),
+    ]
     is_stop = [action.lower() in ("stop", "demote") for action in actions]
     return is_stop if any(is_stop) else []
 
@@ -113,7 +127,9 @@ def _correct_misspelled_references(root: Element) -> None:
     The typo is then reported once, instead of causing a diagnostic for every constraint that has no effect.
     """
     known = {element.get("id") for block in root.all("resources", "tags") for element in block.walk()} - {""}
-    for element in (element for block in root.all("constraints") for constraint in block.children for element in constraint.walk()):
+    for element in (
+        element for block in root.all("constraints") for constraint in block.children for element in constraint.walk()
+    ):
         for attribute in ("id",) if element.tag == "resource_ref" else ("rsc", "with-rsc", "first", "then"):
             intended = intended_name(name, known) if (name := element.get(attribute)) and name not in known else ""
             if intended:
@@ -180,14 +196,24 @@ class Cib:
     @functools.cached_property
     def nodes(self) -> dict[str, Element]:
         """The cluster members by name, without remote nodes."""
-        return {node.get("uname"): node for node in self._section("nodes")
-                if node.tag == "node" and node.get("type") not in ("remote", "ping") and node.get("uname")}
+        return {
+            node.get("uname"): node
+            for node in self._section("nodes")
+            if node.tag == "node" and node.get("type") not in ("remote", "ping") and node.get("uname")
+        }
 
     def set_nodes(self, names: Mapping[str, int]) -> None:
         """Set the members of a CIB that lists none. ``names`` maps each name to the line that mentions it."""
         for root in (self.as_written, self.root):
-            block = Element("nodes", {}, 1, [Element("node", {"id": str(number), "uname": name}, line or 1)
-                                             for number, (name, line) in enumerate(names.items(), 1)])
+            block = Element(
+                "nodes",
+                {},
+                1,
+                [
+                    Element("node", {"id": str(number), "uname": name}, line or 1)
+                    for number, (name, line) in enumerate(names.items(), 1)
+                ],
+            )
             root.children = [block, *(section for section in root.children if section.tag != "nodes")]
         self.__dict__.pop("nodes", None)  # Clear the cached property.
 
@@ -249,19 +275,28 @@ class Cib:
 
     def location_targets(self, constraint: Element) -> set[str]:
         """Return the ids that a location constraint applies to: by name, resource set, pattern or tag."""
-        named = [constraint.get("rsc"), *(ref.get("id") for block in constraint.all("resource_set")
-                                          for ref in block.all("resource_ref"))]
+        named = [
+            constraint.get("rsc"),
+            *(ref.get("id") for block in constraint.all("resource_set") for ref in block.all("resource_ref")),
+        ]
         if pattern := constraint.get("rsc-pattern"):
             with contextlib.suppress(re.error):  # Pacemaker ignores it, too
-                named += [name for name in (*self.primitives_in, *(device.id for device in self.devices))
-                          if re.search(pattern, name)]
+                named += [
+                    name
+                    for name in (*self.primitives_in, *(device.id for device in self.devices))
+                    if re.search(pattern, name)
+                ]
         return {resource_id for name in named if name for resource_id in self.tags.get(name, [name])}
 
     @functools.cached_property
     def constrained_ids(self) -> frozenset[str]:
         """The top-level ids that occur in a colocation or order constraint."""
-        return frozenset(name for constraint in self.constraints("rsc_colocation", "rsc_order") for pair in self.dependencies(constraint)
-                         for name in pair)
+        return frozenset(
+            name
+            for constraint in self.constraints("rsc_colocation", "rsc_order")
+            for pair in self.dependencies(constraint)
+            for name in pair
+        )
 
     def dependencies(self, constraint: Element) -> Iterator[tuple[str, str]]:
         """Yield the pairs of top-level ids in a colocation or order constraint, including its resource sets.
@@ -280,19 +315,29 @@ class Cib:
                 yield from ((first, then) for then, first in self.dependencies(start_order))
             return
         if not blocks:
-            dependents, targets = (self.tags.get(constraint.get(attribute), [constraint.get(attribute)]) for attribute in attributes)
-            yield from ((self.top_level_id_of(name), self.top_level_id_of(target)) for name in dependents for target in targets)
+            dependents, targets = (
+                self.tags.get(constraint.get(attribute), [constraint.get(attribute)]) for attribute in attributes
+            )
+            yield from (
+                (self.top_level_id_of(name), self.top_level_id_of(target)) for name in dependents for target in targets
+            )
         previous_set: list[str] = []
         for block in blocks:
-            names = [self.top_level_id_of(resource_id) for ref in block.all("resource_ref")
-                     for resource_id in self.tags.get(ref.get("id"), [ref.get("id")])]
+            names = [
+                self.top_level_id_of(resource_id)
+                for ref in block.all("resource_ref")
+                for resource_id in self.tags.get(ref.get("id"), [ref.get("id")])
+            ]
             if booleans.PACEMAKER.is_true(block.get("sequential", "true")):
                 yield from zip(names[1:], names, strict=False)
             if not booleans.PACEMAKER.is_true(block.get("require-all", "true")):
                 names = []  # Any member is enough, so nothing depends on a particular one.
             # In an order, a set waits for the previous set. In a colocation, it depends on the next set.
-            yield from ((name, other) if constraint.tag == "rsc_order" else (other, name)
-                        for name in names for other in previous_set)
+            yield from (
+                (name, other) if constraint.tag == "rsc_order" else (other, name)
+                for name in names
+                for other in previous_set
+            )
             previous_set = names
 
     def top_level_id_of(self, name: str) -> str:
@@ -300,8 +345,9 @@ class Cib:
         primitives = self.primitives_in.get(name)
         return primitives[0].top_level_id if primitives else name
 
-    def _walk(self, elements: list[Element], parents: tuple[Element, ...]) -> Iterator[tuple[Element,
-                                                                                          tuple[Element, ...]]]:
+    def _walk(
+        self, elements: list[Element], parents: tuple[Element, ...]
+    ) -> Iterator[tuple[Element, tuple[Element, ...]]]:
         for element in elements:
             if element.tag == "primitive":
                 yield element, parents
@@ -312,21 +358,45 @@ class Cib:
         meta: Settings = {}
         for outer in (element, *parents):
             meta = {**self.meta_of(outer), **meta}
-        return Primitive(element.get("id"), element.get("class"), element.get("provider"), element.get("type"), self.at(element),
-                         self.settings(element, "instance_attributes"), {**self.defaults, **meta},
-                         tuple(self._operations(element)), parents, element)
+        return Primitive(
+            element.get("id"),
+            element.get("class"),
+            element.get("provider"),
+            element.get("type"),
+            self.at(element),
+            self.settings(element, "instance_attributes"),
+            {**self.defaults, **meta},
+            tuple(self._operations(element)),
+            parents,
+            element,
+        )
 
     def _operations(self, primitive: Element) -> Iterator[Operation]:
         default_timeout = parse_seconds(self.op_defaults.get("timeout", ("", ""))[0])
         for op in (op for block in primitive.all("operations") for op in block.all("op")):
             if booleans.PACEMAKER.is_false(op.get("enabled")):
                 continue
-            settings = {**{name: value for name, (value, _) in self.settings(op, "meta_attributes").items()},
-                   **op.attributes}
+            settings = {
+                **{name: value for name, (value, _) in self.settings(op, "meta_attributes").items()},
+                **op.attributes,
+            }
             timeout = parse_seconds(settings.get("timeout", ""))
-            on_fail, on_fail_location = self.op_defaults.get("on-fail", ("", "")) if "on-fail" not in settings else (
-                settings["on-fail"], self.at(op))
-            yield Operation(op.get("name"), parse_seconds(settings.get("interval", "0")) or 0.0,
-                     timeout if timeout is not None else default_timeout if default_timeout is not None else DEFAULT_TIMEOUT_S,
-                     timeout is not None, settings.get("role", ""),
-                     on_fail.lower(), self.at(op), on_fail_location)
+            on_fail, on_fail_location = (
+                self.op_defaults.get("on-fail", ("", ""))
+                if "on-fail" not in settings
+                else (settings["on-fail"], self.at(op))
+            )
+            yield Operation(
+                op.get("name"),
+                parse_seconds(settings.get("interval", "0")) or 0.0,
+                timeout
+                if timeout is not None
+                else default_timeout
+                if default_timeout is not None
+                else DEFAULT_TIMEOUT_S,
+                timeout is not None,
+                settings.get("role", ""),
+                on_fail.lower(),
+                self.at(op),
+                on_fail_location,
+            )

@@ -50,11 +50,20 @@ def custom_agents(config: SourceConfig) -> Iterator[CustomAgent]:
         path_match = _OCF.search(file.path_on_node or "") or _OCF.search(file.name)
         tags = [(tag, dict(_ATTRIBUTE.findall(attribute_text))) for tag, attribute_text in _TAG.findall(text)]
         yield CustomAgent(
-            file, path_match[1] if path_match else "", path_match[2] if path_match else PurePosixPath(file.name).name,
-            {attributes["name"]: booleans.PACEMAKER.is_true(attributes.get("required", "0")) for tag, attributes in tags
-             if tag == "parameter" and "name" in attributes},
-            {attributes["name"]: parse_seconds(attributes.get("timeout", "")) or 0.0 for tag, attributes in tags
-             if tag == "action" and "name" in attributes})
+            file,
+            path_match[1] if path_match else "",
+            path_match[2] if path_match else PurePosixPath(file.name).name,
+            {
+                attributes["name"]: booleans.PACEMAKER.is_true(attributes.get("required", "0"))
+                for tag, attributes in tags
+                if tag == "parameter" and "name" in attributes
+            },
+            {
+                attributes["name"]: parse_seconds(attributes.get("timeout", "")) or 0.0
+                for tag, attributes in tags
+                if tag == "action" and "name" in attributes
+            },
+        )
 
 
 def _unit_timeout_s(config: SourceConfig, unit: str, action: str) -> float | None:

@@ -19,8 +19,11 @@ def with_cluster_conf_cib(config: SourceConfig) -> SourceConfig:
     """Return ``config`` with a CIB and a corosync.conf that are equivalent to its cluster.conf."""
     assert config.cluster_conf is not None
     source, root = config.cluster_conf
-    return replace(config, cib=Cib(source, CibTranslation(root).configuration),
-                   corosync=BlockFile(source, cman_as_corosync_conf(root)))
+    return replace(
+        config,
+        cib=Cib(source, CibTranslation(root).configuration),
+        corosync=BlockFile(source, cman_as_corosync_conf(root)),
+    )
 
 
 def with_haresources_cib(config: SourceConfig) -> SourceConfig:
@@ -30,8 +33,10 @@ def with_haresources_cib(config: SourceConfig) -> SourceConfig:
         add_element(builder.section("nodes"), "node", 1, id=str(number), uname=name)
     for file in config.haresources[:1]:
         for line, tokens in file.lines:
-            names = [_add_resource(builder, file, line, token, f"{token.partition('::')[0]}-{line}-{index}")
-                     for index, token in enumerate(tokens[1:])]
+            names = [
+                _add_resource(builder, file, line, token, f"{token.partition('::')[0]}-{line}-{index}")
+                for index, token in enumerate(tokens[1:])
+            ]
             builder.wrap(names, "group", f"{tokens[0]}-{line}", line)
     return replace(config, cib=Cib(config.haresources[0].source, builder.root))
 
@@ -51,5 +56,7 @@ def _add_resource(builder: CibBuilder, file: LineFile, line: int, token: str, na
     primitive = add_element(builder.section("resources"), "primitive", token_line, id=name, **agent_class, type=agent)
     add_pairs(primitive, "instance_attributes", [(key, value) for key, value in pairs.items() if value], token_line)
     for action in ("start", "stop", "monitor"):
-        add_operation(primitive, [action, "interval=30s" if action == "monitor" else "interval=0s", "timeout=120s"], token_line)
+        add_operation(
+            primitive, [action, "interval=30s" if action == "monitor" else "interval=0s", "timeout=120s"], token_line
+        )
     return name

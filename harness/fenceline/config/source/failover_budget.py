@@ -72,8 +72,11 @@ def failover_budget(config: SourceConfig, explicit: str | None = None) -> Budget
     total = max(_MIN_BUDGET_S, math.ceil(sum(term.seconds for term in terms) * _MARGIN / 5) * 5)
     restart = _slowest_restart(config)
     if explicit is None:
-        return Budget(terms, float(max(total, math.ceil(restart.seconds / 5) * 5)),
-                      restart=restart if restart.seconds > total else None)
+        return Budget(
+            terms,
+            float(max(total, math.ceil(restart.seconds / 5) * 5)),
+            restart=restart if restart.seconds > total else None,
+        )
     try:
         explicit_s = parse_duration(explicit)
     except ValueError as error:
@@ -93,15 +96,28 @@ def _slowest_restart(config: SourceConfig) -> BudgetTerm:
     start_times, prerequisites = _start_graph(config)
 
     def chain_s(resource_id: str, seen: frozenset[str]) -> float:
-        return start_times.get(resource_id, 0.0) + max((chain_s(dependent, seen | {dependent}) for dependent, required in prerequisites.items()
-                                           if resource_id in required and dependent not in seen), default=0.0)
+        return start_times.get(resource_id, 0.0) + max(
+            (
+                chain_s(dependent, seen | {dependent})
+                for dependent, required in prerequisites.items()
+                if resource_id in required and dependent not in seen
+            ),
+            default=0.0,
+        )
+
     terms = []
     for resource in config.cib.resources:
         intervals = [op.interval for op in resource.ops("monitor") if 0 < op.interval <= _MAX_MONITOR_INTERVAL_S]
         if intervals and resource.type not in STORAGE_AGENTS:
             start = typical_start_s(resource.agent)
-            restart = max(start, chain_s(resource.top_level_id, frozenset({resource.top_level_id}))) + start * config.cib.is_promotable(resource.top_level_id)
-            terms.append(BudgetTerm(f"detecting the failure of {resource.id} and restarting it", min(intervals) + restart * _MARGIN))
+            restart = max(
+                start, chain_s(resource.top_level_id, frozenset({resource.top_level_id}))
+            ) + start * config.cib.is_promotable(resource.top_level_id)
+            terms.append(
+                BudgetTerm(
+                    f"detecting the failure of {resource.id} and restarting it", min(intervals) + restart * _MARGIN
+                )
+            )
     return max(terms, key=lambda term: term.seconds, default=BudgetTerm("", 0.0))
 
 
@@ -138,16 +154,28 @@ def _pacemaker_terms(config: CibConfig) -> list[BudgetTerm]:
 def _totem_terms(config: SourceConfig) -> list[BudgetTerm]:
     corosync = config.corosync
     token_setting = corosync.last("totem", "token") if corosync else None
-    token = int(token_setting.value) / 1000 if token_setting and re.fullmatch(r"\d{1,9}", token_setting.value) else _DEFAULT_TOKEN_S
+    token = (
+        int(token_setting.value) / 1000
+        if token_setting and re.fullmatch(r"\d{1,9}", token_setting.value)
+        else _DEFAULT_TOKEN_S
+    )
     extra_nodes = max(0, len(nodes_of(corosync)) - 2) if corosync else 0
     effective_token = token + _TOKEN_COEFFICIENT_S * extra_nodes
     consensus = corosync.last("totem", "consensus") if corosync else None
     if consensus and not re.fullmatch(r"\d{1,9}", consensus.value):
         consensus = None
-    return [BudgetTerm("token" if not extra_nodes else f"token with {_TOKEN_COEFFICIENT_S:g} s for each node beyond two", round(effective_token, 2),
-                 token_setting.location if token_setting else ""),
-            BudgetTerm("consensus", int(consensus.value) / 1000 if consensus else round(1.2 * effective_token, 2),
-                 consensus.location if consensus else "")]
+    return [
+        BudgetTerm(
+            "token" if not extra_nodes else f"token with {_TOKEN_COEFFICIENT_S:g} s for each node beyond two",
+            round(effective_token, 2),
+            token_setting.location if token_setting else "",
+        ),
+        BudgetTerm(
+            "consensus",
+            int(consensus.value) / 1000 if consensus else round(1.2 * effective_token, 2),
+            consensus.location if consensus else "",
+        ),
+    ]
 
 
 def _start_times_s(config: CibConfig) -> dict[str, float]:
@@ -162,13 +190,19 @@ def _start_graph(config: CibConfig) -> tuple[dict[str, float], dict[str, set[str
     """Return each top-level resource's time to start or be promoted in a failover, and its prerequisites."""
     cib = config.cib
     # A clone already runs on the other node, so it takes time only if it must be promoted.
-    start_times = {name: time for name, time in _start_times_s(config).items() if name not in cib.clones or cib.is_promotable(name)}
+    start_times = {
+        name: time for name, time in _start_times_s(config).items() if name not in cib.clones or cib.is_promotable(name)
+    }
     prerequisites: dict[str, set[str]] = {}
     for constraint in cib.constraints("rsc_order", "rsc_colocation"):
         if constraint.tag == "rsc_order" and constraint.get("kind", "Mandatory").lower() != "mandatory":
             continue
         for dependent, other in cib.dependencies(constraint):
-            if other in start_times and dependent != other and (constraint.tag == "rsc_order" or cib.is_promotable(other)):
+            if (
+                other in start_times
+                and dependent != other
+                and (constraint.tag == "rsc_order" or cib.is_promotable(other))
+            ):
                 prerequisites.setdefault(dependent, set()).add(other)
     return start_times, prerequisites
 
@@ -178,10 +212,14 @@ def _slowest_start(config: CibConfig) -> tuple[str, float]:
     start_times, prerequisites = _start_graph(config)
 
     def chain_s(resource_id: str, seen: frozenset[str]) -> float:
-        prerequisite_times = [chain_s(other, seen | {resource_id}) for other in prerequisites.get(resource_id, ()) if other not in seen]
+        prerequisite_times = [
+            chain_s(other, seen | {resource_id}) for other in prerequisites.get(resource_id, ()) if other not in seen
+        ]
         return start_times[resource_id] + max(prerequisite_times, default=0.0)
-    totals = ({name: chain_s(name, frozenset({name})) for name in start_times if name not in config.cib.clones}
-             or _start_times_s(config))
+
+    totals = {
+        name: chain_s(name, frozenset({name})) for name in start_times if name not in config.cib.clones
+    } or _start_times_s(config)
     return max(totals.items(), key=lambda item: item[1], default=("", 0.0))
 
 
@@ -199,23 +237,37 @@ def _heartbeat_terms(config: SourceConfig) -> list[BudgetTerm]:
     def duration_term(keyword: str, default: float) -> BudgetTerm:
         lines = config.ha_cf[0].all(keyword)
         value = parse_seconds(lines[-1][1][0]) if lines and lines[-1][1] else None
-        return BudgetTerm(keyword, default if value is None else value, config.ha_cf[0].at(lines[-1][0]) if lines else "")
+        return BudgetTerm(
+            keyword, default if value is None else value, config.ha_cf[0].at(lines[-1][0]) if lines else ""
+        )
+
     fences = config.ha_cf[0].all("stonith") or config.ha_cf[0].all("stonith_host")
     starts = max((2.0 * (len(tokens) - 1) for _, tokens in config.haresources[0].lines), default=0.0)
-    return [duration_term("deadtime", 30.0), BudgetTerm("STONITH, and a power cycle", 10.0 if fences else 0.0),
-            BudgetTerm("starting the resources (assumed)", starts)]
+    return [
+        duration_term("deadtime", 30.0),
+        BudgetTerm("STONITH, and a power cycle", 10.0 if fences else 0.0),
+        BudgetTerm("starting the resources (assumed)", starts),
+    ]
 
 
 def _vrrp_terms(config: SourceConfig) -> list[BudgetTerm]:
     blocks = [block for file in config.keepalived for block in file.root.all("vrrp_instance") if block.body]
-    adverts = [parse_seconds(interval.value) or 1.0 for block in blocks if (interval := block.last("advert_int"))] or [1.0]
-    checks = [(parse_seconds(interval.value) or 1.0) * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdigit()
-                                              else 1)
-              for file in config.keepalived for script in file.root.all("vrrp_script")
-              if (interval := script.last("interval"))]
-    return [BudgetTerm("three adverts", 3 * max(adverts)), BudgetTerm("skew", 0.6),
-            # A lint rule reports checks that take longer.
-            BudgetTerm("the slowest check, times its fall count", min(_MAX_CHECK_TIME_S, max(checks, default=0.0)))]
+    adverts = [parse_seconds(interval.value) or 1.0 for block in blocks if (interval := block.last("advert_int"))] or [
+        1.0
+    ]
+    checks = [
+        (parse_seconds(interval.value) or 1.0)
+        * (int(fall.value) if (fall := script.last("fall")) and fall.value.isdigit() else 1)
+        for file in config.keepalived
+        for script in file.root.all("vrrp_script")
+        if (interval := script.last("interval"))
+    ]
+    return [
+        BudgetTerm("three adverts", 3 * max(adverts)),
+        BudgetTerm("skew", 0.6),
+        # A lint rule reports checks that take longer.
+        BudgetTerm("the slowest check, times its fall count", min(_MAX_CHECK_TIME_S, max(checks, default=0.0))),
+    ]
 
 
 def _cman_terms(root: Element) -> list[BudgetTerm]:
@@ -224,8 +276,13 @@ def _cman_terms(root: Element) -> list[BudgetTerm]:
     def milliseconds(attribute: str, default: float) -> float:
         text = totem.get(attribute) if totem else ""
         return int(text) / 1000 if re.fullmatch(r"\d{1,9}", text) else default
+
     token = milliseconds("token", 10.0)
     services = [element for element in root.walk() if element.tag == "service"]
     starts = max((5.0 * sum(1 for _ in element.walk()) - 5 for element in services), default=0.0)
-    return [BudgetTerm("token", token), BudgetTerm("consensus", milliseconds("consensus", 1.2 * token)),
-            BudgetTerm("fencing", 15.0), BudgetTerm("starting the slowest service (assumed)", starts)]
+    return [
+        BudgetTerm("token", token),
+        BudgetTerm("consensus", milliseconds("consensus", 1.2 * token)),
+        BudgetTerm("fencing", 15.0),
+        BudgetTerm("starting the slowest service (assumed)", starts),
+    ]

@@ -11,21 +11,45 @@ from fenceline.config.formats.cib.fencing import IPMI_AGENTS as IPMI, parse_targ
 from fenceline.config.formats.names import identifier
 
 #: Agents that log in to a remote manager before each command, and how long the login takes.
-_LOGIN_TIMES_S = {"fence_vmware_rest": 5.0, "fence_vmware_soap": 10.0, "fence_vmware": 10.0, "fence_aws": 10.0,
-           "fence_gce": 10.0, "fence_azure_arm": 20.0, "fence_rhevm": 5.0, "fence_openstack": 10.0,
-           "external/vcenter": 10.0}
+_LOGIN_TIMES_S = {
+    "fence_vmware_rest": 5.0,
+    "fence_vmware_soap": 10.0,
+    "fence_vmware": 10.0,
+    "fence_aws": 10.0,
+    "fence_gce": 10.0,
+    "fence_azure_arm": 20.0,
+    "fence_rhevm": 5.0,
+    "fence_openstack": 10.0,
+    "external/vcenter": 10.0,
+}
 _DEFAULT_LOGIN_TIME_S = 1.0
 #: The default power_timeout of these agents in fence-agents 4.12.
-_POWER_TIMEOUTS_S = {"fence_azure_arm": 150.0, "fence_gce": 60.0, "fence_aws": 60.0, "fence_aliyun": 60.0, "fence_openstack": 60.0,
-          "fence_kubevirt": 40.0, "fence_ibm_vpc": 30.0, "fence_ibm_powervs": 30.0}
+_POWER_TIMEOUTS_S = {
+    "fence_azure_arm": 150.0,
+    "fence_gce": 60.0,
+    "fence_aws": 60.0,
+    "fence_aliyun": 60.0,
+    "fence_openstack": 60.0,
+    "fence_kubevirt": 40.0,
+    "fence_ibm_vpc": 30.0,
+    "fence_ibm_powervs": 30.0,
+}
 #: How long a server board takes to power off and on after the command.
 _POWER_CYCLE_TIMES_S = {"ipmi": 8.0, "pdu": 8.0}
 #: Agents that a virtual BMC can serve, and their parameter names for its address.
 IPMI_AGENTS = (*IPMI, "fence_ilo_ssh")
 ADDRESS_PARAMETERS = ("ip", "ipaddr", "hostname")
 #: Agents of power distribution units.
-PDU_AGENTS = ("fence_apc_snmp", "fence_apc", "fence_eaton_snmp", "fence_ipdu", "fence_wti", "fence_raritan",
-        "fence_emerson", "fence_tripplite_snmp")
+PDU_AGENTS = (
+    "fence_apc_snmp",
+    "fence_apc",
+    "fence_eaton_snmp",
+    "fence_ipdu",
+    "fence_wti",
+    "fence_raritan",
+    "fence_emerson",
+    "fence_tripplite_snmp",
+)
 _SBD_AGENTS = ("external/sbd", "fence_sbd")
 #: Agents that revoke a node's disk access with SCSI persistent reservations, and leave it powered on.
 RESERVATION_AGENTS = ("fence_scsi", "fence_mpath")
@@ -88,8 +112,11 @@ def minimum_fencing_s(config: SourceConfig, device: Primitive) -> tuple[float, s
         return round(1.2 * wait, 2), f"1.2 x msgwait {wait:g} s"
     login = _LOGIN_TIMES_S.get(device.type, _DEFAULT_LOGIN_TIME_S)
     wait = parse_seconds(device.value("power_wait", "0")) or 0.0
-    explanation = f"power_wait {wait:g} s after off and again after on, two logins of {login:g} s" if wait else (
-        f"two commands of {login:g} s")
+    explanation = (
+        f"power_wait {wait:g} s after off and again after on, two logins of {login:g} s"
+        if wait
+        else (f"two commands of {login:g} s")
+    )
     return 2 * wait + 2 * login, explanation
 
 
@@ -102,7 +129,11 @@ def typical_fencing_s(config: SourceConfig) -> tuple[float, str]:
     if not devices:
         return 0.0, "no fencing"
     slowest = max(minimum_fencing_s(config, device)[0] for device in devices)
-    kdump_timeout = max((parse_seconds(device.value("timeout", "60")) or 60.0 for device in devices if device.type == "fence_kdump"),
-               default=0.0)
-    explanation = "the kdump timeout, then the slowest device" if kdump_timeout else "the slowest device, and a power cycle"
+    kdump_timeout = max(
+        (parse_seconds(device.value("timeout", "60")) or 60.0 for device in devices if device.type == "fence_kdump"),
+        default=0.0,
+    )
+    explanation = (
+        "the kdump timeout, then the slowest device" if kdump_timeout else "the slowest device, and a power cycle"
+    )
     return kdump_timeout + slowest + _POWER_CYCLE_TIMES_S["ipmi"], explanation

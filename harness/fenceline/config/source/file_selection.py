@@ -24,24 +24,40 @@ def select_files(inputs: Sequence[InputFile]) -> tuple[list[InputFile], list[tup
     Returns:
         The files to read, and (file name, reason) for each dropped file.
     """
+
     def version(file: InputFile) -> tuple[int, ...]:
         head = file.source.text[:4000]
         matches = (re.search(rf'\b{counter}="(\d+)"', head) for counter in ("admin_epoch", "epoch", "num_updates"))
         return tuple(int(match[1]) if match else 0 for match in matches)
+
     files, dropped = _reclassify_helper_scripts(inputs), []
     cibs = sorted((file for file in files if file.kind == "cib"), key=version)
     if cibs:
         names = set(re.findall(r'<node\b[^>]*\buname="([^"]+)"', cibs[-1].source.text))
-        superseded = [file for file in files if file.kind in CIB_KINDS and file is not cibs[-1]
-                      and any(re.search(rf"\b{re.escape(name)}\b", file.source.text) for name in names)]
-        dropped += [(file.name, f"superseded by {cibs[-1].name}, which " + (
-            "is newer" if file.kind == "cib" else "is the cluster's current CIB")) for file in superseded]
+        superseded = [
+            file
+            for file in files
+            if file.kind in CIB_KINDS
+            and file is not cibs[-1]
+            and any(re.search(rf"\b{re.escape(name)}\b", file.source.text) for name in names)
+        ]
+        dropped += [
+            (
+                file.name,
+                f"superseded by {cibs[-1].name}, which "
+                + ("is newer" if file.kind == "cib" else "is the cluster's current CIB"),
+            )
+            for file in superseded
+        ]
         files = [file for file in files if not any(file is other for other in superseded)]
     files = _keep_newest_cluster_conf(files, dropped)
     directors = [file for file in files if file.kind == "keepalived.conf"]
     expanded = {source.name: source for source in expand_includes([source.source for source in directors])}
-    files = [replace(file, source=expanded[file.name]) if file in directors else file for file in files
-             if file not in directors or file.name in expanded]
+    files = [
+        replace(file, source=expanded[file.name]) if file in directors else file
+        for file in files
+        if file not in directors or file.name in expanded
+    ]
     shell_sources = [file.source for file in files if file.kind in ("crm", "pcs")]
     scripts, read_by = inline_sourced_files(shell_sources, [file.source for file in files if file.kind == SERVICE_FILE])
     expanded = {source.name: source for source in scripts}
@@ -51,7 +67,9 @@ def select_files(inputs: Sequence[InputFile]) -> tuple[list[InputFile], list[tup
         of_kind = [file for file in files if file.kind == kind]
         if len(of_kind) > 1:
             merged = InputFile(join_sources([file.source for file in of_kind]), kind)
-            files = [merged if file is of_kind[0] else file for file in files if file is of_kind[0] or file.kind != kind]
+            files = [
+                merged if file is of_kind[0] else file for file in files if file is of_kind[0] or file.kind != kind
+            ]
     return files, dropped
 
 
@@ -59,7 +77,9 @@ def select_files(inputs: Sequence[InputFile]) -> tuple[list[InputFile], list[tup
 _CONFIGURING_COMMAND = re.compile(
     r"\b(primitive|rsc_template|modgroup|clone|promotable|ms|master|colocation|order|location|constraint|rsc_defaults|"
     r"op_defaults|defaults|fencing_topology|stonith|setup|rsc_ticket|alert|create|update|load|"
-    r"group\s+(?!list)|property\s+(set\s+)?(?!(--\S+\s+)*(maintenance-mode|stop-all-resources)\b)\w)|<<", re.MULTILINE)
+    r"group\s+(?!list)|property\s+(set\s+)?(?!(--\S+\s+)*(maintenance-mode|stop-all-resources)\b)\w)|<<",
+    re.MULTILINE,
+)
 
 
 #: A first line that is a comment with the file's path.
@@ -69,14 +89,22 @@ _PATH_COMMENT = re.compile(r"(#!.*\n)?\s*#\s*/\w\S*/\S")
 def _reclassify_helper_scripts(inputs: Sequence[InputFile]) -> list[InputFile]:
     """Reclassify as service files the scripts that only stop, move or start resources, as for a backup or an update."""
     pacemaker_files = [file for file in inputs if file.kind in CIB_KINDS]
-    helpers = [file for file in pacemaker_files if file.kind in ("crm", "pcs") and is_script(file.source)
-               and not _CONFIGURING_COMMAND.search(re.sub(r"^\s*#.*", "", file.source.text, flags=re.MULTILINE))]
+    helpers = [
+        file
+        for file in pacemaker_files
+        if file.kind in ("crm", "pcs")
+        and is_script(file.source)
+        and not _CONFIGURING_COMMAND.search(re.sub(r"^\s*#.*", "", file.source.text, flags=re.MULTILINE))
+    ]
     rest = [file for file in pacemaker_files if file not in helpers]
 
     def is_helper(file: InputFile) -> bool:
         # A second script for the same tool may continue the first, unless it starts with its own path.
-        return file in helpers and (bool(_PATH_COMMENT.match(file.source.text)) or any(
-            other.kind != file.kind or (file.kind == "crm" and not is_script(other.source)) for other in rest))
+        return file in helpers and (
+            bool(_PATH_COMMENT.match(file.source.text))
+            or any(other.kind != file.kind or (file.kind == "crm" and not is_script(other.source)) for other in rest)
+        )
+
     return [replace(file, kind=SERVICE_FILE) if rest and is_helper(file) else file for file in inputs]
 
 
@@ -85,6 +113,12 @@ def _keep_newest_cluster_conf(files: list[InputFile], dropped: list[tuple[str, s
     parsed = [(file, parse_xml(file.source)) for file in files if file.kind == "cluster.conf"]
     if len({root.get("name") for _, root in parsed}) != 1:
         return files
-    newest_file, _ = max(parsed, key=lambda pair: int(version) if (version := pair[1].get("config_version")).isdigit() else 0)
-    dropped += [(file.name, f"superseded by {newest_file.name}, which is at least as new") for file, _ in parsed if file is not newest_file]
+    newest_file, _ = max(
+        parsed, key=lambda pair: int(version) if (version := pair[1].get("config_version")).isdigit() else 0
+    )
+    dropped += [
+        (file.name, f"superseded by {newest_file.name}, which is at least as new")
+        for file, _ in parsed
+        if file is not newest_file
+    ]
     return [file for file in files if file.kind != "cluster.conf" or file is newest_file]

@@ -21,7 +21,7 @@ _PATH_ON_NODE = re.compile(r"(/(?:etc|usr|var|srv|opt|lib)/[\w./@-]+)")
 _SOSREPORT = re.compile(r"sosreport-([A-Za-z][\w-]*?)(?:-\d.*)?$")
 
 #: For error messages: how to obtain a Pacemaker configuration.
-HOW_TO_GET_CIB = ("the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml from a stopped node), or crm configure show > crm.txt, or the pcs commands (pcs cluster cib cib.xml)")
+HOW_TO_GET_CIB = "the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml from a stopped node), or crm configure show > crm.txt, or the pcs commands (pcs cluster cib cib.xml)"
 SBD_DUMP, SBD_SETTINGS, SERVICE_FILE = "sbd dump", "sbd settings", "service's own"
 NO_TEXT = "no text"
 
@@ -85,7 +85,7 @@ def classify_unpacked(sources: Sequence[Source], paths: Sequence[str]) -> list[I
 def missing_services_message(names: Sequence[str]) -> str:
     """Return the error message for input files that do not define the cluster's services."""
     listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
-    return (f"the input has only {listed}: the definition of the cluster's services is missing. Give {HOW_TO_GET_CIB}; or ha.cf and haresources; or each director's keepalived.conf; or cluster.conf")
+    return f"the input has only {listed}: the definition of the cluster's services is missing. Give {HOW_TO_GET_CIB}; or ha.cf and haresources; or each director's keepalived.conf; or cluster.conf"
 
 
 def unread_messages(sources: Iterable[Source]) -> list[str]:
@@ -109,24 +109,31 @@ def classify_sources(sources: Sequence[Source]) -> list[InputFile]:
         try:
             kind = _detect_kind(source)
         except FencelineError as error:
-            if "it is a template" in error.message or (source.text.lstrip().startswith("<")
-                                               and not isinstance(error, UnrecognisedError)):
+            if "it is a template" in error.message or (
+                source.text.lstrip().startswith("<") and not isinstance(error, UnrecognisedError)
+            ):
                 raise
             first_error = first_error or error
         classified.append((source, kind))
     cluster_kinds = {kind.name for kind in file_kinds()}
     if not any(kind in cluster_kinds for _, kind in classified):
         names = [source.name for source, _ in classified]
-        are_service_files = first_error is not None and " is not recognised;" in first_error.message and all(
-            name.endswith((".cfg", ".cnf", ".conf")) for name in names)
-        failure = first_error if first_error and not are_service_files else FencelineError(missing_services_message(names))
+        are_service_files = (
+            first_error is not None
+            and " is not recognised;" in first_error.message
+            and all(name.endswith((".cfg", ".cnf", ".conf")) for name in names)
+        )
+        failure = (
+            first_error if first_error and not are_service_files else FencelineError(missing_services_message(names))
+        )
         if unread := unread_messages(sources):
             raise FencelineError("\n  ".join((failure.message, *unread)), failure.detail)
         raise failure
     files: list[InputFile] = []
     for source, kind in classified:
-        is_copy = kind in (*CIB_KINDS, "corosync.conf") and any(file.kind == kind and file.source.text == source.text
-                                                          for file in files)
+        is_copy = kind in (*CIB_KINDS, "corosync.conf") and any(
+            file.kind == kind and file.source.text == source.text for file in files
+        )
         if not is_copy:
             files.append(InputFile(source, kind, _node_from_folder(source, kind, classified)))
     return files
@@ -136,8 +143,11 @@ def _detect_kind(source: Source) -> str:
     # An incomplete file would get diagnostics that do not apply to the real one.
     if isinstance(source, SplicedSource) and source.unknown:
         number, name = source.unknown[0]
-        raise UnrecognisedError(source.name, f"written with a value that is known only on the node, {source.at(number)}: ${name}",
-                                ": give the file as it is on a node")
+        raise UnrecognisedError(
+            source.name,
+            f"written with a value that is known only on the node, {source.at(number)}: ${name}",
+            ": give the file as it is on a node",
+        )
     if _SBD_DUMP.search(source.text):
         return SBD_DUMP
     if _SBD_SETTINGS.search(source.text):
@@ -149,10 +159,13 @@ def _detect_kind(source: Source) -> str:
 def _node_from_folder(source: Source, kind: str, classified: Sequence[tuple[Source, str]]) -> str | None:
     """Return the first folder in which the file's path differs from that of another file with the same name."""
     path = PurePosixPath(source.name)
-    namesakes = [PurePosixPath(candidate.name).parts for candidate, candidate_kind in classified
-             if candidate_kind == kind and candidate is not source and PurePosixPath(candidate.name).name == path.name]
+    namesakes = [
+        PurePosixPath(candidate.name).parts
+        for candidate, candidate_kind in classified
+        if candidate_kind == kind and candidate is not source and PurePosixPath(candidate.name).name == path.name
+    ]
     for index, part in enumerate(path.parts[:-1]):
-        if any(other[index:index + 1] != (part,) for other in namesakes):
+        if any(other[index : index + 1] != (part,) for other in namesakes):
             # A sosreport is named after its host and its date.
             return match[1] if (match := _SOSREPORT.match(part)) else part
     return None

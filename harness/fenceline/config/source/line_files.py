@@ -21,7 +21,7 @@ class LocatedValue:
 
 def _line_of(source: Source, first_line: int, pattern: str) -> int:
     """Return the number of the first line from ``first_line`` on that matches ``pattern``, or ``first_line``."""
-    texts = enumerate(source.text.splitlines()[first_line - 1:], first_line)
+    texts = enumerate(source.text.splitlines()[first_line - 1 :], first_line)
     return next((number for number, text in texts if re.search(pattern, text)), first_line)
 
 
@@ -72,22 +72,28 @@ def read_sysconfig(file: InputFile) -> LineFile:
 
 
 def sbd_settings_from_pcs(source: Source) -> LineFile | None:
-    """Return the SBD settings that ``pcs stonith sbd enable`` in ``source`` writes, or None if it has no such command.
-    """
+    """Return the SBD settings that ``pcs stonith sbd enable`` in ``source`` writes, or None if it has no such command."""
     assignments = []
     for first_line, text in logical_lines(source):
         if command := re.search(r"\bpcs\s.*\bsbd\s+enable\b([^;&|#]*)", text):
             pairs = re.findall(r"([\w-]+)=[\"']?([^\s\"']+)", command[1])
             names = {"device": "SBD_DEVICE", "watchdog": "SBD_WATCHDOG_DEV"}
             for name, value in pairs:
-                assignments.append((_line_of(source, first_line, f"{name}="), (
-                    names.get(name.lstrip("-"), name.lstrip("-")), value.partition("@")[0])))
+                assignments.append(
+                    (
+                        _line_of(source, first_line, f"{name}="),
+                        (names.get(name.lstrip("-"), name.lstrip("-")), value.partition("@")[0]),
+                    )
+                )
             assignments = assignments or [(first_line, ("SBD_STARTMODE", "always"))]
     return LineFile(source, None, tuple(assignments)) if assignments else None
 
 
 #: The options with which sbd and pcs set the timeouts in a disk header.
-_HEADER_OPTIONS = {"watchdog": r"(?:\s-1\s+|\bwatchdog-timeout=)(\d+)", "msgwait": r"(?:\s-4\s+|\bmsgwait-timeout=)(\d+)"}
+_HEADER_OPTIONS = {
+    "watchdog": r"(?:\s-1\s+|\bwatchdog-timeout=)(\d+)",
+    "msgwait": r"(?:\s-4\s+|\bmsgwait-timeout=)(\d+)",
+}
 
 
 def sbd_headers_from_commands(source: Source) -> list[tuple[str, dict[str, LocatedValue]]]:

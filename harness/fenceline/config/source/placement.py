@@ -23,16 +23,21 @@ def colocated_services(cib: Cib) -> dict[str, list[Primitive]]:
         if not resource.is_remote:
             units.setdefault(resource.top_level_id, []).append(resource)
     service_of = {name: name for name in units}
-    colocations = [(dependent, target) for constraint in cib.constraints("rsc_colocation")
-                   if score_or_zero(constraint.get("score", "INFINITY")) >= INFINITY
-                   for dependent, target in cib.dependencies(constraint)
-                   if dependent != target and {dependent, target} <= units.keys() - cib.clones.keys()]
+    colocations = [
+        (dependent, target)
+        for constraint in cib.constraints("rsc_colocation")
+        if score_or_zero(constraint.get("score", "INFINITY")) >= INFINITY
+        for dependent, target in cib.dependencies(constraint)
+        if dependent != target and {dependent, target} <= units.keys() - cib.clones.keys()
+    ]
     for dependent, target in colocations:
         kept, merged = service_of[dependent], service_of[target]
         groups = [name for name in units if service_of[name] in (kept, merged) and units[name][0].parents]
         if kept != merged and len(groups) < 2:
             service_of |= {name: kept for name in units if service_of[name] == merged}
-    orders = [(first, then) for constraint in cib.constraints("rsc_order") for then, first in cib.dependencies(constraint)]
+    orders = [
+        (first, then) for constraint in cib.constraints("rsc_order") for then, first in cib.dependencies(constraint)
+    ]
     services: dict[str, list[Primitive]] = {}
     for name in dict.fromkeys(service_of.values()):
         pending = [unit for unit in units if service_of[unit] == name]
@@ -41,8 +46,14 @@ def colocated_services(cib: Cib) -> dict[str, list[Primitive]]:
         leader = next((unit for unit in pending if unit not in needed), pending[0])
         primitives = services[leader] = []
         while pending:
-            ready = next((unit for unit in pending if not any(
-                then == unit and first in pending for first, then in orders if first != then)), pending[0])
+            ready = next(
+                (
+                    unit
+                    for unit in pending
+                    if not any(then == unit and first in pending for first, then in orders if first != then)
+                ),
+                pending[0],
+            )
             primitives += units[ready]
             pending.remove(ready)
     return services
@@ -68,10 +79,18 @@ def _rule_matches(cib: Cib, rule: Element, name: str, node: Element) -> bool:
         attributes = {key: value for key, (value, _) in cib.settings(node, "instance_attributes").items()}
         actual = {"#uname": name, "#id": node.get("id"), **attributes}.get(expression.get("attribute"))
         operation, value = expression.get("operation"), expression.get("value")
-        results.append(expression.tag == "expression" and (
-            (operation == "defined" and actual is not None) or (operation == "eq" and actual == value)
-            or (operation in ("not_defined", "ne") and expression.get("attribute") in (
-                "#uname", "#id", *_permanent_attributes(cib)) and (actual is None if operation == "not_defined" else actual != value))))
+        results.append(
+            expression.tag == "expression"
+            and (
+                (operation == "defined" and actual is not None)
+                or (operation == "eq" and actual == value)
+                or (
+                    operation in ("not_defined", "ne")
+                    and expression.get("attribute") in ("#uname", "#id", *_permanent_attributes(cib))
+                    and (actual is None if operation == "not_defined" else actual != value)
+                )
+            )
+        )
     return bool(results) and (any(results) if rule.get("boolean-op") == "or" else all(results))
 
 
@@ -80,7 +99,9 @@ def _permanent_attributes(cib: Cib) -> set[str]:
     return {name for node in cib.nodes.values() for name in cib.settings(node, "instance_attributes")}
 
 
-def location_scores(config: SourceConfig, names: set[str], with_leftovers: bool = False, promoted: bool = False) -> dict[str, int]:
+def location_scores(
+    config: SourceConfig, names: set[str], with_leftovers: bool = False, promoted: bool = False
+) -> dict[str, int]:
     """Return the location score of each member for the resources ``names``.
 
     Args:
@@ -92,12 +113,19 @@ def location_scores(config: SourceConfig, names: set[str], with_leftovers: bool 
     cib = config.require_cib
     totals: dict[str, int] = {}
     for constraint in cib.constraints("rsc_location"):
-        if cib.location_targets(constraint) & names and (with_leftovers or not is_leftover(constraint)) and (
-                promoted or not is_for_promoted_role(constraint)):
+        if (
+            cib.location_targets(constraint) & names
+            and (with_leftovers or not is_leftover(constraint))
+            and (promoted or not is_for_promoted_role(constraint))
+        ):
             for node, score in _node_scores(cib, constraint):
                 totals[node] = max(-INFINITY, min(INFINITY, totals.get(node, 0) + score))
-    exclusive_nodes = {node for constraint in cib.constraints("rsc_location") if constraint.get("resource-discovery") == "exclusive"
-            and cib.location_targets(constraint) & names for node, _ in _node_scores(cib, constraint)}
+    exclusive_nodes = {
+        node
+        for constraint in cib.constraints("rsc_location")
+        if constraint.get("resource-discovery") == "exclusive" and cib.location_targets(constraint) & names
+        for node, _ in _node_scores(cib, constraint)
+    }
     return totals | dict.fromkeys(set(config.members) - exclusive_nodes if exclusive_nodes else (), -INFINITY)
 
 
@@ -125,11 +153,17 @@ def allowed_nodes(config: SourceConfig, names: set[str], promoted: bool = False)
     node_scores = location_scores(config, names, with_leftovers=True)
     promotion_scores = location_scores(config, names, with_leftovers=True, promoted=True) if promoted else {}
     opt_in = not config.require_cib.is_on("symmetric-cluster", True)
-    return [name for name in config.members if node_scores.get(name, -1 if opt_in else 0) >= 0
-            and promotion_scores.get(name, 0) > -INFINITY]
+    return [
+        name
+        for name in config.members
+        if node_scores.get(name, -1 if opt_in else 0) >= 0 and promotion_scores.get(name, 0) > -INFINITY
+    ]
 
 
 def nothing_may_run(config: CibConfig) -> bool:
     """Return whether symmetric-cluster is off and no location constraint allows any resource on any node."""
     return not config.cib.is_on("symmetric-cluster", True) and not any(
-        score >= 0 for constraint in config.cib.constraints("rsc_location") for _, score in _node_scores(config.cib, constraint))
+        score >= 0
+        for constraint in config.cib.constraints("rsc_location")
+        for _, score in _node_scores(config.cib, constraint)
+    )

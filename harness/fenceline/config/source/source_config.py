@@ -10,7 +10,15 @@ from typing import TypeGuard
 from fenceline.config.source.archives import NoText
 from fenceline.config.source.allow_lists import check_names
 from fenceline.config.source.cib_view import Cib
-from fenceline.config.source.input_files import HOW_TO_GET_CIB, NO_TEXT, SBD_DUMP, SBD_SETTINGS, SERVICE_FILE, InputFile, missing_services_message
+from fenceline.config.source.input_files import (
+    HOW_TO_GET_CIB,
+    NO_TEXT,
+    SBD_DUMP,
+    SBD_SETTINGS,
+    SERVICE_FILE,
+    InputFile,
+    missing_services_message,
+)
 from fenceline.config.source.file_selection import select_files
 from fenceline.config.source.tool_readers import read_with_crmsh, read_with_pcs
 from fenceline.config.source.line_files import (
@@ -122,8 +130,11 @@ class SourceConfig:
             return [element.get("name") for element in self.cluster_conf[1].walk() if element.tag == "clusternode"]
         if self.ha_cf:
             return [name for _, names in self.ha_cf[0].all("node") for name in names]
-        return [file.node or file.source.name for file in self.keepalived
-                if any(True for _ in file.root.all("vrrp_instance"))]
+        return [
+            file.node or file.source.name
+            for file in self.keepalived
+            if any(True for _ in file.root.all("vrrp_instance"))
+        ]
 
     @property
     def known_nodes(self) -> set[str]:
@@ -150,7 +161,8 @@ class SourceConfig:
     def has_quorum_device(self) -> bool:
         """Whether corosync.conf configures a quorum device."""
         return self.corosync is not None and any(
-            True for block in self.corosync.root.all("quorum") for _ in block.all("device"))
+            True for block in self.corosync.root.all("quorum") for _ in block.all("device")
+        )
 
     @property
     def is_two_node(self) -> bool:
@@ -218,7 +230,9 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
     clusters = [kind for kind in ("ha.cf", "keepalived.conf", *CIB_KINDS, "cluster.conf") if kind in kinds]
     if len(clusters) > 1:
         names = [next(file.name for file in files if file.kind == kind) for kind in clusters]
-        raise FencelineError(f"{' and '.join(names)} belong to two different clusters ({' and '.join(clusters)}): give the files of one cluster")
+        raise FencelineError(
+            f"{' and '.join(names)} belong to two different clusters ({' and '.join(clusters)}): give the files of one cluster"
+        )
     # Read the CIB last: unless a pcs script sets the cluster up, the nodes come from corosync.conf.
     for file in sorted(files, key=lambda file: file.kind in CIB_KINDS):
         _read_file(config, file, tools, [other.kind for other in files].count(file.kind) == 1)
@@ -247,7 +261,9 @@ def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_al
         config.sbd_settings = config.sbd_settings or sbd_settings_from_pcs(source)
     if file.kind in CIB_KINDS:
         if config.cib is not None:
-            raise FencelineError(f"{config.cib.source.name} and {source.name} are both Pacemaker configurations: give only one")
+            raise FencelineError(
+                f"{config.cib.source.name} and {source.name} are both Pacemaker configurations: give only one"
+            )
         config.cib = _read_cib(config, file, tools)
     elif file.kind == "corosync.conf":
         corosync = BlockFile(source, parse_corosync(source), file.node)
@@ -258,13 +274,17 @@ def _read_file(config: SourceConfig, file: InputFile, tools: Tools | None, is_al
     elif file.kind == "drbd.conf":
         config.drbd.append(BlockFile(source, parse_blocks(source, "#", by_line=False)))
     elif file.kind == "keepalived.conf":
-        config.keepalived += [BlockFile(director, parse_blocks(director, "#!", by_line=True), name or file.node)
-                                for name, director in split_by_director(source, is_alone)]
+        config.keepalived += [
+            BlockFile(director, parse_blocks(director, "#!", by_line=True), name or file.node)
+            for name, director in split_by_director(source, is_alone)
+        ]
     elif file.kind in ("ha.cf", "haresources", "authkeys"):
         getattr(config, file.kind.replace(".", "_")).append(read_line_file(file, file.kind == "haresources"))
     elif file.kind == "cluster.conf":
         if config.cluster_conf is not None:
-            raise FencelineError(f"{config.cluster_conf[0].name} and {source.name} are both cluster.conf files: give only one")
+            raise FencelineError(
+                f"{config.cluster_conf[0].name} and {source.name} are both cluster.conf files: give only one"
+            )
         config.cluster_conf = (source, parse_xml(source))
     elif file.kind == SBD_SETTINGS:
         config.sbd_settings = read_sysconfig(file)
@@ -281,7 +301,9 @@ def _use_heartbeat_membership(config: SourceConfig) -> None:
     if config.corosync is None:
         config.corosync = BlockFile(ha_cf.source, as_corosync_conf(collector, ha_cf.source), ha_cf.node)
         config.unread += [note for note in collector.notes if "not expressed" in note]
-    config.skipped_files += [(file.source.name, "Heartbeat ignores this file when ha.cf enables crm") for file in config.haresources]
+    config.skipped_files += [
+        (file.source.name, "Heartbeat ignores this file when ha.cf enables crm") for file in config.haresources
+    ]
     config.ha_cf, config.haresources = [], []
 
 
@@ -292,7 +314,9 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
         if configuration is None:
             raise FencelineError(f"{file.name} has no <configuration> element: give a complete CIB")
         # pcs writes such ids. It also fills in each agent's default timeouts.
-        return Cib(file.source, configuration, by_pcs=re.search(r'id="[\w.-]+-monitor-interval-', file.source.text) is not None)
+        return Cib(
+            file.source, configuration, by_pcs=re.search(r'id="[\w.-]+-monitor-interval-', file.source.text) is not None
+        )
     crm_statements = extract_statements(file.source) if file.kind == "crm" else []
     if file.source.text.rstrip().endswith("\\") or (crm_statements and is_truncated(crm_statements[-1][1])):
         last = file.source.at(len(file.source.text.rstrip().splitlines()))
@@ -315,7 +339,9 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
     check_names(file.source, root)
     tool = "crmsh" if file.kind == "crm" else "pcs"
     if tools is None:
-        config.read_by = f"the built-in parser, because {tool} needs the guest image and the sandbox (see `fenceline doctor`)"
+        config.read_by = (
+            f"the built-in parser, because {tool} needs the guest image and the sandbox (see `fenceline doctor`)"
+        )
     else:
         try:
             root, notes = _read_with_tool(config, file, tools, root, notes)
@@ -326,8 +352,9 @@ def _read_cib(config: SourceConfig, file: InputFile, tools: Tools | None) -> Cib
     return Cib(file.source, root, by_pcs=file.kind == "pcs")
 
 
-def _read_with_tool(config: SourceConfig, file: InputFile, tools: Tools, builtin_root: Element,
-                notes: list[str]) -> tuple[Element, list[str]]:
+def _read_with_tool(
+    config: SourceConfig, file: InputFile, tools: Tools, builtin_root: Element, notes: list[str]
+) -> tuple[Element, list[str]]:
     """Read ``file`` with crmsh or pcs.
 
     Args:
@@ -349,8 +376,13 @@ def _read_with_tool(config: SourceConfig, file: InputFile, tools: Tools, builtin
     else:
         calls = pcs_calls(file.source)
         submitted_lines = {call.line for call in calls if not call.is_setup_or_query}
-        reading = read_with_pcs(tools, file.source, calls, config.members or [
-            node.get("uname") for block in builtin_root.all("nodes") for node in block.all("node")], builtin_root)
+        reading = read_with_pcs(
+            tools,
+            file.source,
+            calls,
+            config.members or [node.get("uname") for block in builtin_root.all("nodes") for node in block.all("node")],
+            builtin_root,
+        )
     unread = {note.partition(": ")[0] for note in notes}
     for location, message in reading.withheld:
         if location not in unread:  # The built-in parser understood it, so the tool's CIB would be incomplete.
@@ -380,18 +412,26 @@ def _check_complete(config: SourceConfig) -> None:
     if config.cluster_conf:
         source, root = config.cluster_conf
         if not config.members:
-            raise FencelineError(f"{source.name} has no <clusternode>: give the complete /etc/cluster/cluster.conf of a node")
+            raise FencelineError(
+                f"{source.name} has no <clusternode>: give the complete /etc/cluster/cluster.conf of a node"
+            )
         if not has_services(root):
-            raise FencelineError(f"{source.name} has no service (<rm>): it defines only the members and their fencing. If Pacemaker runs the services, give {HOW_TO_GET_CIB}, together with {source.name}")
+            raise FencelineError(
+                f"{source.name} has no service (<rm>): it defines only the members and their fencing. If Pacemaker runs the services, give {HOW_TO_GET_CIB}, together with {source.name}"
+            )
         return
     if config.keepalived:
         if not config.members:
             included = [f"{include.value}" for file in config.keepalived for include in file.root.all(*INCLUDES)]
-            raise FencelineError(f"{config.keepalived[0].source.name} has no vrrp_instance, so no address can fail over. Give each director's file that has one" + (
-                                     f", and the files that it includes: {', '.join(included)}" if included else ""))
+            raise FencelineError(
+                f"{config.keepalived[0].source.name} has no vrrp_instance, so no address can fail over. Give each director's file that has one"
+                + (f", and the files that it includes: {', '.join(included)}" if included else "")
+            )
         return
     if config.ha_cf and runs_pacemaker(config.ha_cf[0].source):
-        raise FencelineError(f"{config.ha_cf[0].source.name} leaves the resources to Pacemaker (crm), so they are in the CIB and haresources is not read. Give {HOW_TO_GET_CIB}, together with ha.cf")
+        raise FencelineError(
+            f"{config.ha_cf[0].source.name} leaves the resources to Pacemaker (crm), so they are in the CIB and haresources is not read. Give {HOW_TO_GET_CIB}, together with ha.cf"
+        )
     if config.ha_cf and config.haresources:
         return
     if config.ha_cf or config.haresources or config.authkeys:
@@ -399,7 +439,9 @@ def _check_complete(config: SourceConfig) -> None:
             if file.basename == "haresources":
                 raise FencelineError(f"{file.name} has only comments: it defines no service")
         names = ", ".join(file.name for file in config.files if file.kind != SERVICE_FILE)
-        raise FencelineError(f"the input has only {names}: give ha.cf and haresources together, preferably from each node")
+        raise FencelineError(
+            f"the input has only {names}: give ha.cf and haresources together, preferably from each node"
+        )
     if config.corosync is not None:
         raise MembershipOnlyError(_describe_corosync_only(config, config.corosync), config)
     raise FencelineError(missing_services_message([file.name for file in config.files]) + _describe_tool_output(config))
@@ -412,35 +454,54 @@ def _check_cib_complete(config: SourceConfig, cib: Cib) -> None:
         raise FencelineError("\n  - ".join((message, *config.unread)))
     addresses = _count_unnamed_members(config)
     if not config.members or addresses:
-        hosts = [host for file in config.drbd for block in file.root.all("resource") for on in block.all("on")
-                 for host in on.words[1:]]
+        hosts = [
+            host
+            for file in config.drbd
+            for block in file.root.all("resource")
+            for on in block.all("on")
+            for host in on.words[1:]
+        ]
         config.members_inferred_from, names = infer_members(cib.root, dict.fromkeys(hosts), addresses)
         if names:
             cib.set_nodes(names)
     if not config.members:
-        message = (f"{cib.source.name} names no node, and neither does any other file: add a corosync.conf with a nodelist, or give the CIB of a running cluster")
+        message = f"{cib.source.name} names no node, and neither does any other file: add a corosync.conf with a nodelist, or give the CIB of a running cluster"
         raise FencelineError("\n  - ".join((message, *config.unread)))
 
 
 def _describe_tool_output(config: SourceConfig) -> str:
     """Return a line for each input file that looks like a configuration but is a tool's output."""
-    return "".join(f"\n  {file.name} is the output of {tool}, not a configuration" for file in config.service_files
-                   if (tool := tool_that_printed(file.source.text)))
+    return "".join(
+        f"\n  {file.name} is the output of {tool}, not a configuration"
+        for file in config.service_files
+        if (tool := tool_that_printed(file.source.text))
+    )
 
 
 def _describe_corosync_only(config: SourceConfig, corosync: BlockFile) -> str:
     """Return the message for a lone corosync.conf: what was understood, and what is missing."""
     nodes = nodes_of(corosync)
-    links = {directive.name.rstrip(":") for node in nodes for directive in node.body or ()
-             if re.fullmatch(r"ring\d+_addr:?", directive.name)}
-    facts = [f"cluster {name.value}" if (name := corosync.last("totem", "cluster_name")) else "a cluster without a name",
-            f"nodes {' and '.join(config.members) or 'not named'}",
-            "one link" if len(links) <= 1 else f"{len(links)} links"]
+    links = {
+        directive.name.rstrip(":")
+        for node in nodes
+        for directive in node.body or ()
+        if re.fullmatch(r"ring\d+_addr:?", directive.name)
+    }
+    facts = [
+        f"cluster {name.value}" if (name := corosync.last("totem", "cluster_name")) else "a cluster without a name",
+        f"nodes {' and '.join(config.members) or 'not named'}",
+        "one link" if len(links) <= 1 else f"{len(links)} links",
+    ]
     if token := corosync.last("totem", "token"):
         facts.append(f"token {int(token.value) / 1000:g} s" if token.value.isdigit() else f"token {token.value}")
     two_node, wait_for_all = corosync.last("quorum", "two_node"), corosync.last("quorum", "wait_for_all")
     if two_node and two_node.value == "1":
-        facts.append("two_node " + ("without" if wait_for_all and wait_for_all.value == "0" else "with") + " wait_for_all")
-    single_link_warning = f"\n  {corosync.at(nodes[0])}: only one link: a single cable or switch failure splits the cluster" if (
-        nodes and len(links) <= 1) else ""
-    return (f"{corosync.source.name} defines the members and their links, but no services. Understood: {', '.join(facts)}. Missing: resources, constraints and fencing. Get {HOW_TO_GET_CIB}, and give both files: fenceline adopt cib.xml {corosync.source.name}{single_link_warning}{_describe_tool_output(config)}")
+        facts.append(
+            "two_node " + ("without" if wait_for_all and wait_for_all.value == "0" else "with") + " wait_for_all"
+        )
+    single_link_warning = (
+        f"\n  {corosync.at(nodes[0])}: only one link: a single cable or switch failure splits the cluster"
+        if (nodes and len(links) <= 1)
+        else ""
+    )
+    return f"{corosync.source.name} defines the members and their links, but no services. Understood: {', '.join(facts)}. Missing: resources, constraints and fencing. Get {HOW_TO_GET_CIB}, and give both files: fenceline adopt cib.xml {corosync.source.name}{single_link_warning}{_describe_tool_output(config)}"

@@ -21,15 +21,19 @@ from fenceline.core.errors import FencelineError
 _ERROR_PREFIX = re.compile(r"^ERROR: (\d+: )?")
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 #: Messages that the tools always print without a running cluster. They say nothing about the configuration.
-_OFFLINE_NOISE = re.compile(r"got no meta-data|due to lack of quorum|is unclean|could not be read|Could not connect|"
-                      r"not installed|Validation for node existence|can be unfenced|"
-                      r"no STONITH resources|or disable STONITH|need STONITH|^\s*$|systemd|Cannot (access|get)|"
-                      r"parameter \"devices\" not defined|"  # fence_sbd takes that from SBD's sysconfig file.
-                      r"Warnings found during check|INFO:|apply to resources which override|Errors found during check")
+_OFFLINE_NOISE = re.compile(
+    r"got no meta-data|due to lack of quorum|is unclean|could not be read|Could not connect|"
+    r"not installed|Validation for node existence|can be unfenced|"
+    r"no STONITH resources|or disable STONITH|need STONITH|^\s*$|systemd|Cannot (access|get)|"
+    r"parameter \"devices\" not defined|"  # fence_sbd takes that from SBD's sysconfig file.
+    r"Warnings found during check|INFO:|apply to resources which override|Errors found during check"
+)
 _MAX_ATTEMPTS = 8
 #: Removed properties. One of them makes the current schema reject the whole property set.
-_REMOVED_PROPERTY = re.compile(r"""\s(expected-quorum-votes=("[^"]*"|\S*)|cluster-infrastructure=("""
-                   r""""[^"]*(openais|cman|heartbeat)[^"]*"|(openais|cman|heartbeat)(?=\s|$)))""")
+_REMOVED_PROPERTY = re.compile(
+    r"""\s(expected-quorum-votes=("[^"]*"|\S*)|cluster-infrastructure=("""
+    r""""[^"]*(openais|cman|heartbeat)[^"]*"|(openais|cman|heartbeat)(?=\s|$)))"""
+)
 _SECTIONS_WITH_OPTIONS = ("crm_config", "resources", "rsc_defaults", "op_defaults")
 
 _CRM_SCRIPT = """\
@@ -110,32 +114,61 @@ def read_with_crmsh(tools: Tools, source: Source, builtin_root: Element, members
     Raises:
         ToolsError: If crmsh could not be run, or produced no configuration.
     """
-    submitted = [(number, _REMOVED_PROPERTY.sub("", text)) for number, text in merge_statements(add_node_statements(
-        extract_statements(source), members))]
-    withheld = [(source.at(number), f"not passed to crmsh, which would reject it or might execute it: {objection}")
-                for number, text in submitted if (objection := crm_objection(text))]
+    submitted = [
+        (number, _REMOVED_PROPERTY.sub("", text))
+        for number, text in merge_statements(add_node_statements(extract_statements(source), members))
+    ]
+    withheld = [
+        (source.at(number), f"not passed to crmsh, which would reject it or might execute it: {objection}")
+        for number, text in submitted
+        if (objection := crm_objection(text))
+    ]
     submitted = [(number, text) for number, text in submitted if not crm_objection(text)]
     refused: list[tuple[str, str]] = []
     for _ in range(_MAX_ATTEMPTS):
         outputs = tools.run(_CRM_SCRIPT, {"crm.txt": "".join(f"{text}\n" for _, text in submitted)})
         errors = [line for line in _COLOUR.sub("", outputs.get("refused", "")).splitlines() if line.startswith("ERROR")]
-        rejected = {number: line for line in errors if not _OFFLINE_NOISE.search(line)
-               and (number := _statement_line(line, submitted)) is not None}
-        refused += [(source.at(number), f"crmsh refuses it: {_ERROR_PREFIX.sub('', line)}")
-                    for number, line in rejected.items()]
+        rejected = {
+            number: line
+            for line in errors
+            if not _OFFLINE_NOISE.search(line) and (number := _statement_line(line, submitted)) is not None
+        }
+        refused += [
+            (source.at(number), f"crmsh refuses it: {_ERROR_PREFIX.sub('', line)}") for number, line in rejected.items()
+        ]
         root = _configuration(outputs.get("cib.xml", ""))
-        if root is not None and next(root.walk()) and any(True for element in root.all("resources") for _ in element.children):
+        if (
+            root is not None
+            and next(root.walk())
+            and any(True for element in root.all("resources") for _ in element.children)
+        ):
             for pair in builtin_root.walk():  # Put removed properties back, so that the CIB view reports them.
                 if pair.tag == "nvpair" and _REMOVED_PROPERTY.match(f' {pair.get("name")}="{pair.get("value")}"'):
-                    next(element for section in root.all("crm_config") for element in section.children).children.append(pair)
+                    next(element for section in root.all("crm_config") for element in section.children).children.append(
+                        pair
+                    )
             _copy_line_numbers(root, builtin_root)
-            accepted = {source.at(number) for number, text in submitted for element in root.all("resources") for resource in element.walk()
-                     if text.split()[1:2] == [resource.get("id")]}
-            return ToolReading(root, [refusal for refusal in refused if refusal[0] not in accepted],
-                        [(location, message.replace("refuses it", "says")) for location, message in refused if location in accepted],
-                        withheld)
+            accepted = {
+                source.at(number)
+                for number, text in submitted
+                for element in root.all("resources")
+                for resource in element.walk()
+                if text.split()[1:2] == [resource.get("id")]
+            }
+            return ToolReading(
+                root,
+                [refusal for refusal in refused if refusal[0] not in accepted],
+                [
+                    (location, message.replace("refuses it", "says"))
+                    for location, message in refused
+                    if location in accepted
+                ],
+                withheld,
+            )
         if not rejected:
-            raise ToolsError("crmsh: " + ("; ".join(errors)[:300] or outputs["said"][:300] or "it produced no configuration"))
+            raise ToolsError(
+                "crmsh: " + ("; ".join(errors)[:300] or outputs["said"][:300] or "it produced no configuration")
+            )
         # As in an interactive session, drop the rejected statements and keep the rest.
         submitted = [(number, text) for number, text in submitted if number not in rejected]
     raise ToolsError(f"crmsh refuses more than {_MAX_ATTEMPTS} statements: {refused[0][1]}")
@@ -152,7 +185,9 @@ def _statement_line(error: str, submitted: list[tuple[int, str]]) -> int | None:
     return next((number for name in names for number, text in submitted if text.split()[1:2] == [name]), None)
 
 
-def read_with_pcs(tools: Tools, source: Source, calls: list[PcsCall], members: list[str], builtin_root: Element) -> ToolReading:
+def read_with_pcs(
+    tools: Tools, source: Source, calls: list[PcsCall], members: list[str], builtin_root: Element
+) -> ToolReading:
     """Read the ``calls`` of the script ``source`` with pcs, for a cluster of ``members``.
 
     ``builtin_root`` is the result of the built-in parser, which has the line numbers.
@@ -160,14 +195,22 @@ def read_with_pcs(tools: Tools, source: Source, calls: list[PcsCall], members: l
     Raises:
         ToolsError: If pcs could not be run, or produced no configuration.
     """
-    nodes = "".join(f'<node id="{number}" uname="{name}"/>' for number, name in enumerate(members, 1)
-                    if re.fullmatch(r"[\w.:-]+", name))
+    nodes = "".join(
+        f'<node id="{number}" uname="{name}"/>'
+        for number, name in enumerate(members, 1)
+        if re.fullmatch(r"[\w.:-]+", name)
+    )
     cib_calls = [call for call in calls if not call.is_setup_or_query]
-    withheld = [(source.at(call.line), f"not passed to pcs: {objection}")
-                for call in cib_calls if (objection := pcs_objection(call.words))]
+    withheld = [
+        (source.at(call.line), f"not passed to pcs: {objection}")
+        for call in cib_calls
+        if (objection := pcs_objection(call.words))
+    ]
     submitted = [call for call in cib_calls if not pcs_objection(call.words)]
-    outputs = tools.run(_PCS_SCRIPT, {"nodes": nodes, "calls.py": _PCS_DRIVER,
-                             "calls.json": json.dumps([list(call.words) for call in submitted])})
+    outputs = tools.run(
+        _PCS_SCRIPT,
+        {"nodes": nodes, "calls.py": _PCS_DRIVER, "calls.json": json.dumps([list(call.words) for call in submitted])},
+    )
     root = _configuration(outputs.get("cib.xml", ""))
     if root is None or "told.json" not in outputs:
         raise ToolsError("pcs: " + (outputs["said"].strip()[-300:] or "it produced no configuration"))
@@ -177,22 +220,46 @@ def read_with_pcs(tools: Tools, source: Source, calls: list[PcsCall], members: l
         for name, _ in new_ids:
             lines[name] = call.line
         if status:
-            message = " ".join(line.strip() for line in output.splitlines() if line.strip() and not _OFFLINE_NOISE.search(line))
-            message = "its syntax has changed" if message.startswith("Usage:") else message.removeprefix("Error: ")[:300]
+            message = " ".join(
+                line.strip() for line in output.splitlines() if line.strip() and not _OFFLINE_NOISE.search(line)
+            )
+            message = (
+                "its syntax has changed" if message.startswith("Usage:") else message.removeprefix("Error: ")[:300]
+            )
             refused.append((source.at(call.line), f"pcs refuses it: {message}"))
 
     def set_lines(element: Element, line: int) -> None:
         element.line = lines.get(element.get("id"), line)
         for child in element.children:
             set_lines(child, element.line)
+
     known = {(element.tag, element.get("id")): element.line for element in builtin_root.walk() if element.get("id")}
     set_lines(root, 1)
     # A command may span several lines. Constraints are skipped, because the two parsers give them different ids.
     builtin_ids = {element.get("id") for element in builtin_root.walk()}
-    _copy_line_numbers(Element("configuration", {}, 1, [
-        Element(section.tag, {}, section.line, [child for child in section.children if section.tag != "resources"
-                                                or child.get("id") in builtin_ids])
-        for section in root.children if section.tag in _SECTIONS_WITH_OPTIONS]), builtin_root, lines)
+    _copy_line_numbers(
+        Element(
+            "configuration",
+            {},
+            1,
+            [
+                Element(
+                    section.tag,
+                    {},
+                    section.line,
+                    [
+                        child
+                        for child in section.children
+                        if section.tag != "resources" or child.get("id") in builtin_ids
+                    ],
+                )
+                for section in root.children
+                if section.tag in _SECTIONS_WITH_OPTIONS
+            ],
+        ),
+        builtin_root,
+        lines,
+    )
     for element in root.walk():
         if element.tag == "node":
             element.line = next((line for (tag, _), line in known.items() if tag == "node"), 1)
@@ -208,7 +275,11 @@ def _configuration(text: str) -> Element | None:
 
 def _key(element: Element) -> tuple[str, str]:
     # The tools give ids to a rule's expressions, but the input text has none.
-    name = element.get("attribute") if element.tag == "expression" else element.get("name") or element.get("id") or element.get("index")
+    name = (
+        element.get("attribute")
+        if element.tag == "expression"
+        else element.get("name") or element.get("id") or element.get("index")
+    )
     return ({"master": "clone"}.get(element.tag, element.tag), name)
 
 
@@ -217,7 +288,11 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
 
     An element without a counterpart keeps its line if its id is in ``known_by_id``, and otherwise gets its parent's.
     """
-    by_id = {candidate.get("id"): candidate for candidate in builtin_root.walk() if candidate.get("id") and candidate.tag != "resource_ref"}
+    by_id = {
+        candidate.get("id"): candidate
+        for candidate in builtin_root.walk()
+        if candidate.get("id") and candidate.tag != "resource_ref"
+    }
 
     def lines_by_key(element: Element) -> dict[tuple[str, str], list[int]]:
         lines: dict[tuple[str, str], list[int]] = {}
@@ -231,16 +306,25 @@ def _copy_line_numbers(root: Element, builtin_root: Element, known_by_id: Collec
 
     def set_lines(element: Element, line: int, known: dict[tuple[str, str], list[int]]) -> None:
         counterpart = by_id.get(element.get("id")) or next(
-            (candidate for candidate in by_id.values() if element.tag == candidate.tag == "node"
-             and candidate.get("uname") == element.get("uname")), None)
+            (
+                candidate
+                for candidate in by_id.values()
+                if element.tag == candidate.tag == "node" and candidate.get("uname") == element.get("uname")
+            ),
+            None,
+        )
         if counterpart is not None and element.tag not in ("resource_ref", "nvpair"):
             element.line, known = counterpart.line, lines_by_key(counterpart)
         else:
             lines = known.get(_key(element), [])
-            element.line = (lines.pop(0) if len(lines) > 1 else lines[0]) if lines else (
-                element.line if element.get("id") in known_by_id else line)
+            element.line = (
+                (lines.pop(0) if len(lines) > 1 else lines[0])
+                if lines
+                else (element.line if element.get("id") in known_by_id else line)
+            )
         for child in element.children:
             set_lines(child, element.line, known)
+
     for section in root.children:
         builtin_section = next(builtin_root.all(section.tag), None)
         section.line = builtin_section.line if builtin_section else 1
@@ -263,7 +347,9 @@ fi
 """
 
 
-def verification_errors(tools: Tools, source: Source, root: Element, generated_cib: str, corosync: str = "") -> list[tuple[str, str]]:
+def verification_errors(
+    tools: Tools, source: Source, root: Element, generated_cib: str, corosync: str = ""
+) -> list[tuple[str, str]]:
     """Validate the source CIB and the generated files with Pacemaker's schema, crm_verify and Corosync.
 
     Args:
@@ -279,7 +365,10 @@ def verification_errors(tools: Tools, source: Source, root: Element, generated_c
     Raises:
         ToolsError: If the tools could not be run.
     """
-    files = {"made.xml": generated_cib.replace('have-quorum="0"', 'have-quorum="1"'), "made.schema": _schema(generated_cib)}
+    files = {
+        "made.xml": generated_cib.replace('have-quorum="0"', 'have-quorum="1"'),
+        "made.schema": _schema(generated_cib),
+    }
     if "<cib" in source.text and (source_schema := _schema(source.text)) <= _schema(generated_cib):
         files |= {"handed.xml": source.text.strip(), "handed.schema": source_schema}
     if corosync:
@@ -299,8 +388,10 @@ def verification_errors(tools: Tools, source: Source, root: Element, generated_c
             if not message.startswith(("error:", "warning:")) or _OFFLINE_NOISE.search(message):
                 continue
             number = next((lines[word] for word in re.findall(r"[\w.-]+", message) if word in lines), None)
-            errors.setdefault(source.name if number is None else source.at(number), "crm_verify: " + re.sub(
-                r"^(error|warning):\s*", "", message))
+            errors.setdefault(
+                source.name if number is None else source.at(number),
+                "crm_verify: " + re.sub(r"^(error|warning):\s*", "", message),
+            )
     corosync_output = outputs.get("corosync.said", "").splitlines()
     if corosync_output[-1:] == ["refused"]:
         errors["corosync.conf"] = "corosync refuses the generated file: " + " ".join(corosync_output[:-1])[:300]

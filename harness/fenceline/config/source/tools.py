@@ -20,9 +20,23 @@ from fenceline.host.sandbox import GIB, Sandbox, sandbox_problem
 from fenceline.machines.image.guest_image import GuestImage, find_image, unpacked_programs
 
 #: The folders that the tools write to. Each starts empty.
-_SCRATCH = tuple(map(Path, ("/mnt", "/run", "/var/log/crmsh", "/var/log/pacemaker", "/var/log/pcsd",
-                            "/var/log/corosync", "/var/lib/corosync", "/var/lib/pacemaker/cib", "/var/lib/pcsd",
-                            "/var/cache/crm")))
+_SCRATCH = tuple(
+    map(
+        Path,
+        (
+            "/mnt",
+            "/run",
+            "/var/log/crmsh",
+            "/var/log/pacemaker",
+            "/var/log/pcsd",
+            "/var/log/corosync",
+            "/var/lib/corosync",
+            "/var/lib/pacemaker/cib",
+            "/var/lib/pcsd",
+            "/var/cache/crm",
+        ),
+    )
+)
 _ENVIRONMENT = {"HOME": "/tmp", "LANG": "C.UTF-8", "CIB_file": "/tmp/cib.xml", "PYTHONPATH": "/run"}
 _TIMEOUT_S = 600.0  # they take a few seconds on an idle host
 _MAX_FILE_BYTES = 64 * 2**20
@@ -64,8 +78,13 @@ class Tools:
         with _memory_file() as request, _memory_file() as response, _memory_file() as errors:
             _write_archive(request, {**files, "script": script})
             try:
-                sandbox = Sandbox(system=unpacked_programs(self._image), scratch=_SCRATCH, workdir=_SCRATCH[0],
-                                  environment=_ENVIRONMENT, memory_bytes=GIB)
+                sandbox = Sandbox(
+                    system=unpacked_programs(self._image),
+                    scratch=_SCRATCH,
+                    workdir=_SCRATCH[0],
+                    environment=_ENVIRONMENT,
+                    memory_bytes=GIB,
+                )
                 with sandbox.running(["sh", "-c", _DRIVER], stdin=request, stdout=response, stderr=errors) as child:
                     child.wait(_TIMEOUT_S)
             except subprocess.TimeoutExpired as error:
@@ -76,8 +95,9 @@ class Tools:
                 errors.seek(0)
                 raise ToolsError(errors.read(300).decode(errors="replace").strip() or f"exit status {child.returncode}")
             results = _read_archive(response)
-        return {"said": ""} | {name: text for name, text in results.items()
-                               if name != "script" and text != files.get(name)}
+        return {"said": ""} | {
+            name: text for name, text in results.items() if name != "script" and text != files.get(name)
+        }
 
 
 def find_tools() -> Tools | None:
@@ -105,7 +125,10 @@ def _read_archive(file: BinaryIO) -> dict[str, str]:
     file.seek(0)
     try:
         with tarfile.open(fileobj=file, mode="r:") as archive:
-            return {member.name.removeprefix("./"): open_tar_member(archive, member).read().decode(errors="replace")
-                    for member in archive if member.isfile() and not member.issparse()}
+            return {
+                member.name.removeprefix("./"): open_tar_member(archive, member).read().decode(errors="replace")
+                for member in archive
+                if member.isfile() and not member.issparse()
+            }
     except tarfile.TarError as error:
         raise ToolsError(f"the tools' output cannot be read: {error}") from error

@@ -17,13 +17,19 @@ def _is_typo(name: str, other: str) -> bool:
         prefix += 1
     while suffix < shorter - prefix and name[-1 - suffix] == other[-1 - suffix]:
         suffix += 1
-    name_middle, other_middle = name[prefix:len(name) - suffix], other[prefix:len(other) - suffix]
+    name_middle, other_middle = name[prefix : len(name) - suffix], other[prefix : len(other) - suffix]
     return (len(name_middle) <= 1 and len(other_middle) <= 1) or sorted(name_middle) == sorted(other_middle)
 
 
 def intended_name(name: str, known: Collection[str]) -> str:
     """Return the name in ``known`` of which ``name`` is a typo, or "" if there is none or ``name`` itself is known."""
-    candidates = [candidate for candidate in sorted(known) if _is_typo(name, candidate) and (len(name) > 3 or sorted(name) == sorted(candidate))]
+    candidates = [
+        candidate
+        for candidate in sorted(known)
+        if _is_typo(name, candidate) and (len(name) > 3 or sorted(name) == sorted(candidate))
+    ]
     # web-c could be a typo of either web-a or web-b.
-    is_unambiguous = [len(candidate) for candidate in candidates].count(len(candidates[0])) == 1 if candidates else False
+    is_unambiguous = (
+        [len(candidate) for candidate in candidates].count(len(candidates[0])) == 1 if candidates else False
+    )
     return candidates[0] if is_unambiguous and name not in known else ""

@@ -105,8 +105,14 @@ def mac(address: IPv4Address) -> str:
 def domain(name: str, service: Service) -> str:
     """Return the libvirt domain XML of ``service``, with a placeholder for the node's bridge."""
     address = service.required_vip.address
-    return _DOMAIN.format(name=name, uuid=uuid.uuid5(uuid.NAMESPACE_DNS, f"{name}.{address}"), mac=mac(address),
-                          image=_image(name, service), host=_HOST_NAME_DISK, folder=watch.FOLDER)
+    return _DOMAIN.format(
+        name=name,
+        uuid=uuid.uuid5(uuid.NAMESPACE_DNS, f"{name}.{address}"),
+        mac=mac(address),
+        image=_image(name, service),
+        host=_HOST_NAME_DISK,
+        folder=watch.FOLDER,
+    )
 
 
 def _image(name: str, service: Service) -> str:
@@ -138,6 +144,12 @@ def parameters(name: str) -> dict[str, str]:
 
     The guest program ignores the power button, and all acknowledged writes are on its disk, so it is stopped by force.
     """
-    return {"config": f"{_CONFIG_DIR}/{name}.xml", "hypervisor": "qemu:///system", "migration_transport": "tcp",
-            "force_stop": "true", "autoset_utilization_cpu": "false", "autoset_utilization_host_memory": "false",
-            "autoset_utilization_hv_memory": "false"}
+    return {
+        "config": f"{_CONFIG_DIR}/{name}.xml",
+        "hypervisor": "qemu:///system",
+        "migration_transport": "tcp",
+        "force_stop": "true",
+        "autoset_utilization_cpu": "false",
+        "autoset_utilization_host_memory": "false",
+        "autoset_utilization_hv_memory": "false",
+    }

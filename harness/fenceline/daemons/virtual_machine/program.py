@@ -11,9 +11,26 @@ from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 
 _SOURCES = Path(__file__).with_name("guest")
-_FLAGS = ("-m32", "-march=i686", "-mgeneral-regs-only", "-Os", "-std=gnu11", "-ffreestanding", "-nostdlib", "-static",
-          "-fno-pic", "-no-pie", "-fno-stack-protector", "-fcf-protection=none", "-fno-asynchronous-unwind-tables",
-          "-fno-tree-loop-distribute-patterns", "-Wall", "-Wextra", "-Werror", "-Wl,--build-id=none")
+_FLAGS = (
+    "-m32",
+    "-march=i686",
+    "-mgeneral-regs-only",
+    "-Os",
+    "-std=gnu11",
+    "-ffreestanding",
+    "-nostdlib",
+    "-static",
+    "-fno-pic",
+    "-no-pie",
+    "-fno-stack-protector",
+    "-fcf-protection=none",
+    "-fno-asynchronous-unwind-tables",
+    "-fno-tree-loop-distribute-patterns",
+    "-Wall",
+    "-Wextra",
+    "-Werror",
+    "-Wl,--build-id=none",
+)
 
 
 def program() -> bytes:
@@ -33,8 +50,12 @@ def program() -> bytes:
         output = Path(folder) / "program"
         compiled = [str(path) for path in sources if path.suffix in (".S", ".c")]
         try:
-            done = subprocess.run(["gcc", *_FLAGS, f"-Wl,-T,{_SOURCES / 'link.ld'}", "-o", str(output), *compiled],
-                                  capture_output=True, text=True, check=False)
+            done = subprocess.run(
+                ["gcc", *_FLAGS, f"-Wl,-T,{_SOURCES / 'link.ld'}", "-o", str(output), *compiled],
+                capture_output=True,
+                text=True,
+                check=False,
+            )
         except FileNotFoundError as error:
             raise HostError("gcc is not installed; try: apt-get install gcc") from error
         if done.returncode:

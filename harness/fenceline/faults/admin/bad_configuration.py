@@ -13,6 +13,7 @@ from fenceline.faults.claims import Claim
 from fenceline.faults.node import switch_on
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
+
 # noqa: F401 - both modules share one section of the fault reference
 from fenceline.faults.admin.cluster_software import FAMILY  # noqa: F401 - shares that section of the reference
 from fenceline.model.impact import Impact
@@ -52,8 +53,10 @@ class ConfigurationCorrupted(OnNode):
     def inject(self, cluster: ClusterHandle) -> None:
         file = self._quoted_path(cluster)
         backup = f"{file}{_BACKUP_SUFFIX}"
-        cluster.session(self.node).run(f"[ -e {backup} ] || {{ cp -p {file} {backup}; sync {backup}; }}; "
-                                       f"echo 'sever {{ listen 80; }}' >> {file}", within=20)
+        cluster.session(self.node).run(
+            f"[ -e {backup} ] || {{ cp -p {file} {backup}; sync {backup}; }}; echo 'sever {{ listen 80; }}' >> {file}",
+            within=20,
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         result = cluster.session(self.node).run(f"nginx -t -q -c {self._quoted_path(cluster)}", within=20, check=False)
@@ -65,7 +68,9 @@ class ConfigurationCorrupted(OnNode):
         switch_on(cluster, self.node)
         cluster.session(self.node).wait(cluster.boot_deadline)
         file = self._quoted_path(cluster)
-        cluster.session(self.node).run(f"[ ! -e {file}{_BACKUP_SUFFIX} ] || mv {file}{_BACKUP_SUFFIX} {file}", within=20)
+        cluster.session(self.node).run(
+            f"[ ! -e {file}{_BACKUP_SUFFIX} ] || mv {file}{_BACKUP_SUFFIX} {file}", within=20
+        )
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         result = cluster.session(self.node).run(f"nginx -t -q -c {self._quoted_path(cluster)}", within=20, check=False)

@@ -76,8 +76,9 @@ def _systemctl(cluster: ClusterHandle, nodes: Sequence[str], action: str) -> Non
     """Start or stop (``action``) the cluster software on several nodes, without waiting for the result."""
     for node in nodes:
         units, _ = _software_of(cluster.topology, node)
-        cluster.session(node).run(["systemctl", "--no-block", action, *(
-            units if action == "start" else reversed(units))], within=20)
+        cluster.session(node).run(
+            ["systemctl", "--no-block", action, *(units if action == "start" else reversed(units))], within=20
+        )
 
 
 def start_software(cluster: ClusterHandle, nodes: Sequence[str]) -> None:
@@ -89,8 +90,7 @@ def start_software(cluster: ClusterHandle, nodes: Sequence[str]) -> None:
 
 
 def _is_gone(cluster: ClusterHandle, node: str, processes: str, since_ns: int) -> bool:
-    """Return whether no process on a node matches a ``pgrep -x`` pattern, or the node has been off since ``since_ns``.
-    """
+    """Return whether no process on a node matches a ``pgrep -x`` pattern, or the node has been off since ``since_ns``."""
     return lost_power_since(cluster, node, since_ns) or _is_running(cluster, node, processes) is False
 
 
@@ -107,8 +107,11 @@ def _wait_for_exit(cluster: ClusterHandle, node: str, processes: str) -> bool:
     Polling ten times a second instead would load the node as much as stopping does.
     """
     with contextlib.suppress(MachineError):
-        return cluster.session(node).run(["timeout", f"{_PIDWAIT_S:g}", "pidwait", "-x", processes], within=20,
-                                         check=False).ok  # pidwait needs procps 4
+        return (
+            cluster.session(node)
+            .run(["timeout", f"{_PIDWAIT_S:g}", "pidwait", "-x", processes], within=20, check=False)
+            .ok
+        )  # pidwait needs procps 4
     return False
 
 
@@ -127,11 +130,17 @@ def wait_stopped(cluster: ClusterHandle, nodes: Sequence[str], since_ns: int | N
 
     def has_stopped(node: str) -> bool:
         return _is_gone(cluster, node, pattern, since_ns) or (
-            _wait_for_exit(cluster, node, pattern) and _is_gone(cluster, node, pattern, since_ns))
+            _wait_for_exit(cluster, node, pattern) and _is_gone(cluster, node, pattern, since_ns)
+        )
+
     for node in nodes:
         try:
-            cluster.poll(partial(has_stopped, node), _STOP_TIMEOUT_S * cluster.driver.slowdown,
-                         f"the cluster software of {node} to stop", FaultError)
+            cluster.poll(
+                partial(has_stopped, node),
+                _STOP_TIMEOUT_S * cluster.driver.slowdown,
+                f"the cluster software of {node} to stop",
+                FaultError,
+            )
         except FaultError as error:
             if _is_running(cluster, node, pattern):
                 raise CommandIgnored(error.message) from error
@@ -144,10 +153,16 @@ def _are_missing_from_membership(cluster: ClusterHandle, nodes: Sequence[str]) -
     This uses the reports of the guest agents. In a large cluster, polling Pacemaker while knet brings up its links
     would be the main load.
     """
-    quorum_by_node = {other: cluster.agents.quorum_of(other) for other in cluster.topology.cluster_nodes
-            if other not in nodes and cluster.is_running(other)}
-    missing = [cluster.stack.members_seen_by(other).intersection(nodes).difference(quorum["members"])
-              for other, quorum in quorum_by_node.items() if quorum and quorum["quorate"]]
+    quorum_by_node = {
+        other: cluster.agents.quorum_of(other)
+        for other in cluster.topology.cluster_nodes
+        if other not in nodes and cluster.is_running(other)
+    }
+    missing = [
+        cluster.stack.members_seen_by(other).intersection(nodes).difference(quorum["members"])
+        for other, quorum in quorum_by_node.items()
+        if quorum and quorum["quorate"]
+    ]
     return bool(missing) and all(missing)
 
 
@@ -157,16 +172,27 @@ def wait_joined(cluster: ClusterHandle, nodes: Sequence[str]) -> float:
     Raises:
         FaultError: If a node does not join in time.
     """
+
     def have_joined() -> bool:
         if _are_missing_from_membership(cluster, nodes):
             return False
         try:
-            return set(nodes) <= {member.name for member in cluster.stack.state().members
-                                  if member.online and not member.pending}
+            return set(nodes) <= {
+                member.name for member in cluster.stack.state().members if member.online and not member.pending
+            }
         except ClusterError:
             return False  # no node reports a status while the software starts
-    return round(cluster.poll(have_joined, cluster.topology.form_deadline * cluster.driver.slowdown,
-                              f"{', '.join(nodes)} to be online again", FaultError, backoff=_POLL_BACKOFF), 3)
+
+    return round(
+        cluster.poll(
+            have_joined,
+            cluster.topology.form_deadline * cluster.driver.slowdown,
+            f"{', '.join(nodes)} to be online again",
+            FaultError,
+            backoff=_POLL_BACKOFF,
+        ),
+        3,
+    )
 
 
 @fault
@@ -212,29 +238,39 @@ class ComponentStop(OnNode, _SoftwareFault):
         StepText("<component:corosync|pacemaker> alone is stopped on <node>"),
         StepText("<component:corosync|pacemaker> alone is killed on <node>, with all its processes", how="kill"),
     )
-    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<component:corosync|pacemaker> is started again on <node>"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<component:corosync|pacemaker> is started again on <node>"),
+    )
     needs: ClassVar[tuple[str, ...]] = ("component {component}",)
     heal_untracked = staticmethod(start_component)
 
     def _check_component(self, cluster: ClusterHandle) -> None:
         known = components(cluster.topology)
         if self.component not in known:
-            raise FaultError(f"no component {self.component!r} in a {cluster.stack.name} cluster; there "
-                             f"{'are ' + ', '.join(known) if known else 'is only one'}")
+            raise FaultError(
+                f"no component {self.component!r} in a {cluster.stack.name} cluster; there "
+                f"{'are ' + ', '.join(known) if known else 'is only one'}"
+            )
 
     def _pattern(self, cluster: ClusterHandle) -> str:
         """Return a ``pgrep -x`` pattern for the component's processes."""
-        return "|".join(process for daemon, process in cluster.stack.daemons.items()
-                        if daemon.startswith(self.component)
-                        and daemon not in cluster.topology.stack.remote_daemons) or self.component
+        return (
+            "|".join(
+                process
+                for daemon, process in cluster.stack.daemons.items()
+                if daemon.startswith(self.component) and daemon not in cluster.topology.stack.remote_daemons
+            )
+            or self.component
+        )
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_component(cluster)
         unit = self.component
         if self.how == "kill":
             # Mask the unit, or systemd would restart it immediately.
-            command = (f"systemctl mask --runtime --quiet {unit}.service; "
-                    f"systemctl kill --kill-who=all --signal=KILL {unit}")
+            command = (
+                f"systemctl mask --runtime --quiet {unit}.service; systemctl kill --kill-who=all --signal=KILL {unit}"
+            )
         elif unit == cluster.topology.stack.units(cluster.topology)[-1]:
             command = f"systemctl --no-block stop {unit}"
         else:
@@ -245,15 +281,22 @@ class ComponentStop(OnNode, _SoftwareFault):
             cluster.session(self.node).run(command, within=20)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        cluster.poll(lambda: _is_gone(cluster, self.node, self._pattern(cluster), since_ns), _STOP_TIMEOUT_S,
-                     f"{self.component} of {self.node} to end, or its node to be fenced for it", FaultError)
+        cluster.poll(
+            lambda: _is_gone(cluster, self.node, self._pattern(cluster), since_ns),
+            _STOP_TIMEOUT_S,
+            f"{self.component} of {self.node} to end, or its node to be fenced for it",
+            FaultError,
+        )
         return {"component": "gone"} if cluster.is_running(self.node) else {"node": "was fenced for it"}
 
     def heal(self, cluster: ClusterHandle) -> None:
         if prepare_for_heal(cluster, self.node):
             if self.how == "kill":
-                cluster.session(self.node).run(f"systemctl unmask --runtime --quiet {self.component}.service; "
-                                               f"systemctl reset-failed {self.component}.service || :", within=20)
+                cluster.session(self.node).run(
+                    f"systemctl unmask --runtime --quiet {self.component}.service; "
+                    f"systemctl reset-failed {self.component}.service || :",
+                    within=20,
+                )
             start_software(cluster, self.targets)
 
     def impact(self, topology: Topology) -> Impact:
@@ -290,7 +333,9 @@ class StartInterrupted(OnNode, _SoftwareFault):
         cluster.session(self.node).run(
             f"systemctl --no-block start {' '.join(units)}; "
             f"for i in $(seq 600); do {is_running_command} && break; sleep 0.05; done; "
-            f"{is_running_command} || exit 9; sleep {self.after:g}", within=120)
+            f"{is_running_command} || exit 9; sleep {self.after:g}",
+            within=120,
+        )
         _systemctl(cluster, self.targets, "stop")
 
 
@@ -302,7 +347,9 @@ class ConfigurationLost(OnNode, _SoftwareFault):
     """
 
     name: ClassVar[str] = "configuration-lost"
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the cluster software of <node> is stopped and loses its configuration"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the cluster software of <node> is stopped and loses its configuration"),
+    )
     heal_steps: ClassVar[tuple[StepText, ...]] = STARTED_AGAIN
     needs: ClassVar[tuple[str, ...]] = ("configuration",)
 
@@ -321,16 +368,23 @@ class ConfigurationLost(OnNode, _SoftwareFault):
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         evidence = super().confirm_healed(cluster)
-        cluster.poll(lambda: len(set(configuration_digests(cluster).values())) == 1, 30,
-                     "all nodes to have the same configuration", FaultError)
+        cluster.poll(
+            lambda: len(set(configuration_digests(cluster).values())) == 1,
+            30,
+            "all nodes to have the same configuration",
+            FaultError,
+        )
         return {**evidence, "configurations": 1}
 
 
 def configuration_digests(cluster: ClusterHandle) -> dict[str, str]:
     """Return a digest of each member's local copy of the CIB configuration, by node."""
-    return {node: cluster.session(node).run(
-        "cibadmin --query --local --scope configuration | sha256sum", within=30).out.split()[0]
-        for node in cluster.topology.cluster_nodes}
+    return {
+        node: cluster.session(node)
+        .run("cibadmin --query --local --scope configuration | sha256sum", within=30)
+        .out.split()[0]
+        for node in cluster.topology.cluster_nodes
+    }
 
 
 @fault
@@ -345,8 +399,9 @@ class NearQuorum(OnCluster, _SoftwareFault):
     name: ClassVar[str] = "near-quorum"
     samples: ClassVar[tuple[str, ...]] = ("seed=1 ?three votes",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the cluster software is stopped and started at random near the quorum point, <rounds> times, "
-             "seed <seed>"),
+        StepText(
+            "the cluster software is stopped and started at random near the quorum point, <rounds> times, seed <seed>"
+        ),
     )
     needs: ClassVar[tuple[str, ...]] = ("quorum",)
 
@@ -378,9 +433,14 @@ class NearQuorum(OnCluster, _SoftwareFault):
         if cluster.topology.stack.quorum.without_quorum == "ignore" or len(cluster.topology.cluster_nodes) < 3:
             raise FaultError("near-quorum needs at least three nodes, and a cluster that does not ignore quorum")
         quorum = cluster.topology.stack.quorum
-        if quorum.auto_tie_breaker or quorum.last_man_standing or any(
-                cluster.topology.nodes[node].votes != 1 for node in cluster.topology.cluster_nodes):
-            raise FaultError("near-quorum counts nodes: it needs members with one vote each, without auto_tie_breaker and last_man_standing")
+        if (
+            quorum.auto_tie_breaker
+            or quorum.last_man_standing
+            or any(cluster.topology.nodes[node].votes != 1 for node in cluster.topology.cluster_nodes)
+        ):
+            raise FaultError(
+                "near-quorum counts nodes: it needs members with one vote each, without auto_tie_breaker and last_man_standing"
+            )
         up = set(cluster.topology.cluster_nodes)
         for chosen in self.plan(cluster.topology.cluster_nodes):
             stopped, started = sorted(up - set(chosen)), sorted(set(chosen) - up)
@@ -398,11 +458,19 @@ class NearQuorum(OnCluster, _SoftwareFault):
 
         def is_settled() -> bool:
             reports = [cluster.agents.quorum_of(node) for node in chosen]
-            return all(report is not None and set(report["members"]) == set(chosen)
-                       and report["quorate"] is (len(chosen) >= majority) for report in reports)
-        cluster.poll(is_settled, 60 * cluster.driver.slowdown,
-                     f"{', '.join(chosen)} to see each other and {'' if len(chosen) >= majority else 'no '}quorum",
-                     FaultError)
+            return all(
+                report is not None
+                and set(report["members"]) == set(chosen)
+                and report["quorate"] is (len(chosen) >= majority)
+                for report in reports
+            )
+
+        cluster.poll(
+            is_settled,
+            60 * cluster.driver.slowdown,
+            f"{', '.join(chosen)} to see each other and {'' if len(chosen) >= majority else 'no '}quorum",
+            FaultError,
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         return {"ran": [list(chosen) for chosen in self.plan(cluster.topology.cluster_nodes)]}

@@ -60,8 +60,12 @@ class Move:
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         # A constraint appears in the configuration immediately, whether or not the service moves. A stack without
         # constraints reports the move only after the takeover.
-        cluster.poll(lambda: cluster.stack.has_moves(self.service), 30,
-                     f"the cluster to report that {self.service} was moved", FaultError)
+        cluster.poll(
+            lambda: cluster.stack.has_moves(self.service),
+            30,
+            f"the cluster to report that {self.service} was moved",
+            FaultError,
+        )
         return {"constraint": f"{self.service} on {self.node}"}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -96,6 +100,7 @@ class Ban(Move):
 
         def is_elsewhere() -> bool:
             return cluster.stack.state().owner(self.service) != self.node
+
         cluster.poll(is_elsewhere, _LEAVE_TIMEOUT_S, f"{self.service} to leave {self.node}", FaultError)
         return {"constraint": f"{evidence['constraint']}: never", "runs_there": False}
 
@@ -111,7 +116,9 @@ class ConfigChange(OnCluster):
     chaos_samples: ClassVar[tuple[str, ...]] = ("",)
     samples: ClassVar[tuple[str, ...]] = ("", "key=maintenance-mode value=true", "key=stonith-enabled value=false")
     needs: ClassVar[tuple[str, ...]] = ("configuration",)
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the property <key> of the cluster is changed to <value>"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the property <key> of the cluster is changed to <value>"),
+    )
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the property {self.key}")})
@@ -127,11 +134,19 @@ class ConfigChange(OnCluster):
 
         def all_agree() -> bool:
             values.clear()
-            values.update({node: cluster.stack.property(self.key, node) for node in cluster.stack.state().online()
-                         if node in cluster.topology.cluster_nodes})  # a remote node has no copy
+            values.update(
+                {
+                    node: cluster.stack.property(self.key, node)
+                    for node in cluster.stack.state().online()
+                    if node in cluster.topology.cluster_nodes
+                }
+            )  # a remote node has no copy
             return bool(values) and set(values.values()) == {expected}
+
         try:
-            cluster.poll(all_agree, _PROPAGATION_TIMEOUT_S, f"{self.key} to be {expected} in every member's own copy", FaultError)
+            cluster.poll(
+                all_agree, _PROPAGATION_TIMEOUT_S, f"{self.key} to be {expected} in every member's own copy", FaultError
+            )
         except FaultError as error:
             raise FaultError(f"{error.message}: {values}") from error
         return {self.key: dict(values)}
@@ -184,8 +199,13 @@ class Standby(OnNode):
 
     def _wait_for_standby(self, cluster: ClusterHandle, expected: bool) -> dict[str, Any]:
         def matches() -> bool:
-            return any(member.name == self.node and member.standby is expected for member in cluster.stack.state().members)
-        cluster.poll(matches, _STANDBY_TIMEOUT_S, f"{self.node} to be {'in' if expected else 'out of'} standby", FaultError)
+            return any(
+                member.name == self.node and member.standby is expected for member in cluster.stack.state().members
+            )
+
+        cluster.poll(
+            matches, _STANDBY_TIMEOUT_S, f"{self.node} to be {'in' if expected else 'out of'} standby", FaultError
+        )
         return {"standby": expected}
 
 
@@ -248,11 +268,15 @@ def _services_on_node(context: StepContext, arguments: Mapping[str, Any]) -> tup
 class NodeMaintenance(OnNode):
     """Puts ``node`` into maintenance. The cluster stops managing the resources on it; other nodes are not affected."""
 
-    services: Annotated[tuple[str, ...], NameList(SERVICE, min_length=0), "the services that run on the node (* for all that can)"] = ("*",)
+    services: Annotated[
+        tuple[str, ...], NameList(SERVICE, min_length=0), "the services that run on the node (* for all that can)"
+    ] = ("*",)
     name: ClassVar[str] = "node-maintenance"
     samples: ClassVar[tuple[str, ...]] = ("node={active} services=*",)
     needs: ClassVar[tuple[str, ...]] = ("node maintenance",)
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is put into maintenance", services=_services_on_node),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<node> is put into maintenance", services=_services_on_node),
+    )
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> is taken out of maintenance"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -277,8 +301,16 @@ class NodeMaintenance(OnNode):
 
     def _wait_for_maintenance(self, cluster: ClusterHandle, expected: bool) -> dict[str, Any]:
         def matches() -> bool:
-            return any(member.name == self.node and member.maintenance is expected for member in cluster.stack.state().members)
-        cluster.poll(matches, _PROPAGATION_TIMEOUT_S, f"{self.node} to be {'in' if expected else 'out of'} maintenance", FaultError)
+            return any(
+                member.name == self.node and member.maintenance is expected for member in cluster.stack.state().members
+            )
+
+        cluster.poll(
+            matches,
+            _PROPAGATION_TIMEOUT_S,
+            f"{self.node} to be {'in' if expected else 'out of'} maintenance",
+            FaultError,
+        )
         return {"maintenance": expected}
 
     def impact(self, topology: Topology) -> Impact:
@@ -331,9 +363,17 @@ class ManualFencing(OneShot, OnNode):
         client = f"stonith_admin.{cluster.session(self.by).run(['cat', _CONFIRM_PID_FILE], within=20).out.strip()}"
 
         def is_in_history() -> bool:
-            return any(event["target"] == self.node and event["delegate"] == "a human" and event["status"] == "success"
-                       and event["client"] == client for event in cluster.stack.state(self.by).fencing)
-        cluster.poll(is_in_history, 10, f"the fencing history of {self.by} to show that a human fenced {self.node}", FaultError)
+            return any(
+                event["target"] == self.node
+                and event["delegate"] == "a human"
+                and event["status"] == "success"
+                and event["client"] == client
+                for event in cluster.stack.state(self.by).fencing
+            )
+
+        cluster.poll(
+            is_in_history, 10, f"the fencing history of {self.by} to show that a human fenced {self.node}", FaultError
+        )
         return {"history": f"{self.node} fenced by a human"}
 
     def heal(self, cluster: ClusterHandle) -> None:

@@ -38,8 +38,7 @@ def parse_expected(text: str) -> int | None:
 
 
 def parse_device_votes(text: str) -> int | None:
-    """Return the votes of the quorum device in the output of ``corosync-quorumtool -s``, or None if there is no device.
-    """
+    """Return the votes of the quorum device in the output of ``corosync-quorumtool -s``, or None if there is no device."""
     match = _DEVICE.search(text)
     return int(match[1]) if match else None
 
@@ -64,6 +63,7 @@ def _wait_for_all_members(cluster: ClusterHandle, parse: Any, is_expected: Any, 
     def all_agree() -> bool:
         values.update({node: parse(_quorum_status(cluster, node)) for node in _running_members(cluster)})
         return bool(values) and all(is_expected(value) for value in values.values())
+
     try:
         cluster.poll(all_agree, _NOTICE_TIMEOUT_S, what, FaultError)
     except FaultError as error:
@@ -98,15 +98,21 @@ class QuorumDeviceStop(OnCluster):
         self._systemctl(cluster, "stop")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return {"device_votes": _wait_for_all_members(cluster, parse_device_votes, lambda votes: votes == 0,
-                                          "every member to miss the quorum device's vote")}
+        return {
+            "device_votes": _wait_for_all_members(
+                cluster, parse_device_votes, lambda votes: votes == 0, "every member to miss the quorum device's vote"
+            )
+        }
 
     def heal(self, cluster: ClusterHandle) -> None:
         self._systemctl(cluster, "start")
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return {"device_votes": _wait_for_all_members(cluster, parse_device_votes, bool,
-                                          "every member to have the quorum device's vote again")}
+        return {
+            "device_votes": _wait_for_all_members(
+                cluster, parse_device_votes, bool, "every member to have the quorum device's vote again"
+            )
+        }
 
 
 @fault
@@ -116,7 +122,11 @@ class ExpectedVotes(OnCluster):
     cluster loses quorum too early.
     """
 
-    votes: Annotated[int, Count(1, 64, "votes"), "the new value (Corosync refuses some values that would leave the members without a majority)"]
+    votes: Annotated[
+        int,
+        Count(1, 64, "votes"),
+        "the new value (Corosync refuses some values that would leave the members without a majority)",
+    ]
     name: ClassVar[str] = "expected-votes"
     # Excluded from chaos: it redefines quorum, so the topology no longer says which partition must run the services.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
@@ -144,16 +154,25 @@ class ExpectedVotes(OnCluster):
         self._set_votes(cluster, self.votes)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        return {"expected_votes": _wait_for_all_members(cluster, parse_expected, lambda votes: votes == self.votes,
-                                            f"every member to expect {self.votes} votes")}
+        return {
+            "expected_votes": _wait_for_all_members(
+                cluster, parse_expected, lambda votes: votes == self.votes, f"every member to expect {self.votes} votes"
+            )
+        }
 
     def heal(self, cluster: ClusterHandle) -> None:
         self._set_votes(cluster, self._configured_votes(cluster))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         configured = self._configured_votes(cluster)
-        return {"expected_votes": _wait_for_all_members(cluster, parse_expected, lambda votes: votes == configured,
-                                            f"every member to expect {configured} votes again")}
+        return {
+            "expected_votes": _wait_for_all_members(
+                cluster,
+                parse_expected,
+                lambda votes: votes == configured,
+                f"every member to expect {configured} votes again",
+            )
+        }
 
 
 @fault
@@ -178,7 +197,9 @@ class PingLost(BridgeRule):
         topology = cluster.topology
         ip = ping_address(topology, self.pinged) if self.pinged in (CLIENT_NAME, *topology.nodes) else None
         if ip is None:
-            raise FaultError(f"{self.pinged!r} is in no network that all members share; there are {CLIENT_NAME}, {', '.join(topology.nodes)}")
+            raise FaultError(
+                f"{self.pinged!r} is in no network that all members share; there are {CLIENT_NAME}, {', '.join(topology.nodes)}"
+            )
         return str(ip)
 
     def impact(self, topology: Topology) -> Impact:

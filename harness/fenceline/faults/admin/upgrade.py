@@ -22,7 +22,11 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Upgrades", "by replacing the system disk, or with dpkg inside the guest", "the machine and its cluster software are started; the upgrade is not undone")
+FAMILY = (
+    "Upgrades",
+    "by replacing the system disk, or with dpkg inside the guest",
+    "the machine and its cluster software are started; the upgrade is not undone",
+)
 
 _INSTALL_TIMEOUT_S = 180.0  # package scripts wait for services to move away
 
@@ -49,12 +53,19 @@ class Upgrade(Shutdown):
         session.wait(cluster.boot_deadline)
         lines = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()
         versions = dict(line.partition("=")[::2] for line in lines[:-1]) | {"kernel": lines[-1]}
-        mismatches = [f"{name} {versions.get(name, 'not installed')}" for name, version in expected_versions.items()
-                 if name not in ("image", "user-mode-linux") and versions.get(name) != version]
+        mismatches = [
+            f"{name} {versions.get(name, 'not installed')}"
+            for name, version in expected_versions.items()
+            if name not in ("image", "user-mode-linux") and versions.get(name) != version
+        ]
         if mismatches:
             raise FaultError(f"not confirmed: {self.node} does not run the upgraded versions: {', '.join(mismatches)}")
-        return {**shutdown_evidence, "agent_started_after_s": round(boot_s, 3), "runs": expected_versions,
-                "joined_after_s": wait_joined(cluster, (self.node,))}
+        return {
+            **shutdown_evidence,
+            "agent_started_after_s": round(boot_s, 3),
+            "runs": expected_versions,
+            "joined_after_s": wait_joined(cluster, (self.node,)),
+        }
 
 
 #: Repacks the installed package $1 with a higher version, and installs it as `apt-get upgrade` would: dpkg runs the
@@ -93,20 +104,29 @@ class PackageUpgrade(OnNode):
     package: Annotated[str, Text("an installed Debian package")] = "corosync"
     name: ClassVar[str] = "package-upgrade"
     samples: ClassVar[tuple[str, ...]] = (
-        "node={active} package=corosync ?daemon corosync", "node={active} package=resource-agents")
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the package <package> is upgraded on <node>, which goes on meanwhile"),)
+        "node={active} package=corosync ?daemon corosync",
+        "node={active} package=resource-agents",
+    )
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the package <package> is upgraded on <node>, which goes on meanwhile"),
+    )
     # Excluded from chaos: the upgrade is permanent, so the next episode would start with nodes that differ.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
 
     def impact(self, topology: Topology) -> Impact:
-        return common_impacts.machine_left(topology, self.node) if self.package in topology.stack.base_units else Impact()
+        return (
+            common_impacts.machine_left(topology, self.node) if self.package in topology.stack.base_units else Impact()
+        )
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({guest_claim("the cluster software", self.node)})
 
     def _version(self, cluster: ClusterHandle) -> str:
-        return cluster.session(self.node).run(["dpkg-query", "-W", "-f", "${db:Status-Abbrev}${Version}", self.package],
-                                              within=20).out
+        return (
+            cluster.session(self.node)
+            .run(["dpkg-query", "-W", "-f", "${db:Status-Abbrev}${Version}", self.package], within=20)
+            .out
+        )
 
     def inject(self, cluster: ClusterHandle) -> None:
         if not re.fullmatch(r"[a-z0-9][a-z0-9.+-]+", self.package):

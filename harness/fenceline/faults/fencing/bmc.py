@@ -26,7 +26,11 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Fencing", "from outside, in the virtual BMC", "the BMC works normally again, and a node that it left off is switched on")
+FAMILY = (
+    "Fencing",
+    "from outside, in the virtual BMC",
+    "the BMC works normally again, and a node that it left off is switched on",
+)
 
 _LAMP_TIMEOUT_S = 1.0  # time from the BMC's answer until the lamp must be on
 
@@ -52,7 +56,9 @@ class _DeviceFault(OnNode):
         if current_mode is None:
             raise FaultError(f"{self.node} has no fencing device; {', '.join(cluster.topology.service_nodes)} have")
         if current_mode != BmcMode.NORMAL:
-            raise FaultError(f"the fencing device of {self.node} has a fault already: {current_mode.kind}; heal that first")
+            raise FaultError(
+                f"the fencing device of {self.node} has a fault already: {current_mode.kind}; heal that first"
+            )
         cluster.bmcs.set_mode(self.node, self.mode)
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -65,7 +71,9 @@ class _DeviceFault(OnNode):
         if not answer.ok:
             raise FaultError(f"the BMC of {self.node} does not answer ipmitool: {answer.text}")
         if lit_node != self.node:
-            raise FaultError(f"the BMC of {self.node} is not wired to it: it lights the lamp of {lit_node or 'no machine'}")
+            raise FaultError(
+                f"the BMC of {self.node} is not wired to it: it lights the lamp of {lit_node or 'no machine'}"
+            )
         return {"ipmitool": "answers", "lamp": lit_node, "answered_s": round(answer.seconds, 3)}
 
 
@@ -76,8 +84,12 @@ def _identify(cluster: ClusterHandle, node: str) -> tuple[IpmiResult, str | None
     if not answer.ok:
         return answer, None
     try:
-        event, _ = cluster.log.wait_for(lambda event: event.kind == "bmc.lamp" and event.data["by"] == node, _LAMP_TIMEOUT_S,
-                                        f"the lamp that the BMC of {node} lights", start_ns)
+        event, _ = cluster.log.wait_for(
+            lambda event: event.kind == "bmc.lamp" and event.data["by"] == node,
+            _LAMP_TIMEOUT_S,
+            f"the lamp that the BMC of {node} lights",
+            start_ns,
+        )
     except Timeout:
         return answer, None
     return answer, event.node
@@ -90,8 +102,7 @@ class FenceDeviceDead(_DeviceFault):
 
     name: ClassVar[str] = "fence-device-dead"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the fencing device of <node> stops answering",
-             given="the fencing device of <node> does not answer"),
+        StepText("the fencing device of <node> stops answering", given="the fencing device of <node> does not answer"),
     )
     mode: ClassVar[BmcMode] = BmcMode.SILENT
 
@@ -113,8 +124,10 @@ class FenceDeviceSlow(_DeviceFault):
     name: ClassVar[str] = "fence-device-slow"
     samples: ClassVar[tuple[str, ...]] = ("node={active} seconds=2", "node={active} seconds=10")
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the fencing device of <node> becomes <seconds> slow",
-             given="the fencing device of <node> is <seconds> slow"),
+        StepText(
+            "the fencing device of <node> becomes <seconds> slow",
+            given="the fencing device of <node> is <seconds> slow",
+        ),
     )
 
     @property
@@ -127,8 +140,9 @@ class FenceDeviceSlow(_DeviceFault):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         answer = query_bmc(cluster, self.node, "power", "status", timeout_s=self.seconds + 2)
         if not answer.ok or answer.seconds < self.seconds:
-            raise FaultError(f"not confirmed: the BMC of {self.node} answered after {answer.seconds:.2f} s: "
-                             f"{answer.text}")
+            raise FaultError(
+                f"not confirmed: the BMC of {self.node} answered after {answer.seconds:.2f} s: {answer.text}"
+            )
         return {"ipmitool": "answers", "answered_s": round(answer.seconds, 3)}
 
 
@@ -139,8 +153,10 @@ class FenceDevicePassword(_DeviceFault):
 
     name: ClassVar[str] = "fence-device-password"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the fencing device of <node> begins to refuse the password",
-             given="the fencing device of <node> refuses the password"),
+        StepText(
+            "the fencing device of <node> begins to refuse the password",
+            given="the fencing device of <node> refuses the password",
+        ),
     )
     mode: ClassVar[BmcMode] = BmcMode.WRONG_PASSWORD
 
@@ -166,8 +182,10 @@ class FenceDeviceLies(_DeviceFault):
     # Excluded from chaos: every takeover trusts the fence device, so this fault causes double mounts.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText('the fencing device of <node> begins to answer "off" without cutting power',
-             given='the fencing device of <node> answers "off" without cutting power'),
+        StepText(
+            'the fencing device of <node> begins to answer "off" without cutting power',
+            given='the fencing device of <node> answers "off" without cutting power',
+        ),
     )
     mode: ClassVar[BmcMode] = BmcMode.LIES
 
@@ -195,8 +213,10 @@ class FenceDeviceEarly(_DeviceFault):
     # Excluded from chaos: until the power is really cut, a node that takes over is a second writer.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText('the fencing device of <node> begins to answer "off" <seconds> before it cuts the power',
-             given='the fencing device of <node> answers "off" <seconds> before it cuts the power'),
+        StepText(
+            'the fencing device of <node> begins to answer "off" <seconds> before it cuts the power',
+            given='the fencing device of <node> answers "off" <seconds> before it cuts the power',
+        ),
     )
 
     @property
@@ -209,10 +229,17 @@ class FenceDeviceEarly(_DeviceFault):
         if not answer.ok:
             raise FaultError(f"not confirmed: the BMC of {self.node} does not answer: {answer.text}")
         # The lamp is delayed like a power cut. The wait starts at the answer.
-        waited = wait_for_event(cluster, lambda event: event.kind == "bmc.lamp" and event.data["by"] == self.node,
-                          self.seconds + _LAMP_TIMEOUT_S, f"the lamp that the BMC of {self.node} lights", start_ns)
+        waited = wait_for_event(
+            cluster,
+            lambda event: event.kind == "bmc.lamp" and event.data["by"] == self.node,
+            self.seconds + _LAMP_TIMEOUT_S,
+            f"the lamp that the BMC of {self.node} lights",
+            start_ns,
+        )
         if waited < self.seconds / 2:
-            raise FaultError(f"not confirmed: the BMC of {self.node} answered {waited:.2f} s before it acted, not {self.seconds:g} s")
+            raise FaultError(
+                f"not confirmed: the BMC of {self.node} answered {waited:.2f} s before it acted, not {self.seconds:g} s"
+            )
         return {"ipmitool": answer.text, "answered_s": round(answer.seconds, 3), "lamp_after_s": round(waited, 3)}
 
     def impact(self, topology: Topology) -> Impact:
@@ -229,11 +256,16 @@ class _LatentDeviceFault(_DeviceFault):
         answer, lit_node = _identify(cluster, self.node)
         if not answer.ok or lit_node != self.node:
             raise FaultError(f"not confirmed: the BMC of {self.node} does not execute commands: {answer.text}")
-        modes = [event.data.get("mode", BmcMode.NORMAL.kind) for event in cluster.log.events()
-                if event.kind == "bmc.done" and event.node == self.node and event.t_ns >= start_ns]
+        modes = [
+            event.data.get("mode", BmcMode.NORMAL.kind)
+            for event in cluster.log.events()
+            if event.kind == "bmc.done" and event.node == self.node and event.t_ns >= start_ns
+        ]
         if set(modes) != {self.mode.kind}:
-            raise FaultError(f"not confirmed: the BMC of {self.node} behaves as {', '.join(modes) or 'nothing'}, not as "
-                             f"{self.mode.kind}")
+            raise FaultError(
+                f"not confirmed: the BMC of {self.node} behaves as {', '.join(modes) or 'nothing'}, not as "
+                f"{self.mode.kind}"
+            )
         return {"ipmitool": answer.text, "lamp": lit_node, "behaves": self.mode.kind}
 
 
@@ -249,8 +281,10 @@ class FenceDeviceGentle(_LatentDeviceFault):
     # Excluded from chaos: this is a fixed property of a device, not an event.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the fencing device of <node> begins to shut it down gently, and to cut its power after <seconds>",
-             given="the fencing device of <node> shuts it down gently, and cuts its power after <seconds>"),
+        StepText(
+            "the fencing device of <node> begins to shut it down gently, and to cut its power after <seconds>",
+            given="the fencing device of <node> shuts it down gently, and cuts its power after <seconds>",
+        ),
     )
 
     @property
@@ -270,8 +304,10 @@ class FenceDeviceOnNodeSupply(_LatentDeviceFault):
     # Excluded from chaos: this is a fixed property of the wiring, and has no effect until the power fails.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the fencing device of <node> is plugged into the power supply of its node",
-             given="the fencing device of <node> loses its power with its node"),
+        StepText(
+            "the fencing device of <node> is plugged into the power supply of its node",
+            given="the fencing device of <node> loses its power with its node",
+        ),
     )
     mode: ClassVar[BmcMode] = BmcMode.ON_NODE_SUPPLY
 
@@ -287,8 +323,9 @@ class FenceDeviceLeavesOff(_LatentDeviceFault):
 
     name: ClassVar[str] = "fence-device-leaves-off"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the fencing device of <node> begins to leave it off",
-             given="the fencing device of <node> leaves it off"),
+        StepText(
+            "the fencing device of <node> begins to leave it off", given="the fencing device of <node> leaves it off"
+        ),
     )
     mode: ClassVar[BmcMode] = BmcMode.LEAVES_OFF
 
@@ -308,7 +345,11 @@ class FenceDeviceLeavesOff(_LatentDeviceFault):
         A reboot never succeeds: fence_ipmilan polls for the power to be on (every 1.2 s) until Pacemaker gives up. The
         action "off" is not affected.
         """
-        return common_impacts.fence_device_failed(topology, self.node, IPMI) if topology.fencing.action == "reboot" else Impact()
+        return (
+            common_impacts.fence_device_failed(topology, self.node, IPMI)
+            if topology.fencing.action == "reboot"
+            else Impact()
+        )
 
 
 @fault
@@ -321,8 +362,10 @@ class FenceDeviceWrongNode(_DeviceFault):
     # Excluded from chaos: the target keeps running while it counts as fenced, which causes double mounts.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the fencing device of <node> is rewired to the power of <other>",
-             given="the fencing device of <node> is wired to the power of <other>"),
+        StepText(
+            "the fencing device of <node> is rewired to the power of <other>",
+            given="the fencing device of <node> is wired to the power of <other>",
+        ),
     )
 
     def __post_init__(self) -> None:
@@ -344,8 +387,9 @@ class FenceDeviceWrongNode(_DeviceFault):
 
     def inject(self, cluster: ClusterHandle) -> None:
         if self.other not in cluster.topology.cluster_nodes:
-            raise FaultError(f"no node {self.other!r} with a fencing device; "
-                             f"{', '.join(cluster.topology.cluster_nodes)} have one")
+            raise FaultError(
+                f"no node {self.other!r} with a fencing device; {', '.join(cluster.topology.cluster_nodes)} have one"
+            )
         super().inject(cluster)
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -359,5 +403,7 @@ class FenceDeviceWrongNode(_DeviceFault):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         answer, lit_node = _identify(cluster, self.node)
         if lit_node != self.other:
-            raise FaultError(f"not confirmed: the BMC of {self.node} lights the lamp of {lit_node or 'no machine'}, not that of {self.other}: {answer.text}")
+            raise FaultError(
+                f"not confirmed: the BMC of {self.node} lights the lamp of {lit_node or 'no machine'}, not that of {self.other}: {answer.text}"
+            )
         return {"ipmitool": answer.text, "lamp": lit_node}

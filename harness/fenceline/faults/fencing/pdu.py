@@ -37,8 +37,10 @@ class PduDead(OnCluster):
     needs: ClassVar[tuple[str, ...]] = ("PDU",)
     samples: ClassVar[tuple[str, ...]] = ("unit=pdu-a ?PDU",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the power distribution unit <unit> stops answering",
-             given="the power distribution unit <unit> does not answer"),
+        StepText(
+            "the power distribution unit <unit> stops answering",
+            given="the power distribution unit <unit> does not answer",
+        ),
     )
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the power distribution unit <unit> works again"),)
 
@@ -47,7 +49,11 @@ class PduDead(OnCluster):
 
     def impact(self, topology: Topology) -> Impact:
         powered_nodes = topology.fencing.pdus[self.unit].outlets.values() if self.unit in topology.fencing.pdus else ()
-        return reduce(or_, (common_impacts.fence_device_failed(topology, node, self.unit) for node in sorted(set(powered_nodes))), Impact())
+        return reduce(
+            or_,
+            (common_impacts.fence_device_failed(topology, node, self.unit) for node in sorted(set(powered_nodes))),
+            Impact(),
+        )
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.pdus.set_dead(self.unit, True)
@@ -75,8 +81,10 @@ class PduDead(OnCluster):
             sock.settimeout(_SNMP_TIMEOUT_S)
             for outlet in topology.fencing.pdus[self.unit].outlets:
                 try:
-                    sock.sendto(snmp.encode_request(outlet, cluster.bmc_password, (*pdu.STATE, outlet)),
-                                (str(pdu_address(topology, self.unit)), pdu.PORT))
+                    sock.sendto(
+                        snmp.encode_request(outlet, cluster.bmc_password, (*pdu.STATE, outlet)),
+                        (str(pdu_address(topology, self.unit)), pdu.PORT),
+                    )
                     states[str(outlet)] = snmp.first_value(sock.recv(4096))
                 except (OSError, ValueError):
                     return None

@@ -17,8 +17,10 @@ if TYPE_CHECKING:
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
-    "Fencing, watchdog", "inside the guest, through the watchdog device that SBD holds open",
-    "the watchdog timeout is restored; a reset also restores it")
+    "Fencing, watchdog",
+    "inside the guest, through the watchdog device that SBD holds open",
+    "the watchdog timeout is restored; a reset also restores it",
+)
 
 _MAX_TIMEOUT_S = 65535  # 18 hours, the maximum of softdog
 # A watchdog device can be opened only once, so the script borrows SBD's descriptor with pidfd_getfd(2), system call
@@ -58,8 +60,7 @@ class FenceWatchdogDead(GuestFault):
     # device that reports false success.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the watchdog of <node> will not fire any more",
-             given="the watchdog of <node> does not fire"),
+        StepText("the watchdog of <node> will not fire any more", given="the watchdog of <node> does not fire"),
     )
     claimed_resource: ClassVar[str] = "the watchdog"
     needs: ClassVar[tuple[str, ...]] = ("watchdog", "guest module softdog")
@@ -72,7 +73,9 @@ class FenceWatchdogDead(GuestFault):
         """Set the watchdog timeout unless ``new_timeout_s`` is 0. Return the kernel's timeout, or 0 if SBD has no
         watchdog.
         """
-        result = cluster.session(self.node).run(["python3", "-S", "-", str(new_timeout_s)], within=20, text=_TIMEOUT_SCRIPT)
+        result = cluster.session(self.node).run(
+            ["python3", "-S", "-", str(new_timeout_s)], within=20, text=_TIMEOUT_SCRIPT
+        )
         return int(result.out or 0)
 
     def _configured_timeout_s(self, cluster: ClusterHandle) -> int:
@@ -108,6 +111,11 @@ class FenceWatchdogDead(GuestFault):
         def is_restored() -> bool:
             last_timeout[:] = [self._set_and_read_timeout_s(cluster)]
             return last_timeout[0] == configured_s
-        cluster.poll(is_restored, cluster.boot_deadline, f"the watchdog of {self.node} to fire after {configured_s} s again",
-                     FaultError)
+
+        cluster.poll(
+            is_restored,
+            cluster.boot_deadline,
+            f"the watchdog of {self.node} to fire after {configured_s} s again",
+            FaultError,
+        )
         return {"watchdog_fires_after_s": last_timeout[0]}

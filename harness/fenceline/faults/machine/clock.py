@@ -120,8 +120,9 @@ class ClockStep(_ClockFault):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         is_off, evidence = self._check_offset(cluster, self.seconds)
         if not is_off:
-            raise FaultError(f"not confirmed: the clock of {self.node} is {evidence['offset_s']:.2f} s ahead, not "
-                             f"{self.seconds:g} s")
+            raise FaultError(
+                f"not confirmed: the clock of {self.node} is {evidence['offset_s']:.2f} s ahead, not {self.seconds:g} s"
+            )
         return evidence
 
 
@@ -149,8 +150,10 @@ class ClockDrift(_ClockFault):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         drift, error = self._measure_drift(cluster)
         if abs(drift - self.percent) > 1.0 + error:
-            raise FaultError(f"not confirmed: the clock of {self.node} runs {drift:.2f} % too fast, give or take "
-                             f"{error:.2f}, not {self.percent:g} %")
+            raise FaultError(
+                f"not confirmed: the clock of {self.node} runs {drift:.2f} % too fast, give or take "
+                f"{error:.2f}, not {self.percent:g} %"
+            )
         return {"percent": round(drift, 2), "plus_minus": round(error, 2)}
 
     def _measure_drift(self, cluster: ClusterHandle) -> tuple[float, float]:
@@ -165,11 +168,16 @@ class ClockDrift(_ClockFault):
             cluster.clock.sleep(_DRIFT_WINDOW_S)  # a drift shows only over time
             last_offset, last_error = clock_offset(cluster, self.node)
             elapsed_s = cluster.clock.now() - start_s
-            drift, drift_error = 100 * (last_offset - first_offset) / elapsed_s, 100 * (first_error + last_error) / elapsed_s
+            drift, drift_error = (
+                100 * (last_offset - first_offset) / elapsed_s,
+                100 * (first_error + last_error) / elapsed_s,
+            )
             if drift_error <= _MAX_DRIFT_ERROR_PERCENT:
                 return drift, drift_error
             if elapsed_s > _DRIFT_TIMEOUT_S:
-                raise FaultError(f"the drift of the clock of {self.node} is still uncertain after {elapsed_s:.0f} s: {drift:.2f} %, give or take {drift_error:.2f}")
+                raise FaultError(
+                    f"the drift of the clock of {self.node} is still uncertain after {elapsed_s:.0f} s: {drift:.2f} %, give or take {drift_error:.2f}"
+                )
 
     def heal(self, cluster: ClusterHandle) -> None:
         if is_up_after_boot(cluster, self.node):
@@ -196,8 +204,11 @@ class ClockStrobe(_ClockFault):
     )
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._run(cluster, f"[ ! -e {_STROBE_PID} ] || exit 3; setsid python3 -S -c {shlex.quote(_STROBE_SCRIPT)} "
-                  f"{self.seconds:g} {self.period:g} </dev/null >/dev/null 2>&1 & echo $! > {_STROBE_PID}")
+        self._run(
+            cluster,
+            f"[ ! -e {_STROBE_PID} ] || exit 3; setsid python3 -S -c {shlex.quote(_STROBE_SCRIPT)} "
+            f"{self.seconds:g} {self.period:g} </dev/null >/dev/null 2>&1 & echo $! > {_STROBE_PID}",
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         readings = {"ahead": 0, "right": 0}
@@ -206,13 +217,18 @@ class ClockStrobe(_ClockFault):
             readings["ahead"] += self._check_offset(cluster, self.seconds)[0]
             readings["right"] += self._check_offset(cluster, 0.0)[0]
             return all(count >= 2 for count in readings.values())
-        cluster.poll(has_seen_both, 20 + 4 * self.period, f"the clock of {self.node} to jump ahead and back", FaultError)
+
+        cluster.poll(
+            has_seen_both, 20 + 4 * self.period, f"the clock of {self.node} to jump ahead and back", FaultError
+        )
         return readings
 
     def heal(self, cluster: ClusterHandle) -> None:
         if is_up_after_boot(cluster, self.node):
-            self._run(cluster, f"[ ! -e {_STROBE_PID} ] || {{ kill -KILL $(cat {_STROBE_PID}) 2>/dev/null; "
-                      f"rm -f {_STROBE_PID}; }}")
+            self._run(
+                cluster,
+                f"[ ! -e {_STROBE_PID} ] || {{ kill -KILL $(cat {_STROBE_PID}) 2>/dev/null; rm -f {_STROBE_PID}; }}",
+            )
         super().heal(cluster)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:

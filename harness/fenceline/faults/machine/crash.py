@@ -21,8 +21,9 @@ if TYPE_CHECKING:
 FAMILY = ("Node", "from outside, through the machine driver", "the machine is resumed or switched on")
 
 #: One sample for each kind of machine.
-_EVERY_KIND_OF_MACHINE = tuple(f"node={{{role}}}" for role in (
-    "active", "standby", "storage-host", "quorum-device", "real-server", "client"))
+_EVERY_KIND_OF_MACHINE = tuple(
+    f"node={{{role}}}" for role in ("active", "standby", "storage-host", "quorum-device", "real-server", "client")
+)
 
 
 @fault
@@ -98,9 +99,15 @@ class Hang(MachineFault):
 
     def _watchdog_timeout_s(self, cluster: ClusterHandle) -> float:
         """Return the seconds after which the watchdog resets the node, or 0 if it has no working watchdog."""
-        topology, dead_watchdogs = cluster.topology, cluster.faults.active_by_name("fence-watchdog-dead") if cluster.faults else ()
-        if SBD not in topology.fencing.devices or self.node not in topology.cluster_nodes or any(
-                self.node in active.fault.targets for active in dead_watchdogs):
+        topology, dead_watchdogs = (
+            cluster.topology,
+            cluster.faults.active_by_name("fence-watchdog-dead") if cluster.faults else (),
+        )
+        if (
+            SBD not in topology.fencing.devices
+            or self.node not in topology.cluster_nodes
+            or any(self.node in active.fault.targets for active in dead_watchdogs)
+        ):
             return 0.0
         return topology.fencing.required_sbd.watchdog_timeout
 

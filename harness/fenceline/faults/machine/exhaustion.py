@@ -40,14 +40,19 @@ class _StressLoad(GuestFault):
         return f"/run/fenceline-{self.name}.pid"
 
     def _start(self, cluster: ClusterHandle, arguments: str) -> None:
-        self._run(cluster, f"[ ! -e {self._pid_file} ] || exit 3; "
-                  f"setsid sh -c 'echo $$ > {self._pid_file}; exec stress-ng --quiet {arguments}' "
-                  "</dev/null >/dev/null 2>&1 &")
+        self._run(
+            cluster,
+            f"[ ! -e {self._pid_file} ] || exit 3; "
+            f"setsid sh -c 'echo $$ > {self._pid_file}; exec stress-ng --quiet {arguments}' "
+            "</dev/null >/dev/null 2>&1 &",
+        )
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return (f"[ -e {self._pid_file} ] || exit 0; g=$(cat {self._pid_file}); kill -KILL -- -$g 2>/dev/null; "
-                f"for i in 1 2 3 4 5 6 7 8 9; do pgrep -g $g >/dev/null || break; sleep 0.2; done; "
-                f"rm -f {self._pid_file}")
+        return (
+            f"[ -e {self._pid_file} ] || exit 0; g=$(cat {self._pid_file}); kill -KILL -- -$g 2>/dev/null; "
+            f"for i in 1 2 3 4 5 6 7 8 9; do pgrep -g $g >/dev/null || break; sleep 0.2; done; "
+            f"rm -f {self._pid_file}"
+        )
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         count = cluster.session(self.node).run(["pgrep", "-c", "stress-ng"], within=20, check=False).out.strip()
@@ -67,38 +72,54 @@ class MemoryPressure(TimeLimited, _StressLoad):
     seconds: Annotated[float, _DURATION, _DURATION_HELP] = 60.0
     name: ClassVar[str] = "memory-pressure"
     samples: ClassVar[tuple[str, ...]] = ("node={active} percent=30", "node={active} percent=80")
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the memory of <node> is taken for <seconds>"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<percent> % of the memory of <node> is taken for <seconds>"),
+    )
 
     def impact(self, topology: Topology) -> Impact:
         # Above this limit, the load and the machine's own processes no longer fit into memory together.
         return common_impacts.may_be_fenced(topology, self.node) if self.percent > _SPARE_MEMORY_PERCENT else Impact()
 
     def inject(self, cluster: ClusterHandle) -> None:
-        total = int(self._run(cluster, "awk '$1 == \"oom_kill\" {print $2}' /proc/vmstat > /run/fenceline-oom; "
-                              "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo"))
+        total = int(
+            self._run(
+                cluster,
+                "awk '$1 == \"oom_kill\" {print $2}' /proc/vmstat > /run/fenceline-oom; "
+                "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo",
+            )
+        )
         # Write to the pages immediately. Under UML, each zero page that is only read is a separate mapping on the host,
         # which kills the process beyond 65530 mappings (vm.max_map_count).
-        self._start(cluster, f"--vm 1 --vm-keep --vm-populate --vm-bytes {total * self.percent / 100:.0f}k "
-                    f"--timeout {self.seconds:.0f}s")
+        self._start(
+            cluster,
+            f"--vm 1 --vm-keep --vm-populate --vm-bytes {total * self.percent / 100:.0f}k "
+            f"--timeout {self.seconds:.0f}s",
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         evidence: dict[str, int] = {}
 
         def is_taken() -> bool:
-            output = self._run(cluster, "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo; "
-                            "awk -v o=$(cat /run/fenceline-oom) '$1 == \"oom_kill\" {print $2 - o}' /proc/vmstat; "
-                            # A process may have exited since pgrep listed it.
-                            "for p in $(pgrep stress-ng); do cat /proc/$p/status 2>/dev/null; done "
-                            "| awk '/^Rss(Anon|Shmem):/ {print $2}'")
+            output = self._run(
+                cluster,
+                "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo; "
+                "awk -v o=$(cat /run/fenceline-oom) '$1 == \"oom_kill\" {print $2 - o}' /proc/vmstat; "
+                # A process may have exited since pgrep listed it.
+                "for p in $(pgrep stress-ng); do cat /proc/$p/status 2>/dev/null; done "
+                "| awk '/^Rss(Anon|Shmem):/ {print $2}'",
+            )
             total, killed, *taken = (int(number) for number in output.split())
             evidence.update(total_kib=total, taken_kib=sum(taken), oom_kills=killed)
             # An OOM kill also confirms the fault: more memory was requested than exists.
             return killed > 0 or sum(taken) >= 0.9 * total * self.percent / 100
+
         try:
             cluster.poll(is_taken, min(20.0, self.seconds), "memory to be taken", FaultError)
         except FencelineError as error:
-            raise FaultError(f"not confirmed: {self.percent:g} % of the memory of {self.node} is not taken: {evidence}; "
-                             f"{error.message}") from error
+            raise FaultError(
+                f"not confirmed: {self.percent:g} % of the memory of {self.node} is not taken: {evidence}; "
+                f"{error.message}"
+            ) from error
         return evidence
 
 
@@ -116,13 +137,18 @@ class IoLoad(TimeLimited, _StressLoad):
         return common_impacts.may_be_fenced(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._start(cluster, f"--hdd {self.workers} --hdd-bytes 64m --hdd-opts fsync --temp-path /var/tmp "
-                    f"--timeout {self.seconds:.0f}s")
+        self._start(
+            cluster,
+            f"--hdd {self.workers} --hdd-bytes 64m --hdd-opts fsync --temp-path /var/tmp --timeout {self.seconds:.0f}s",
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         # Read the sectors written to the root disk (field 10 of /proc/diskstats) twice, 1 s apart.
-        output = self._run(cluster, "r='$2 ~ /^[0-9]+$/ && ($3 == \"ubda\" || $3 == \"vda\") {print $10}'; "
-                        "awk \"$r\" /proc/diskstats; sleep 1; awk \"$r\" /proc/diskstats")
+        output = self._run(
+            cluster,
+            'r=\'$2 ~ /^[0-9]+$/ && ($3 == "ubda" || $3 == "vda") {print $10}\'; '
+            'awk "$r" /proc/diskstats; sleep 1; awk "$r" /proc/diskstats',
+        )
         before, after = (int(number) for number in output.split())
         if (after - before) * 512 < 2**20:
             raise FaultError(f"not confirmed: {self.node} wrote {(after - before) * 512} bytes in 1 s only")
@@ -147,13 +173,22 @@ class DiskFull(GuestFault):
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # The filler file survives a reboot, and it moves to another node with the service's file system.
-        return frozenset({Claim(f"the disk of the logs of {self.node}" if self.disk == "logs"
-                                else "the file systems of the services")})
+        return frozenset(
+            {
+                Claim(
+                    f"the disk of the logs of {self.node}"
+                    if self.disk == "logs"
+                    else "the file systems of the services"
+                )
+            }
+        )
 
     def _folders(self, cluster: ClusterHandle) -> list[str]:
         if self.disk == "logs":
             return [_LOGS]
-        mountpoints = [service.filesystem.mountpoint for service in cluster.topology.services.values() if service.filesystem]
+        mountpoints = [
+            service.filesystem.mountpoint for service in cluster.topology.services.values() if service.filesystem
+        ]
         if not mountpoints:
             raise FaultError(f"no service with a file system in {cluster.topology.name}")
         return mountpoints
@@ -164,7 +199,10 @@ class DiskFull(GuestFault):
             check = "" if self.disk == "logs" else f"mountpoint -q {shlex.quote(folder)} || exit 9; "
             result = cluster.session(self.node).run(
                 f"{check}cd {shlex.quote(folder)} || exit 9; f={_FILLER}; n=$(df --output=avail -B1 . | tail -1); "
-                "fallocate -l $n $f; cat /dev/zero >> $f 2>/dev/null; sync -f .; exit 0", within=60, check=False)
+                "fallocate -l $n $f; cat /dev/zero >> $f 2>/dev/null; sync -f .; exit 0",
+                within=60,
+                check=False,
+            )
             if not result.ok:
                 raise FaultError(f"{folder} is not mounted on {self.node}")
 
@@ -172,7 +210,8 @@ class DiskFull(GuestFault):
         for folder in self._folders(cluster):
             probe = f"{folder}/{_FILLER}-probe"
             result = cluster.session(self.node).run(
-                f"head -c 65536 /dev/zero > {probe}; s=$?; rm -f {probe}; exit $s", within=20, check=False)
+                f"head -c 65536 /dev/zero > {probe}; s=$?; rm -f {probe}; exit $s", within=20, check=False
+            )
             if result.ok or "No space left" not in result.err:
                 raise FaultError(f"not confirmed: {self.node} still writes to {folder}: {result.err.strip()}")
         return {"write": "no space left on device"}
@@ -214,10 +253,13 @@ class ProcessExhaustion(TimeLimited, GuestFault):
     def inject(self, cluster: ClusterHandle) -> None:
         # The shell that restores the limit must already be running, because nothing can be started later. 20 is the
         # kernel's minimum.
-        self._run(cluster, "f=/proc/sys/kernel/threads-max; cat $f > /run/fenceline-threads; "
-                  f"setsid bash -c 'read old < /run/fenceline-threads; exec 3<> <(:); read -t 0.5 -u 3; "
-                  f"echo 20 > /proc/sys/kernel/threads-max; read -t {self.seconds:g} -u 3; "
-                  "echo $old > /proc/sys/kernel/threads-max' </dev/null >/dev/null 2>&1 &")
+        self._run(
+            cluster,
+            "f=/proc/sys/kernel/threads-max; cat $f > /run/fenceline-threads; "
+            f"setsid bash -c 'read old < /run/fenceline-threads; exec 3<> <(:); read -t 0.5 -u 3; "
+            f"echo 20 > /proc/sys/kernel/threads-max; read -t {self.seconds:g} -u 3; "
+            "echo $old > /proc/sys/kernel/threads-max' </dev/null >/dev/null 2>&1 &",
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         def is_refused() -> bool:
@@ -225,6 +267,7 @@ class ProcessExhaustion(TimeLimited, GuestFault):
                 return not cluster.session(self.node).run("/bin/true", within=3, check=False).ok
             except FencelineError:
                 return True
+
         cluster.poll(is_refused, 5, f"{self.node} to refuse a new process", FaultError)
         waited = wait_for_tick(cluster, self.node, 2)  # the node itself must still be running
         return {"ssh": "no new process", "tick_after_s": round(waited, 3)}
@@ -252,8 +295,10 @@ class FileExhaustion(GuestFault):
         return common_impacts.node_exhausted(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._run(cluster, "f=/proc/sys/fs/file-max; [ -e /run/fenceline-files ] || cat $f > /run/fenceline-files; "
-                  "echo 1 > $f")
+        self._run(
+            cluster,
+            "f=/proc/sys/fs/file-max; [ -e /run/fenceline-files ] || cat $f > /run/fenceline-files; echo 1 > $f",
+        )
 
     #: ENFILE as strerror() and as the dynamic loader print it.
     _ENFILE_MESSAGES: ClassVar[tuple[str, ...]] = ("Too many open files", "Error 23")
@@ -262,7 +307,9 @@ class FileExhaustion(GuestFault):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         result = cluster.session(self.node).run(self._PROBE, within=20, check=False)
         if result.ok or not any(message in result.err + result.out for message in self._ENFILE_MESSAGES):
-            raise FaultError(f"not confirmed: opening a file as the user nobody on {self.node} exited with {result.status}: {result.err.strip()}")
+            raise FaultError(
+                f"not confirmed: opening a file as the user nobody on {self.node} exited with {result.status}: {result.err.strip()}"
+            )
         return {"open": "too many open files in system"}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:

@@ -57,7 +57,9 @@ class CpuSlow(MachineFault):
         Do not wait for a node that is too slow to finish the measurement, because that would extend the fault by
         minutes.
         """
-        faulty_nodes = {node for active in (cluster.faults.active if cluster.faults else ()) for node in active.fault.targets}
+        faulty_nodes = {
+            node for active in (cluster.faults.active if cluster.faults else ()) for node in active.fault.targets
+        }
         reference = min((name for name in cluster.topology.nodes if name != self.node), key=faulty_nodes.__contains__)
         node_slowness, reference_slowness = (cluster.topology.nodes[node].slowness for node in (self.node, reference))
         reference_call_s, reference_total_s = self._time_syscalls(cluster, reference, _MEASURE_TIMEOUT_S)
@@ -70,8 +72,10 @@ class CpuSlow(MachineFault):
             return {"times_at_least": round(timeout_s / reference_total_s * reference_slowness / node_slowness, 2)}
         slowdown = node_call_s / reference_call_s * reference_slowness / node_slowness
         if slowdown < _MIN_SLOWDOWN_RATIO * self.times:
-            raise FaultError(f"not confirmed: a system call takes {node_call_s * 1e6:.1f} us on {self.node}, and "
-                             f"{reference_call_s * 1e6:.1f} us on {reference}")
+            raise FaultError(
+                f"not confirmed: a system call takes {node_call_s * 1e6:.1f} us on {self.node}, and "
+                f"{reference_call_s * 1e6:.1f} us on {reference}"
+            )
         return {"times": round(slowdown, 2)}
 
     def _time_syscalls(self, cluster: ClusterHandle, node: str, within: float) -> tuple[float, float]:
@@ -97,15 +101,19 @@ class PowerOffTorn(PowerOff):
     name: ClassVar[str] = "power-off-torn"
     needs: ClassVar[tuple[str, ...]] = ("virtual time",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the power of <node> is cut with <percent:number> % of its disks' caches written"),)
+        StepText("the power of <node> is cut with <percent:number> % of its disks' caches written"),
+    )
 
     def inject(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).tear_writes(self.percent / 100)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         evidence = super().confirm(cluster, since_ns)
-        torn = next(event.data for event in cluster.log.events() if event.t_ns >= since_ns
-                    and is_event("disk.torn", self.node)(event))
+        torn = next(
+            event.data
+            for event in cluster.log.events()
+            if event.t_ns >= since_ns and is_event("disk.torn", self.node)(event)
+        )
         if not torn["written"]:
             raise FaultError(f"not confirmed: the disks of {self.node} had nothing in their caches")
         return {**evidence, "sectors_written": torn["written"], "sectors_lost": torn["lost"]}

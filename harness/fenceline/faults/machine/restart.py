@@ -28,8 +28,10 @@ if TYPE_CHECKING:
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
-    "Node, shutdown and restart", "through the machine driver; a clean shutdown by a command on the node",
-    "the machine is switched on")
+    "Node, shutdown and restart",
+    "through the machine driver; a clean shutdown by a command on the node",
+    "the machine is switched on",
+)
 
 _SHUTDOWN_TIMEOUT_S = 90.0  # the cluster first moves the node's services away
 
@@ -78,6 +80,7 @@ class SlowBoot(PowerOff):
                 resume_at.clear()
                 with contextlib.suppress(MachineError):  # the node was fenced while it was paused
                     machine.resume()
+
         start_worker(cluster, self, delay_boot, 0.02)
         cluster.log.listeners.append(on_event)  # the listener has no effect after the worker has stopped
         machine.reset()
@@ -139,16 +142,24 @@ class PowerOffSeveral:
         silent = [node for node in self.nodes if cluster.machine(node).power() is Power.OFF]
         for node in silent:
             confirm_silent(cluster, node)
-        cut_times_ns = [event.t_ns for event in cluster.log.events() if event.t_ns >= since_ns and event.node in self.nodes
-               and is_event("power.off", why="power_off")(event)]
-        return {"silent": silent, "from_first_to_last_s": round((max(cut_times_ns) - min(cut_times_ns)) / 1e9, 3) if cut_times_ns else None}
+        cut_times_ns = [
+            event.t_ns
+            for event in cluster.log.events()
+            if event.t_ns >= since_ns and event.node in self.nodes and is_event("power.off", why="power_off")(event)
+        ]
+        return {
+            "silent": silent,
+            "from_first_to_last_s": round((max(cut_times_ns) - min(cut_times_ns)) / 1e9, 3) if cut_times_ns else None,
+        }
 
     def heal(self, cluster: ClusterHandle) -> None:
         for node in self.nodes:
             switch_on(cluster, node)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        return {"waited_s": {node: round(wait_for_tick(cluster, node, cluster.boot_deadline), 3) for node in self.nodes}}
+        return {
+            "waited_s": {node: round(wait_for_tick(cluster, node, cluster.boot_deadline), 3) for node in self.nodes}
+        }
 
 
 @fault
@@ -169,8 +180,13 @@ class Shutdown(PowerOff):
             cluster.session(self.node).run("systemctl poweroff --no-block", within=20, check=False)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        shutdown_s = wait_for_event(cluster, is_event("power.off", self.node), _SHUTDOWN_TIMEOUT_S, f"{self.node} to switch itself off",
-                        since_ns)
+        shutdown_s = wait_for_event(
+            cluster,
+            is_event("power.off", self.node),
+            _SHUTDOWN_TIMEOUT_S,
+            f"{self.node} to switch itself off",
+            since_ns,
+        )
         confirm_silent(cluster, self.node)
         return {"off_after_s": round(shutdown_s, 3)}
 

@@ -23,8 +23,10 @@ if TYPE_CHECKING:
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
-    "Node, temporary pauses", "from outside, through the machine driver",
-    "the machine is resumed, or switched on if it was fenced")
+    "Node, temporary pauses",
+    "from outside, through the machine driver",
+    "the machine is resumed, or switched on if it was fenced",
+)
 
 _POLL_INTERVAL_S = 0.01
 _LONG_PAUSE_S = 1.5  # a shorter pause can only be confirmed afterwards, by the gap between the agent's ticks
@@ -51,8 +53,11 @@ class _Pause(MachineFault):
         """Return the longest gap in seconds since ``since_ns`` between the agent's ticks, or between a pause and a
         tick.
         """
-        ticks = [event.t_ns for event in cluster.log.events() if event.kind in ("tick", "power.paused")
-                 and event.node == self.node and event.t_ns >= since_ns]
+        ticks = [
+            event.t_ns
+            for event in cluster.log.events()
+            if event.kind in ("tick", "power.paused") and event.node == self.node and event.t_ns >= since_ns
+        ]
         return max(((after - before) / 1e9 for before, after in zip(ticks, ticks[1:], strict=False)), default=0.0)
 
     def _confirm_past_pause(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -61,14 +66,22 @@ class _Pause(MachineFault):
         Raises:
             FaultError: If its agent ticked during that time.
         """
-        wait_for_event(cluster, is_event("power.resumed", self.node), self.seconds + 5, f"{self.node} to resume", since_ns)
+        wait_for_event(
+            cluster, is_event("power.resumed", self.node), self.seconds + 5, f"{self.node} to resume", since_ns
+        )
         min_gap_s = self.seconds - _TICK_INTERVAL_S / 2
         with contextlib.suppress(FaultError):
-            cluster.poll(lambda: self._longest_gap_s(cluster, since_ns) >= min_gap_s, _TICK_LATENCY_S, "the gap in its ticks", FaultError)
+            cluster.poll(
+                lambda: self._longest_gap_s(cluster, since_ns) >= min_gap_s,
+                _TICK_LATENCY_S,
+                "the gap in its ticks",
+                FaultError,
+            )
         gap = self._longest_gap_s(cluster, since_ns)
         if gap < min_gap_s:
-            raise FaultError(f"not confirmed: {self.node}'s agent was silent for {gap:.2f} s at most, not for "
-                             f"{self.seconds:g} s")
+            raise FaultError(
+                f"not confirmed: {self.node}'s agent was silent for {gap:.2f} s at most, not for {self.seconds:g} s"
+            )
         return {"agent": f"silent for {gap:.2f} s"}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -102,6 +115,7 @@ class Stun(TimeLimited, _Pause):
                 return True
             self._resume(cluster)
             return False
+
         start_worker(cluster, self, resume_when_due, _POLL_INTERVAL_S)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -123,7 +137,9 @@ class RepeatedStun(_Pause):
     up: Annotated[float, Seconds(0.5, 600), "running time between two pauses"] = 5.0
     name: ClassVar[str] = "stun-again"
     samples: ClassVar[tuple[str, ...]] = ("node={active} seconds=700ms",)
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs for <seconds> and runs for <up>, again and again"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<node> hangs for <seconds> and runs for <up>, again and again"),
+    )
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("<node> hangs no more"),)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -146,6 +162,7 @@ class RepeatedStun(_Pause):
                     machine.pause()
                 next_at[0] = cluster.clock.now() + self.seconds
             # A node that is off is left alone until it is switched on.
+
         start_worker(cluster, self, toggle_when_due, _POLL_INTERVAL_S)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:

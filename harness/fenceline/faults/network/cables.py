@@ -97,7 +97,9 @@ class NetworkCut(OnNode):
         connected = cluster.topology.networks_of(self.node)
         for network in self.networks:
             if network not in connected:
-                raise FaultError(f"{self.node} is not connected to {network!r}; its networks are {', '.join(connected)}")
+                raise FaultError(
+                    f"{self.node} is not connected to {network!r}; its networks are {', '.join(connected)}"
+                )
         return self.networks
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -131,18 +133,23 @@ class NetworkCut(OnNode):
             FaultError: If a cable is still unplugged, or the node does not answer ARP.
         """
         if self.node not in cluster.topology.nodes or not set(self.networks) <= set(
-                cluster.topology.networks_of(self.node)):
+            cluster.topology.networks_of(self.node)
+        ):
             return {"links": "as they were: there are no such ones"}
-        networks = [network for network in self.networks
-                    if not cluster.faults.is_claimed_by_other(fault, cable_claim(self.node, network))]
+        networks = [
+            network
+            for network in self.networks
+            if not cluster.faults.is_claimed_by_other(fault, cable_claim(self.node, network))
+        ]
         down = [network for network in networks if not cluster.machine(self.node).link(network).is_up()]
         if down:
             raise FaultError(f"the cables of {self.node} in {', '.join(down)} are still unplugged")
         if not cluster.is_running(self.node):
             return {"links": "up", "arp": f"{self.node} does not run"}
         # The node may be booting after it was fenced.
-        silent = [network for network in networks
-                  if not cluster.fabric.answers_arp(self.node, network, cluster.boot_deadline)]
+        silent = [
+            network for network in networks if not cluster.fabric.answers_arp(self.node, network, cluster.boot_deadline)
+        ]
         if silent and cluster.is_running(self.node):
             raise FaultError(f"{self.node} does not answer ARP on {', '.join(silent)}")
         still_claimed = [network for network in self.networks if network not in networks]
@@ -190,8 +197,11 @@ class CutOneByOne:
             action(cut)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        order = [event.node for event in cluster.log.events() if event.t_ns >= since_ns and event.kind == "link.down"
-                 and event.data["network"] == self.networks[0]]
+        order = [
+            event.node
+            for event in cluster.log.events()
+            if event.t_ns >= since_ns and event.kind == "link.down" and event.data["network"] == self.networks[0]
+        ]
         return {"order": order, **{cut.node: cut.confirm(cluster, since_ns)["arp"] for cut in self._cuts()}}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -223,7 +233,9 @@ class PacketDrop(BridgeRule, OnCluster):
         "network={management-net} percent=10",
         "network={management-net} percent=50",
     )
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets on the <network> are dropped"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<percent> % of the packets on the <network> are dropped"),
+    )
 
     @property
     def _table(self) -> str:
@@ -250,15 +262,25 @@ class PacketDrop(BridgeRule, OnCluster):
             nonlocal total, dropped
             total, dropped = cluster.fabric.drop_counts(self._table)
             return total >= self._min_packets
+
         with contextlib.suppress(Timeout):
             poll_until(cluster.clock, is_enough, _LISTEN_S, "packets")
         if total * _COUNT_TIMEOUT_S / _LISTEN_S < self._min_packets:
             self._make_traffic(cluster)
-        poll_until(cluster.clock, is_enough, _COUNT_TIMEOUT_S - _LISTEN_S, "packets", lambda text, took: FaultError(
-            f"not confirmed: only {total} packets on {self.network} in {_COUNT_TIMEOUT_S:g} s, {dropped} dropped"))
+        poll_until(
+            cluster.clock,
+            is_enough,
+            _COUNT_TIMEOUT_S - _LISTEN_S,
+            "packets",
+            lambda text, took: FaultError(
+                f"not confirmed: only {total} packets on {self.network} in {_COUNT_TIMEOUT_S:g} s, {dropped} dropped"
+            ),
+        )
         measured_percent = 100 * dropped / total
         if abs(measured_percent - self.percent) > tolerance_percent(self.percent, total) + 0.5:
-            raise FaultError(f"not confirmed: {measured_percent:.1f} % of {total} packets dropped, {self.percent:g} % wanted")
+            raise FaultError(
+                f"not confirmed: {measured_percent:.1f} % of {total} packets dropped, {self.percent:g} % wanted"
+            )
         return {"packets": total, "dropped": dropped, "percent": round(measured_percent, 2)}
 
     @property
@@ -270,7 +292,9 @@ class PacketDrop(BridgeRule, OnCluster):
         """Generate traffic with ping. A management network is almost idle between two monitor operations."""
         running = running_in(cluster, self.network)
         if len(running) > 1:
-            command = ping_command(str(address(cluster.topology, running[1], self.network)), self._min_packets, _PING_INTERVAL_S)
+            command = ping_command(
+                str(address(cluster.topology, running[1], self.network)), self._min_packets, _PING_INTERVAL_S
+            )
             with contextlib.suppress(MachineError):  # the existing traffic is still counted
                 cluster.session(running[0]).run(command, within=_COUNT_TIMEOUT_S, check=False)
 

@@ -42,15 +42,25 @@ class DnsGone(GuestFault):
         return Impact(slower_s=2 * _LOOKUP_TIMEOUT_S)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._run(cluster, f"[ ! -e {_BACKUP} ] || exit 3; cat {_RESOLV_CONF} > {_BACKUP} 2>/dev/null || : > {_BACKUP}; "
-                  f"ip link add fl-nodns type dummy && ip link set fl-nodns arp off up && "
-                  f"ip route add {_SILENT_SERVER}/32 dev fl-nodns; "
-                  f"rm -f {_RESOLV_CONF}; printf 'nameserver {_SILENT_SERVER}\\noptions timeout:{_LOOKUP_TIMEOUT_S:g} attempts:1\\n' > {_RESOLV_CONF}")
+        self._run(
+            cluster,
+            f"[ ! -e {_BACKUP} ] || exit 3; cat {_RESOLV_CONF} > {_BACKUP} 2>/dev/null || : > {_BACKUP}; "
+            f"ip link add fl-nodns type dummy && ip link set fl-nodns arp off up && "
+            f"ip route add {_SILENT_SERVER}/32 dev fl-nodns; "
+            f"rm -f {_RESOLV_CONF}; printf 'nameserver {_SILENT_SERVER}\\noptions timeout:{_LOOKUP_TIMEOUT_S:g} attempts:1\\n' > {_RESOLV_CONF}",
+        )
 
     def _time_lookup(self, cluster: ClusterHandle) -> float:
         """Return the seconds that a lookup of a nonexistent name takes."""
-        return int(self._run(cluster, "B=$(date +%s%N); getent hosts no-such-name.invalid >/dev/null; "
-                             "echo $(($(date +%s%N) - B))")) / 1e9
+        return (
+            int(
+                self._run(
+                    cluster,
+                    "B=$(date +%s%N); getent hosts no-such-name.invalid >/dev/null; echo $(($(date +%s%N) - B))",
+                )
+            )
+            / 1e9
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         lookup_s = self._time_lookup(cluster)
@@ -60,8 +70,10 @@ class DnsGone(GuestFault):
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
         # A reboot loses the backup in /run. Removing the file is then correct, because guests have no name server.
-        return (f"ip link del fl-nodns 2>/dev/null; ! grep -q {_SILENT_SERVER} {_RESOLV_CONF} || {{ "
-                f"if [ -s {_BACKUP} ]; then cat {_BACKUP} > {_RESOLV_CONF}; else rm -f {_RESOLV_CONF}; fi; }}; rm -f {_BACKUP}")
+        return (
+            f"ip link del fl-nodns 2>/dev/null; ! grep -q {_SILENT_SERVER} {_RESOLV_CONF} || {{ "
+            f"if [ -s {_BACKUP} ]; then cat {_BACKUP} > {_RESOLV_CONF}; else rm -f {_RESOLV_CONF}; fi; }}; rm -f {_BACKUP}"
+        )
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         lookup_s = self._time_lookup(cluster)

@@ -45,11 +45,19 @@ class _FirewallFault(GuestFault):
 
     def _add_rules(self, cluster: ClusterHandle, hook: str, rules: dict[str, str], verdict: str) -> None:
         """Add the table. ``rules`` maps counter names to matches, and ``verdict`` is "drop" or "reject"."""
-        lines = [f"table ip {self._table} {{", *(f"counter {name} {{ }}" for name in rules),
-                 f"chain {hook} {{", f"type filter hook {hook} priority -10;",
-                 # Keep SSH open, because healing needs it.
-                 "tcp dport 22 accept", "tcp sport 22 accept",
-                 *(f"{match} counter name {name} {verdict}" for name, match in rules.items()), "}", "}", ""]
+        lines = [
+            f"table ip {self._table} {{",
+            *(f"counter {name} {{ }}" for name in rules),
+            f"chain {hook} {{",
+            f"type filter hook {hook} priority -10;",
+            # Keep SSH open, because healing needs it.
+            "tcp dport 22 accept",
+            "tcp sport 22 accept",
+            *(f"{match} counter name {name} {verdict}" for name, match in rules.items()),
+            "}",
+            "}",
+            "",
+        ]
         cluster.session(self.node).run(["nft", "-f", "-"], within=20, text="\n".join(lines))
 
     def _blocked_counts(self, cluster: ClusterHandle) -> dict[str, int]:
@@ -97,16 +105,26 @@ class Firewall(_FirewallFault):
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the firewall of <node> is open again"),)
 
     def _peers_in(self, topology: Topology, network: str) -> list[str]:
-        return [node for node in topology.nodes_in(network)
-                if node != self.node and ("*" in self.peers or node in self.peers)]
+        return [
+            node
+            for node in topology.nodes_in(network)
+            if node != self.node and ("*" in self.peers or node in self.peers)
+        ]
 
     def impact(self, topology: Topology) -> Impact:
         connected = topology.networks_of(self.node) if self.node in topology.nodes else ()
         networks = [network for network in self.networks if network in connected]
-        links = frozenset((network, other, self.node) if self.way == "in" else (network, self.node, other)
-                          for network in networks for other in self._peers_in(topology, network))
+        links = frozenset(
+            (network, other, self.node) if self.way == "in" else (network, self.node, other)
+            for network in networks
+            for other in self._peers_in(topology, network)
+        )
         impact = common_impacts.links_lost(topology, links)
-        return impact | common_impacts.external_access_lost(topology, self.node, networks) if "*" in self.peers and networks else impact
+        return (
+            impact | common_impacts.external_access_lost(topology, self.node, networks)
+            if "*" in self.peers and networks
+            else impact
+        )
 
     def inject(self, cluster: ClusterHandle) -> None:
         topology, rules = cluster.topology, {}
@@ -123,7 +141,9 @@ class Firewall(_FirewallFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for network in self.networks:
-            peer = next((other for other in self._peers_in(cluster.topology, network) if cluster.is_running(other)), None)
+            peer = next(
+                (other for other in self._peers_in(cluster.topology, network) if cluster.is_running(other)), None
+            )
             if peer is None:
                 raise FaultError(f"not confirmed: no peer is running on {network} for {self.node} to ping")
             command = ping_command(str(address(cluster.topology, peer, network)), 3, 0.2)
@@ -136,7 +156,9 @@ class Firewall(_FirewallFault):
         # A ping can fail for other reasons, so check the counters too.
         blocked = self._blocked_counts(cluster)
         if len(blocked) < len(self.networks) or not all(blocked.values()):
-            raise FaultError(f"not confirmed: the firewall of {self.node} has blocked no packets on at least one of {', '.join(self.networks)}")
+            raise FaultError(
+                f"not confirmed: the firewall of {self.node} has blocked no packets on at least one of {', '.join(self.networks)}"
+            )
         return {"kept_out": sum(blocked.values()), "pings": "no answer"}
 
 
@@ -157,7 +179,9 @@ class PortBlocked(_FirewallFault):
         StepText("the firewall of <node> drops what is sent to the port of <service>"),
         StepText("the firewall of <node> rejects what is sent to the port of <service>", answer="reject"),
     )
-    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the firewall of <node> lets the port of <service> through again"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the firewall of <node> lets the port of <service> through again"),
+    )
 
     def impact(self, topology: Topology) -> Impact:
         return Impact(unfit_for=frozenset({(self.service, self.node)}))
@@ -172,11 +196,19 @@ class PortBlocked(_FirewallFault):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         topology = cluster.topology
         network = topology.networks_with("service")[0]
-        source = next((node for node in topology.nodes if node != self.node and network in topology.networks_of(node)
-                     and cluster.is_running(node)), None)
+        source = next(
+            (
+                node
+                for node in topology.nodes
+                if node != self.node and network in topology.networks_of(node) and cluster.is_running(node)
+            ),
+            None,
+        )
         if source is not None:  # clients only connect to the node that serves
             destination = f"/dev/tcp/{address(topology, self.node, network)}/{self._port(cluster)}"
-            cluster.session(source).run(["timeout", f"{_CONNECT_TIMEOUT_S:g}", "bash", "-c", f": <{destination}"], within=20, check=False)
+            cluster.session(source).run(
+                ["timeout", f"{_CONNECT_TIMEOUT_S:g}", "bash", "-c", f": <{destination}"], within=20, check=False
+            )
         blocked = sum(self._blocked_counts(cluster).values())
         if not blocked:
             raise FaultError(f"not confirmed: no packet was sent to the port of {self.service} on {self.node}")

@@ -19,7 +19,11 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Network, flapping links", "from outside, with rules on the switch ports", "the flapping stops and the cables are plugged in")
+FAMILY = (
+    "Network, flapping links",
+    "from outside, with rules on the switch ports",
+    "the flapping stops and the cables are plugged in",
+)
 
 _SWITCH_MARGIN_S = 30.0  # time that a busy host may need to switch a cable
 
@@ -87,18 +91,21 @@ class LinkFlap(NetworkCut):
         for kind in ("link.down", "link.up", "link.down"):
             after = times_ns[-1] + 1 if times_ns else since_ns
             try:
-                event, _ = cluster.log.wait_for(is_event(kind, self.node, network=network), timeout_s,
-                                                f"a {kind} of {self.node}", after)
+                event, _ = cluster.log.wait_for(
+                    is_event(kind, self.node, network=network), timeout_s, f"a {kind} of {self.node}", after
+                )
             except Timeout as error:
                 raise FaultError(f"not confirmed: {error.message}") from error
             times_ns.append(event.t_ns)
         down_s, up_s = ((after - before) / 1e9 for before, after in itertools.pairwise(times_ns))
         # Confirm it from the other end of the cable: ARP must go unanswered, and then be answered again.
-        silent = any(not cluster.fabric.answers_arp(self.node, network, 0.05)
-                     for _ in range(max(4, round(two_cycles_s / 0.05))))
+        silent = any(
+            not cluster.fabric.answers_arp(self.node, network, 0.05) for _ in range(max(4, round(two_cycles_s / 0.05)))
+        )
         if not silent or not cluster.fabric.answers_arp(self.node, network, timeout_s):
-            raise FaultError(f"not confirmed: {self.node} {'never answers' if silent else 'always answers'} ARP on "
-                             f"{network}")
+            raise FaultError(
+                f"not confirmed: {self.node} {'never answers' if silent else 'always answers'} ARP on {network}"
+            )
         return {"arp": "comes and goes", "down_s": round(down_s, 3), "up_s": round(up_s, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:

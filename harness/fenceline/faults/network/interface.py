@@ -20,8 +20,10 @@ if TYPE_CHECKING:
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
-    "Network, interfaces", "inside the guest, with ip link",
-    "the interface is brought up with its address; a fenced node boots with it up")
+    "Network, interfaces",
+    "inside the guest, with ip link",
+    "the interface is brought up with its address; a fenced node boots with it up",
+)
 
 
 @fault
@@ -39,9 +41,13 @@ class InterfaceDown(NetworkCut):
     )
     inject_steps: ClassVar[tuple[StepText, ...]] = (
         StepText("the interface of <node> in the <networks> is taken down"),
-        StepText("the interface of <node> in the <networks> is taken down, and its addresses with it", addresses="gone"),
+        StepText(
+            "the interface of <node> in the <networks> is taken down, and its addresses with it", addresses="gone"
+        ),
     )
-    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the interface of <node> in the <networks> is brought up again"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the interface of <node> in the <networks> is brought up again"),
+    )
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset(guest_claim(f"the interface in {network}", self.node) for network in self.networks)
@@ -50,7 +56,9 @@ class InterfaceDown(NetworkCut):
         networks = self.checked_networks(cluster)
         management = [network for network in networks if cluster.topology.networks[network].role == "management"]
         if management:
-            raise FaultError(f"the interface of {self.node} in {', '.join(management)} can't be taken down: the command that heals it needs the management network")
+            raise FaultError(
+                f"the interface of {self.node} in {', '.join(management)} can't be taken down: the command that heals it needs the management network"
+            )
         for network in networks:
             interface = device(cluster.topology, self.node, network)
             flush = f"; ip addr flush dev {interface}" if self.addresses == "gone" else ""
@@ -69,7 +77,11 @@ class InterfaceDown(NetworkCut):
         for network in self.networks:
             if network in connected:
                 interface = device(cluster.topology, self.node, network)
-                cidr = f"{address(cluster.topology, self.node, network)}/" \
-                      f"{cluster.topology.networks[network].subnet.prefixlen}"
-                cluster.session(self.node).run(f"ip link set dev {interface} up; ip addr replace {cidr} dev {interface}",
-                                               within=cluster.boot_deadline)
+                cidr = (
+                    f"{address(cluster.topology, self.node, network)}/"
+                    f"{cluster.topology.networks[network].subnet.prefixlen}"
+                )
+                cluster.session(self.node).run(
+                    f"ip link set dev {interface} up; ip addr replace {cidr} dev {interface}",
+                    within=cluster.boot_deadline,
+                )

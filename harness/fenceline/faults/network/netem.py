@@ -28,8 +28,10 @@ if TYPE_CHECKING:
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
-    "Network, packets through netem", "in the fabric, or inside the guest if the host has no netem",
-    "the queueing discipline is deleted")
+    "Network, packets through netem",
+    "in the fabric, or inside the guest if the host has no netem",
+    "the queueing discipline is deleted",
+)
 
 _PINGS, _MAX_PINGS, _PING_INTERVAL_S = 200, 2000, 0.005
 _REORDER_DELAY_S = 0.02  # delay of the packets that are overtaken
@@ -64,10 +66,13 @@ class _Netem(NodeTraffic):
             if "unknown" not in error.message.lower():
                 raise
         if cluster.topology.networks[self.network].role == "management":
-            raise FaultError(f"this host has no netem, and netem inside {self.node} would block the command that heals it: {self.network} is the management network")
+            raise FaultError(
+                f"this host has no netem, and netem inside {self.node} would block the command that heals it: {self.network} is the management network"
+            )
         interface = device(cluster.topology, self.node, self.network)
-        cluster.session(self.node).run(f"modprobe sch_netem && tc qdisc add dev {interface} root "
-                                       f"{' '.join(self._shaping().tc)}", within=20)
+        cluster.session(self.node).run(
+            f"modprobe sch_netem && tc qdisc add dev {interface} root {' '.join(self._shaping().tc)}", within=20
+        )
 
     def _peer(self, cluster: ClusterHandle) -> str:
         topology = cluster.topology
@@ -92,16 +97,21 @@ class _Netem(NodeTraffic):
         if evidence is None:
             raise FaultError(f"not confirmed: {source} pinged {destination}: {ping}")
         owner = "host" if cluster.fabric.is_on_host else "switch"
-        return {**evidence, "pings": ping.sent, "netem": f"of the {owner}, on what the node receives" if is_on_switch
-                else "of the guest, on what it sends"}
+        return {
+            **evidence,
+            "pings": ping.sent,
+            "netem": f"of the {owner}, on what the node receives" if is_on_switch else "of the guest, on what it sends",
+        }
 
     def heal(self, cluster: ClusterHandle) -> None:
         cluster.fabric.unshape(self.node, self.network, self._discipline)
         # A machine that is off, hung or rebooted loses its netem settings anyway.
         if is_up_after_boot(cluster, self.node):
             interface = device(cluster.topology, self.node, self.network)
-            cluster.session(self.node).run(f"tc qdisc show dev {interface} root | grep -qw netem || exit 0; "
-                                           f"tc qdisc del dev {interface} root", within=20)
+            cluster.session(self.node).run(
+                f"tc qdisc show dev {interface} root | grep -qw netem || exit 0; tc qdisc del dev {interface} root",
+                within=20,
+            )
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._is_shaped(cluster):
@@ -166,7 +176,10 @@ class _NetemPercent(_Netem):
 
     def _matches_percent(self, affected: int, total: int) -> bool:
         """Return whether ``affected`` out of ``total`` packets is ``percent``, within the sampling error."""
-        return affected > 0 and abs(100 * affected / total - self.percent) <= tolerance_percent(self.percent, total) + 100 / total
+        return (
+            affected > 0
+            and abs(100 * affected / total - self.percent) <= tolerance_percent(self.percent, total) + 100 / total
+        )
 
 
 @fault
@@ -175,7 +188,9 @@ class PacketDuplicate(_NetemPercent):
     """Duplicates ``percent`` of the packets of ``node`` in ``network``."""
 
     name: ClassVar[str] = "packet-duplicate"
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are duplicated"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<percent> % of the packets of <node> on the <network> are duplicated"),
+    )
 
     def impact(self, topology: Topology) -> Impact:
         return Impact()
@@ -196,7 +211,9 @@ class PacketReorder(_NetemPercent):
 
     percent: Annotated[float, Percent(high=99), "share of the packets"] = 10.0
     name: ClassVar[str] = "packet-reorder"
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are reordered"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<percent> % of the packets of <node> on the <network> are reordered"),
+    )
 
     def impact(self, topology: Topology) -> Impact:
         return packet_impacts.packets_delayed(topology, self.network, self.node, _REORDER_DELAY_S)
@@ -218,7 +235,9 @@ class PacketCorrupt(_NetemPercent):
         "node={active} network={heartbeat-net} percent=1",
         "node={active} network={heartbeat-net} percent=20",
     )
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<percent> % of the packets of <node> on the <network> are corrupted"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<percent> % of the packets of <node> on the <network> are corrupted"),
+    )
 
     def impact(self, topology: Topology) -> Impact:
         # The receiver drops packets with a bad checksum.
@@ -274,7 +293,10 @@ class PacketLossBursts(_NetemPercent):
         correlation = 1 - fails - recovers
         sigma = (ping.sent * share * (1 - share) * (1 + correlation) / (1 - correlation)) ** 0.5
         mean_burst, burst_sigma = lost / ping.gaps, self.burst * (max(0.1, 1 - recovers) / ping.gaps) ** 0.5
-        if abs(lost - ping.sent * share) > SIGMAS * sigma + 1 or abs(mean_burst - self.burst) > SIGMAS * burst_sigma + 0.2:
+        if (
+            abs(lost - ping.sent * share) > SIGMAS * sigma + 1
+            or abs(mean_burst - self.burst) > SIGMAS * burst_sigma + 0.2
+        ):
             return None
         return {"lost_percent": round(ping.lost_percent, 2), "lost_in_a_row": round(mean_burst, 2)}
 

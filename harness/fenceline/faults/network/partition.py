@@ -48,7 +48,9 @@ class _LostLinks(BridgeRule, OnCluster):
             links = self.links(topology)
         except FaultError:  # the shape is impossible in this cluster, and injection will refuse it
             return Impact()
-        return common_impacts.links_lost(topology, frozenset((network, *link) for network in self.networks for link in links))
+        return common_impacts.links_lost(
+            topology, frozenset((network, *link) for network in self.networks for link in links)
+        )
 
     def incompatibility(self, topology: Topology) -> str | None:
         """Return why this shape is impossible in the topology, or None if it is possible."""
@@ -110,38 +112,59 @@ class _LostLinks(BridgeRule, OnCluster):
             def provoke() -> None:
                 for sender, receiver in sorted(silent):
                     self._generate_traffic(cluster, sender, receiver)
+
             second_count = self._count_frames(cluster, ports, _PROVOKED_WINDOW_S, provoke)
-            sent, received = ([a + b for a, b in zip(*pair, strict=True)]
-                           for pair in ((sent, second_count[0]), (received, second_count[1])))
+            sent, received = (
+                [a + b for a, b in zip(*pair, strict=True)]
+                for pair in ((sent, second_count[0]), (received, second_count[1]))
+            )
         for (network, sender, receiver), sent_count, received_count in zip(ports, sent, received, strict=True):
             if received_count:
-                raise FaultError(f"not confirmed: {receiver} still receives frames from {sender} on {network} ({received_count})")
+                raise FaultError(
+                    f"not confirmed: {receiver} still receives frames from {sender} on {network} ({received_count})"
+                )
             if not sent_count:
-                raise FaultError(f"not confirmed: {sender} sent no frames to {receiver} on {network}, so none could be lost")
+                raise FaultError(
+                    f"not confirmed: {sender} sent no frames to {receiver} on {network}, so none could be lost"
+                )
         evidence = {"links": len(ports), "frames_sent": sum(sent), "frames_heard": sum(received)}
         return evidence | {"silent": off} if off else evidence
 
-    def _count_frames(self, cluster: ClusterHandle, ports: Sequence[tuple[str, str, str]], window_s: float,
-               provoke: Callable[[], None] | None = None) -> tuple[list[int], list[int]]:
+    def _count_frames(
+        self,
+        cluster: ClusterHandle,
+        ports: Sequence[tuple[str, str, str]],
+        window_s: float,
+        provoke: Callable[[], None] | None = None,
+    ) -> tuple[list[int], list[int]]:
         """Count frames for ``window_s`` seconds, and return the numbers sent and received on each link.
 
         Broadcasts count as sent, because a sender first looks up an unknown receiver by broadcast.
         """
         fabric = cluster.fabric
-        watches = [Watch(fabric.tap(receiver, network), fabric.mac(sender, network)) for network, sender, receiver
-                   in ports]
-        watches += [Watch(fabric.tap(sender, network), fabric.mac(sender, network), fabric.mac(receiver, network))
-                    for network, sender, receiver in ports]
+        watches = [
+            Watch(fabric.tap(receiver, network), fabric.mac(sender, network)) for network, sender, receiver in ports
+        ]
+        watches += [
+            Watch(fabric.tap(sender, network), fabric.mac(sender, network), fabric.mac(receiver, network))
+            for network, sender, receiver in ports
+        ]
         counts = fabric.count_frames(watches, window_s, provoke)
-        return counts[len(ports):], counts[:len(ports)]
+        return counts[len(ports) :], counts[: len(ports)]
 
     def _generate_traffic(self, cluster: ClusterHandle, sender: str, receiver: str) -> None:
         """Make ``sender`` send packets to ``receiver`` for 2 s, because the network may be idle."""
-        send_commands = "".join(f"echo fenceline >/dev/udp/{address(cluster.topology, receiver, network)}/9; "
-                       for network in self.networks)  # port 9: discard
+        send_commands = "".join(
+            f"echo fenceline >/dev/udp/{address(cluster.topology, receiver, network)}/9; " for network in self.networks
+        )  # port 9: discard
         cluster.session(sender).run(
-            ["bash", "-c", f"(for i in 1 2 3 4 5 6 7 8 9 10; do {send_commands} sleep 0.2; done) </dev/null >/dev/null 2>&1 &"],
-            within=10)
+            [
+                "bash",
+                "-c",
+                f"(for i in 1 2 3 4 5 6 7 8 9 10; do {send_commands} sleep 0.2; done) </dev/null >/dev/null 2>&1 &",
+            ],
+            within=10,
+        )
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._has_rules(cluster):
@@ -149,8 +172,7 @@ class _LostLinks(BridgeRule, OnCluster):
         # A node may be booting after it was fenced, so keep trying.
         deadline = Deadline(cluster.clock, cluster.boot_deadline)
         while True:
-            ports = [port for port in self._ports(cluster)
-                     if all(cluster.is_running(node) for node in port[1:])]
+            ports = [port for port in self._ports(cluster) if all(cluster.is_running(node) for node in port[1:])]
             for sender, receiver in sorted({port[1:] for port in ports}):
                 with contextlib.suppress(FencelineError):  # it is still booting
                     self._generate_traffic(cluster, sender, receiver)
@@ -159,8 +181,12 @@ class _LostLinks(BridgeRule, OnCluster):
             if not silent:
                 return {"rule": "gone", "links": len(ports), "frames_heard": sum(received)}
             if deadline.has_passed:
-                raise FaultError(", ".join(f"{receiver} receives nothing from {sender} on {network}"
-                                           for network, sender, receiver in silent))
+                raise FaultError(
+                    ", ".join(
+                        f"{receiver} receives nothing from {sender} on {network}"
+                        for network, sender, receiver in silent
+                    )
+                )
 
 
 def _one_against_rest(context: StepContext, arguments: Mapping[str, Any]) -> tuple[tuple[str, ...], ...]:
@@ -234,7 +260,9 @@ class OneWay(_LostLinks):
         "sender={active} receiver={storage-host} networks={storage-net}",
         "sender={active} receiver={real-server} networks={service-net}",
     )
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("<sender> is not heard by <receiver> any more on the <networks>"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("<sender> is not heard by <receiver> any more on the <networks>"),
+    )
     heal_steps: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     def __post_init__(self) -> None:
@@ -275,14 +303,20 @@ class LinkLoss(OneWay):
         deadline = Deadline(cluster.clock, _LOSS_RATE_TIMEOUT_S)
         while sent * self.percent / 100 < _MIN_LOST or sent < _MIN_SENT:
             if deadline.has_passed:
-                raise FaultError(f"not confirmed: {self.sender} sent {self.receiver} only {sent} frames in "
-                                 f"{_LOSS_RATE_TIMEOUT_S:g} s")
-            counted = self._count_frames(cluster, ports, _PROVOKED_WINDOW_S, lambda: self._generate_traffic(cluster, self.sender, self.receiver))
+                raise FaultError(
+                    f"not confirmed: {self.sender} sent {self.receiver} only {sent} frames in "
+                    f"{_LOSS_RATE_TIMEOUT_S:g} s"
+                )
+            counted = self._count_frames(
+                cluster, ports, _PROVOKED_WINDOW_S, lambda: self._generate_traffic(cluster, self.sender, self.receiver)
+            )
             sent, received = sent + sum(counted[0]), received + sum(counted[1])
         lost_percent = max(0.0, 100 * (1 - received / sent))  # frames sent just before counting may arrive during it
         if abs(lost_percent - self.percent) > tolerance_percent(self.percent, sent) + 1:
-            raise FaultError(f"not confirmed: {lost_percent:.1f} % of {sent} frames from {self.sender} to {self.receiver} were "
-                             f"lost, {self.percent:g} % wanted")
+            raise FaultError(
+                f"not confirmed: {lost_percent:.1f} % of {sent} frames from {self.sender} to {self.receiver} were "
+                f"lost, {self.percent:g} % wanted"
+            )
         return {"frames_sent": sent, "frames_heard": received, "lost_percent": round(lost_percent, 2)}
 
     def impact(self, topology: Topology) -> Impact:
@@ -290,8 +324,11 @@ class LinkLoss(OneWay):
         if self.percent >= packet_impacts.CUT_PERCENT:
             return super().impact(topology)
         links = frozenset((network, self.sender, self.receiver) for network in self.networks)
-        return Impact() if self.percent <= packet_impacts.TOLERATED_PERCENT else packet_impacts.links_unreliable(
-            topology, links, self.percent)
+        return (
+            Impact()
+            if self.percent <= packet_impacts.TOLERATED_PERCENT
+            else packet_impacts.links_unreliable(topology, links, self.percent)
+        )
 
 
 @fault
@@ -305,7 +342,9 @@ class PartitionBridge(_LostLinks):
     networks: Networks
     name: ClassVar[str] = "partition-bridge"
     samples: ClassVar[tuple[str, ...]] = ("node={third} networks={heartbeat-nets}",)
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the <networks> splits into two halves that both hear <node>"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("the <networks> splits into two halves that both hear <node>"),
+    )
     heal_steps: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     def links(self, topology: Topology) -> shapes.Links:
@@ -322,7 +361,9 @@ class PartitionRing(_LostLinks):
     networks: Networks
     name: ClassVar[str] = "partition-ring"
     samples: ClassVar[tuple[str, ...]] = ("networks={heartbeat-nets}",)
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("every node hears a majority of its own on the <networks>"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("every node hears a majority of its own on the <networks>"),
+    )
     heal_steps: ClassVar[tuple[StepText, ...]] = _HEAL_STEPS
 
     def links(self, topology: Topology) -> shapes.Links:

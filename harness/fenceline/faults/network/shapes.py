@@ -23,8 +23,14 @@ def groups(parts: Sequence[Collection[str]]) -> Links:
     named = [node for part in parts for node in part]
     if len(set(named)) < len(named):
         raise ValueError(f"a node can't be in a partition twice: {', '.join(named)}")
-    return frozenset((sender, receiver) for i, senders in enumerate(parts) for j, receivers in enumerate(parts) if i != j
-                     for sender in senders for receiver in receivers)
+    return frozenset(
+        (sender, receiver)
+        for i, senders in enumerate(parts)
+        for j, receivers in enumerate(parts)
+        if i != j
+        for sender in senders
+        for receiver in receivers
+    )
 
 
 def isolate(nodes: Iterable[str], node: str) -> tuple[tuple[str, ...], ...]:

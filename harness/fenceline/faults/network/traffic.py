@@ -47,7 +47,9 @@ class NodeTraffic(OnNode):
     def _check_connected(self, cluster: ClusterHandle) -> None:
         connected = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
         if self.network not in connected:
-            raise FaultError(f"{self.node} is not connected to {self.network!r}; its networks are {', '.join(connected)}")
+            raise FaultError(
+                f"{self.node} is not connected to {self.network!r}; its networks are {', '.join(connected)}"
+            )
 
     def _is_shaped(self, cluster: ClusterHandle) -> bool:
         """Return whether the discipline is on the switch port."""
@@ -84,8 +86,9 @@ class RateLimit(NodeTraffic):
         allowed = self._rate * self._flood_s
         sent, passed = self._flood(cluster)
         if sent < 1.5 * allowed or passed > 1.2 * allowed + 10_000 or not passed:
-            raise FaultError(f"not confirmed: {passed} of {sent} bytes passed in {self._flood_s:.2g} s, at most "
-                             f"{allowed:.0f} should")
+            raise FaultError(
+                f"not confirmed: {passed} of {sent} bytes passed in {self._flood_s:.2g} s, at most {allowed:.0f} should"
+            )
         return {"sent_bytes_s": round(sent / self._flood_s), "passed_bytes_s": round(passed / self._flood_s)}
 
     @property
@@ -101,8 +104,9 @@ class RateLimit(NodeTraffic):
         """Send at twice the limit for ``_flood_s`` seconds, and return the bytes sent and the bytes that passed."""
         rate = 2 * self._rate + 10_000
         for _ in range(_FLOOD_ATTEMPTS):
-            sent, passed = cluster.fabric.flood(self.node, self.network, rate, self._flood_s,
-                                                size=min(1000, int(self._rate / 4)))
+            sent, passed = cluster.fabric.flood(
+                self.node, self.network, rate, self._flood_s, size=min(1000, int(self._rate / 4))
+            )
             if sent >= 1.5 * self._rate * self._flood_s:
                 break
         return sent, passed
@@ -210,14 +214,18 @@ class PacketSizeDrop(BridgeRule, OnCluster):
     """
 
     network: Network
-    size: Annotated[int, Count(600, 1400, "bytes"), "largest packet that passes, including the IP header (Ethernet allows 1500)"] = 1000
+    size: Annotated[
+        int, Count(600, 1400, "bytes"), "largest packet that passes, including the IP header (Ethernet allows 1500)"
+    ] = 1000
     name: ClassVar[str] = "packet-size-drop"
     samples: ClassVar[tuple[str, ...]] = (
         "network={heartbeat-net} size=1000",
         "network={storage-net} size=1000",
         "network={service-net} size=1000",
     )
-    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("packets of more than <size> bytes are lost on the <network>"),)
+    inject_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("packets of more than <size> bytes are lost on the <network>"),
+    )
 
     @property
     def _table(self) -> str:
@@ -238,8 +246,13 @@ class PacketSizeDrop(BridgeRule, OnCluster):
         replies = []
         # The ICMP and IP headers take 28 bytes. "-M do" forbids fragmentation.
         for size in (56, self.size - 28 + 72):
-            command = [*ping_command(str(address(cluster.topology, destination, self.network)), 5, 0.2), "-M", "do", "-s",
-                       str(size)]
+            command = [
+                *ping_command(str(address(cluster.topology, destination, self.network)), 5, 0.2),
+                "-M",
+                "do",
+                "-s",
+                str(size),
+            ]
             try:
                 replies.append(parse_ping(cluster.session(source).run(command, within=30, check=False).out).received)
             except ValueError as error:
@@ -262,6 +275,11 @@ class PacketSizeDrop(BridgeRule, OnCluster):
         # traffic, including that of clients and fence devices, uses small packets. The exception is NFS clients.
         affected_roles = ("heartbeat", "storage") if topology.stack.on_corosync else ("storage",)
         if self.network not in topology.networks or topology.networks[self.network].role not in affected_roles:
-            return Impact(stopped=frozenset(name for name, service in topology.services.items() if service.client
-                                          and self.network in topology.networks_with("service")))
+            return Impact(
+                stopped=frozenset(
+                    name
+                    for name, service in topology.services.items()
+                    if service.client and self.network in topology.networks_with("service")
+                )
+            )
         return common_impacts.links_lost(topology, common_impacts.links_of(topology, self.network))

@@ -74,10 +74,13 @@ class VipConflict(_AddressFault):
 
     def inject(self, cluster: ClusterHandle) -> None:
         from scapy.layers.l2 import ARP, Ether  # imported here because it takes 0.4 s
+
         vip, network = self._vip(cluster)
         port = cluster.fabric.plug_in(self._port(cluster.topology), network)
-        gratuitous = bytes(Ether(dst="ff:ff:ff:ff:ff:ff", src=FOREIGN_MAC) / ARP(
-            op="is-at", hwsrc=FOREIGN_MAC, psrc=vip, hwdst="ff:ff:ff:ff:ff:ff", pdst=vip))
+        gratuitous = bytes(
+            Ether(dst="ff:ff:ff:ff:ff:ff", src=FOREIGN_MAC)
+            / ARP(op="is-at", hwsrc=FOREIGN_MAC, psrc=vip, hwdst="ff:ff:ff:ff:ff:ff", pdst=vip)
+        )
         state = {"next": 0.0}
 
         def announce_and_answer() -> None:
@@ -89,8 +92,12 @@ class VipConflict(_AddressFault):
                 return
             request = Ether(frame)
             if ARP in request and request[ARP].op == 1 and request[ARP].pdst == vip and request.src != FOREIGN_MAC:
-                port.send(bytes(Ether(dst=request.src, src=FOREIGN_MAC) / ARP(
-                    op="is-at", hwsrc=FOREIGN_MAC, psrc=vip, hwdst=request.src, pdst=request[ARP].psrc)))
+                port.send(
+                    bytes(
+                        Ether(dst=request.src, src=FOREIGN_MAC)
+                        / ARP(op="is-at", hwsrc=FOREIGN_MAC, psrc=vip, hwdst=request.src, pdst=request[ARP].psrc)
+                    )
+                )
 
         start_worker(cluster, self, announce_and_answer, 0.0)
 
@@ -99,6 +106,7 @@ class VipConflict(_AddressFault):
 
         def is_claim(event: Any) -> bool:
             return event.kind == "arp" and event.data.get("ip") == vip and event.data.get("mac") == FOREIGN_MAC
+
         waited = wait_for_event(cluster, is_claim, 5, f"a foreign host to claim {vip} by ARP", since_ns)
         return {"mac": FOREIGN_MAC, "claimed_after_s": round(waited, 3)}
 
@@ -151,12 +159,18 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
 
         def announce() -> None:
             # Make the owner announce the address, as it does after a takeover.
-            cluster.session(owner).run(f"arping -q -A -c 3 -w 2 -I {device(cluster.topology, owner, network)} {vip} "
-                                       "</dev/null >/dev/null 2>&1 &", within=10)
-        others = [node for node in cluster.topology.nodes
-                  if node != owner and network in cluster.topology.networks_of(node)]
-        watches = [Watch(fabric.tap(node, network), fabric.mac(owner, network), packets=_announcements(vip))
-                   for node in others]
+            cluster.session(owner).run(
+                f"arping -q -A -c 3 -w 2 -I {device(cluster.topology, owner, network)} {vip} "
+                "</dev/null >/dev/null 2>&1 &",
+                within=10,
+            )
+
+        others = [
+            node for node in cluster.topology.nodes if node != owner and network in cluster.topology.networks_of(node)
+        ]
+        watches = [
+            Watch(fabric.tap(node, network), fabric.mac(owner, network), packets=_announcements(vip)) for node in others
+        ]
         heard = sum(fabric.count_frames(watches, _GARP_WINDOW_S, announce))
         _, dropped = fabric.drop_counts(self._table)
         if heard or not dropped:

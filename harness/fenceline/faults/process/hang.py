@@ -24,7 +24,11 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Process, hangs and crash loops", "inside the guest", "SIGCONT is sent or the killing stops; a fenced machine is switched on")
+FAMILY = (
+    "Process, hangs and crash loops",
+    "inside the guest",
+    "SIGCONT is sent or the killing stops; a fenced machine is switched on",
+)
 
 _SERVICE_PROCESSES = Path(__file__).parents[2] / "guest" / "service_processes.py"
 _RESUME_TIMEOUT_S = 15.0  # time until a continued process must be running
@@ -34,6 +38,7 @@ _RESPAWN_TIMEOUT_S = 30.0  # time until a killed daemon must have been respawned
 @dataclass(frozen=True)
 class _ProcessHang(OnNode):
     """Base class of faults that stop processes with SIGSTOP."""
+
     def _process_name(self, cluster: ClusterHandle) -> str:
         """Return the name of the process."""
         raise NotImplementedError
@@ -56,8 +61,10 @@ class _ProcessHang(OnNode):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         states = self._states(cluster)
         if not states or set(states) != {"T"}:
-            raise FaultError(f"not confirmed: the processes {self._process_name(cluster)} of {self.node} are in the states "
-                             f"{states or 'none'}, not all stopped")
+            raise FaultError(
+                f"not confirmed: the processes {self._process_name(cluster)} of {self.node} are in the states "
+                f"{states or 'none'}, not all stopped"
+            )
         return {"stopped_processes": len(states)}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -75,7 +82,10 @@ class _ProcessHang(OnNode):
             with contextlib.suppress(MachineError):  # a resumed process may act on a pending request to reset the node
                 last_states[:] = [self._states(cluster)]
             return bool(last_states) and "T" not in last_states[0]
-        cluster.poll(has_resumed, _RESUME_TIMEOUT_S, f"{self._process_name(cluster)} on {self.node} to resume", FaultError)
+
+        cluster.poll(
+            has_resumed, _RESUME_TIMEOUT_S, f"{self._process_name(cluster)} on {self.node} to resume", FaultError
+        )
         return {"states": last_states[0]}
 
 
@@ -87,15 +97,17 @@ def daemon_process(cluster: ClusterHandle, daemon: str) -> str:
     """
     process = cluster.stack.daemons.get(daemon)
     if process is None:
-        raise FaultError(f"no daemon {daemon!r} in a {cluster.stack.name} cluster; "
-                         f"there are {', '.join(cluster.stack.daemons)}")
+        raise FaultError(
+            f"no daemon {daemon!r} in a {cluster.stack.name} cluster; there are {', '.join(cluster.stack.daemons)}"
+        )
     return process
 
 
 def process_ages(cluster: ClusterHandle, node: str, process: str) -> list[int]:
     """Return the age in seconds of each process with this name on a node."""
-    return [int(age) for age in cluster.session(node).run(f"ps -o etimes= -C {process}", within=15,
-                                                          check=False).out.split()]
+    return [
+        int(age) for age in cluster.session(node).run(f"ps -o etimes= -C {process}", within=15, check=False).out.split()
+    ]
 
 
 def service_daemon(cluster: ClusterHandle, service: str) -> DaemonResource | AgentResource:
@@ -120,11 +132,17 @@ def signal_service(cluster: ClusterHandle, node: str, service: str, *signals: st
         FaultError: If no such process is running.
     """
     daemon = service_daemon(cluster, service)
-    result = cluster.session(node).run(["python3", "-S", "-", daemon.process_name, str(daemon.port), *signals], within=15,
-                                     check=False, text=_SERVICE_PROCESSES.read_text())
+    result = cluster.session(node).run(
+        ["python3", "-S", "-", daemon.process_name, str(daemon.port), *signals],
+        within=15,
+        check=False,
+        text=_SERVICE_PROCESSES.read_text(),
+    )
     if result.status > 0:  # the status is negative if the connection to the node was lost
-        raise FaultError(f"{daemon.process_name} does not run on {node}, or not on port {daemon.port}"
-                         f"{result.err and ': ' + result.err.strip()[-200:]}")
+        raise FaultError(
+            f"{daemon.process_name} does not run on {node}, or not on port {daemon.port}"
+            f"{result.err and ': ' + result.err.strip()[-200:]}"
+        )
     return "".join(result.out.split())
 
 
@@ -154,9 +172,15 @@ class DaemonStop(_ProcessHang):
             raise FaultError(f"{process} does not run on {self.node}")
 
     def _states(self, cluster: ClusterHandle) -> str:
-        out = cluster.session(self.node).run(
-            f"for p in $(pgrep -x {self._process_name(cluster)}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done",
-            within=15, check=False).out
+        out = (
+            cluster.session(self.node)
+            .run(
+                f"for p in $(pgrep -x {self._process_name(cluster)}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done",
+                within=15,
+                check=False,
+            )
+            .out
+        )
         return "".join(out.split())
 
 
@@ -184,9 +208,12 @@ class DaemonRespawnLoop(GuestFault):
 
     def inject(self, cluster: ClusterHandle) -> None:
         process = daemon_process(cluster, self.daemon)
-        self._run(cluster, f"[ ! -e {self._pid_file} ] || exit 3; pgrep -x {process} >/dev/null || exit 4; "
-                  f"setsid sh -c 'echo $$ > {self._pid_file}; while :; do pkill -KILL -x {process}; sleep 0.5; done' "
-                  "</dev/null >/dev/null 2>&1 &")
+        self._run(
+            cluster,
+            f"[ ! -e {self._pid_file} ] || exit 3; pgrep -x {process} >/dev/null || exit 4; "
+            f"setsid sh -c 'echo $$ > {self._pid_file}; while :; do pkill -KILL -x {process}; sleep 0.5; done' "
+            "</dev/null >/dev/null 2>&1 &",
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         process, pids = daemon_process(cluster, self.daemon), set()
@@ -199,8 +226,13 @@ class DaemonRespawnLoop(GuestFault):
                 list_pids = f"for i in 1 2 3 4 5 6; do pgrep -x {process}; sleep 0.1; done"
                 pids.update(cluster.session(self.node).run(list_pids, within=15, check=False).out.split())
             return len(pids) >= 3
-        cluster.poll(has_died_three_times, _RESPAWN_TIMEOUT_S, f"{self.daemon} on {self.node} to die three times, or its node to be "
-                     "fenced for it", FaultError)
+
+        cluster.poll(
+            has_died_three_times,
+            _RESPAWN_TIMEOUT_S,
+            f"{self.daemon} on {self.node} to die three times, or its node to be fenced for it",
+            FaultError,
+        )
         return {"pids_seen": len(pids), "node": "runs" if cluster.is_running(self.node) else "was fenced for it"}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -209,8 +241,10 @@ class DaemonRespawnLoop(GuestFault):
             cluster.stack.start_daemon(self.node, self.daemon)  # not every daemon is respawned automatically
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return (f"[ -e {self._pid_file} ] || exit 0; kill -KILL -- -$(cat {self._pid_file}) 2>/dev/null; "
-                f"rm -f {self._pid_file}")
+        return (
+            f"[ -e {self._pid_file} ] || exit 0; kill -KILL -- -$(cat {self._pid_file}) 2>/dev/null; "
+            f"rm -f {self._pid_file}"
+        )
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         process = daemon_process(cluster, self.daemon)
@@ -219,6 +253,7 @@ class DaemonRespawnLoop(GuestFault):
         def stays_up() -> bool:
             ages[:] = process_ages(cluster, self.node, process)
             return bool(ages) and min(ages) >= 2
+
         cluster.poll(stays_up, cluster.boot_deadline, f"{self.daemon} on {self.node} to stay up", FaultError)
         return {"age_s": min(ages)}
 

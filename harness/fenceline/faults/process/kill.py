@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import TimeLimited, OnNode, fault, is_event, wait_for_event
 from fenceline.faults.claims import Claim, OneShot, guest_claim
-from fenceline.faults.node import MachineFault, confirm_silent, prepare_for_heal, wait_until_reachable, wait_for_tick, lost_power_since
+from fenceline.faults.node import (
+    MachineFault,
+    confirm_silent,
+    prepare_for_heal,
+    wait_until_reachable,
+    wait_for_tick,
+    lost_power_since,
+)
 from fenceline.faults.parameters import Choice, Daemon, Seconds, Service
 from fenceline.faults.process.hang import process_ages, daemon_process, service_daemon, signal_service
 from fenceline.faults.step_text import StepText, serving_node
@@ -55,7 +62,9 @@ class CpuOverload(TimeLimited, MachineFault):
         cluster.session(self.node).run(
             f"[ ! -w {_RT_LIMIT} ] || echo -1 > {_RT_LIMIT}; "
             f"(sleep 0.3; exec chrt -f 99 stress-ng --cpu $(nproc) --cpu-method loop --timeout {self.seconds:.0f}s "
-            "--quiet) </dev/null >/dev/null 2>&1 &", within=10)
+            "--quiet) </dev/null >/dev/null 2>&1 &",
+            within=10,
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         confirm_silent(cluster, self.node, 0.8)
@@ -69,7 +78,8 @@ class CpuOverload(TimeLimited, MachineFault):
         else:
             wait_for_tick(cluster, self.node, self.seconds + 30)
             cluster.session(self.node).run(
-                f"[ \"$(cat {_RT_LIMIT} 2>/dev/null)\" != -1 ] || echo 950000 > {_RT_LIMIT}", within=30)
+                f'[ "$(cat {_RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {_RT_LIMIT}', within=30
+            )
 
 
 @fault
@@ -109,14 +119,19 @@ class DaemonKill(OneShot, OnNode):
         # because systemd sends SIGTERM and SIGCONT to the others when the main process ends. A respawned daemon cannot
         # get the old pid within this one command.
         result = cluster.session(self.node).run(
-            f"p=$(pgrep {oldest_only}-x {process} | sort -rn) && [ -n \"$p\" ] || exit 3; kill -STOP $p; "
+            f'p=$(pgrep {oldest_only}-x {process} | sort -rn) && [ -n "$p" ] || exit 3; kill -STOP $p; '
             "kill -KILL $p || exit 4; "
             "for i in 1 2 3 4 5 6 7 8 9; do for q in $p; do [ ! -d /proc/$q ] || { sleep 0.05; continue 2; }; done; "
             "echo gone $p; exit 0; done; exit 5",
-            within=15, check=False)
+            within=15,
+            check=False,
+        )
         if not result.out.startswith("gone") and result.status != -1:
-            raise FaultError({3: f"{self.daemon} does not run on {self.node}"}.get(
-                result.status, f"{self.daemon} on {self.node} survives SIGKILL ({result.status})"))
+            raise FaultError(
+                {3: f"{self.daemon} does not run on {self.node}"}.get(
+                    result.status, f"{self.daemon} on {self.node} survives SIGKILL ({result.status})"
+                )
+            )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         process = daemon_process(cluster, self.daemon)
@@ -125,9 +140,14 @@ class DaemonKill(OneShot, OnNode):
         def is_gone() -> bool:
             ages[:] = process_ages(cluster, self.node, process)
             return not any(age > (cluster.clock.now_ns() - since_ns) / 1e9 + 1 for age in ages)
+
         try:
-            cluster.poll(is_gone, _CHILD_EXIT_TIMEOUT_S, f"every {self.daemon} on {self.node} that is older than the fault to end",
-                         FaultError)
+            cluster.poll(
+                is_gone,
+                _CHILD_EXIT_TIMEOUT_S,
+                f"every {self.daemon} on {self.node} that is older than the fault to end",
+                FaultError,
+            )
         except FaultError as error:
             raise FaultError(f"not confirmed: {error.message}") from error
         except FencelineError:
@@ -144,9 +164,12 @@ class DaemonKill(OneShot, OnNode):
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         waited = wait_until_reachable(cluster, self.node)
         process = daemon_process(cluster, self.daemon)
-        waited += cluster.poll(lambda: cluster.session(self.node).run(["pgrep", "-x", process], within=15,
-                                                                      check=False).ok,
-                               cluster.boot_deadline, f"{self.daemon} to run on {self.node}", FaultError)
+        waited += cluster.poll(
+            lambda: cluster.session(self.node).run(["pgrep", "-x", process], within=15, check=False).ok,
+            cluster.boot_deadline,
+            f"{self.daemon} to run on {self.node}",
+            FaultError,
+        )
         return {"waited_s": round(waited, 3)}
 
 
@@ -176,8 +199,13 @@ class ServiceKill(OneShot, OnNode):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         port = service_daemon(cluster, self.service).port
         try:
-            waited = wait_for_event(cluster, is_event("listen", self.node, port=port, present=False), 3,
-                              f"port {port} of {self.node} to close", since_ns)
+            waited = wait_for_event(
+                cluster,
+                is_event("listen", self.node, port=port, present=False),
+                3,
+                f"port {port} of {self.node} to close",
+                since_ns,
+            )
         except FaultError as error:
             raise FaultError(f"{error.message} (it may have restarted too quickly to be observed)") from error
         return {"port": port, "closed_after_s": round(waited, 3)}
@@ -189,5 +217,3 @@ class ServiceKill(OneShot, OnNode):
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         return {"healed_by": "its start" if cluster.topology.stack.moves_addresses_only else "the cluster"}
-
-

@@ -23,8 +23,10 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 # The title is also this family's key in chaos profiles, so it cannot be reworded.
 FAMILY = (
-    "Services that don't do what they are told", "inside the guest",
-    "the resource agent is restored, or the process that holds the mount is killed; a reboot does the same")
+    "Services that don't do what they are told",
+    "inside the guest",
+    "the resource agent is restored, or the process that holds the mount is killed; a reboot does the same",
+)
 
 _ACTIONS = ("start", "stop")
 _WRAPPER_STATUS = 42  # exit status of the wrapper for the probe action, "fenceline"
@@ -56,8 +58,9 @@ class _AgentFault(GuestFault):
         has_agents = not cluster.topology.stack.runs_everywhere
         file = agent_file(settings) if settings is not None and has_agents else None
         if file is None:
-            raise FaultError(f"no service {self.service!r} with an agent that starts and stops it in "
-                             f"{cluster.topology.name}")
+            raise FaultError(
+                f"no service {self.service!r} with an agent that starts and stops it in {cluster.topology.name}"
+            )
         return file
 
     @property
@@ -67,7 +70,9 @@ class _AgentFault(GuestFault):
     def _wrapper_script(self, file: str, topology: Topology) -> str:
         # Pacemaker passes the resource's name; under other stacks an agent has only one resource. If the cluster runs a
         # user's own configuration, the name is unknown, so all resources with this agent are affected.
-        resource_pattern = "*" if topology.stack.runs_own_configuration else f"{self.service}-daemon*|{self.service}-resource*"
+        resource_pattern = (
+            "*" if topology.stack.runs_own_configuration else f"{self.service}-daemon*|{self.service}-resource*"
+        )
         return f"""#!/bin/sh
 case ${{OCF_RESOURCE_INSTANCE:-{self.service}-daemon}} in
 {resource_pattern})
@@ -85,10 +90,16 @@ exec {self._folder}/{file.rpartition("/")[2]} "$@"
         result = cluster.session(self.node).run(
             f"! grep -q ' {file} ' /proc/mounts || exit 3; mkdir -p {folder} && cp -p {file} {folder}/ && "
             f"printf %s {wrapper} > {folder}/program && chmod 755 {folder}/program && "
-            f"mount --bind {folder}/program {file}", within=20, check=False)
+            f"mount --bind {folder}/program {file}",
+            within=20,
+            check=False,
+        )
         if not result.ok:
-            raise FaultError(f"the agent of {self.service} on {self.node} has such a fault already" if result.status == 3
-                             else f"the agent of {self.service} on {self.node} can't be replaced: {result.err.strip()}")
+            raise FaultError(
+                f"the agent of {self.service} on {self.node} has such a fault already"
+                if result.status == 3
+                else f"the agent of {self.service} on {self.node} can't be replaced: {result.err.strip()}"
+            )
 
     def _probe(self, cluster: ClusterHandle) -> tuple[int, float]:
         """Call the agent with an action that only the wrapper knows. Return the exit status and the seconds taken."""
@@ -123,8 +134,10 @@ class AgentFails(_AgentFault):
         "node={standby} service={service} action=start",
     )
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the <action:start|stop> of <service> begins to fail on <node>",
-             given="the <action:start|stop> of <service> fails on <node>"),
+        StepText(
+            "the <action:start|stop> of <service> begins to fail on <node>",
+            given="the <action:start|stop> of <service> fails on <node>",
+        ),
     )
     needs: ClassVar[tuple[str, ...]] = ("agent {service}",)
 
@@ -134,7 +147,9 @@ class AgentFails(_AgentFault):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         status, seconds = self._probe(cluster)
         if status != _WRAPPER_STATUS:
-            raise FaultError(f"not confirmed: the agent of {self.service} on {self.node} is not replaced (it exited with {status} after {seconds:.2f} s)")
+            raise FaultError(
+                f"not confirmed: the agent of {self.service} on {self.node} is not replaced (it exited with {status} after {seconds:.2f} s)"
+            )
         return {"agent": f"fails after {seconds:.2f} s"}
 
     def impact(self, topology: Topology) -> Impact:
@@ -158,8 +173,10 @@ class AgentSlow(_AgentFault):
         "node={active} service={service} action=stop seconds=2min",
     )
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the <action:start|stop> of <service> begins to take <seconds> longer on <node>",
-             given="the <action:start|stop> of <service> takes <seconds> longer on <node>"),
+        StepText(
+            "the <action:start|stop> of <service> begins to take <seconds> longer on <node>",
+            given="the <action:start|stop> of <service> takes <seconds> longer on <node>",
+        ),
     )
     needs: ClassVar[tuple[str, ...]] = ("agent {service}",)
 
@@ -169,8 +186,9 @@ class AgentSlow(_AgentFault):
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         status, seconds = self._probe(cluster)
         if status not in (_WRAPPER_STATUS, 124) or seconds < min(self.seconds, _PROBE_TIMEOUT_S):
-            raise FaultError(f"not confirmed: the agent of {self.service} on {self.node} ended with {status} after "
-                             f"{seconds:.2f} s")
+            raise FaultError(
+                f"not confirmed: the agent of {self.service} on {self.node} ended with {status} after {seconds:.2f} s"
+            )
         return {"agent": "ends" if status == _WRAPPER_STATUS else "still at it", "after_s": round(seconds, 2)}
 
     def impact(self, topology: Topology) -> Impact:
@@ -197,8 +215,10 @@ while True:
 """
 # umount2(2) with MNT_EXPIRE fails with EBUSY on a busy mount. On an idle mount it fails with EAGAIN and leaves it
 # mounted.
-_IS_BUSY_SCRIPT = ("import ctypes, sys; c = ctypes.CDLL(None, use_errno=True); c.umount2(sys.argv[1].encode(), 4); "
-            "print(ctypes.get_errno())")
+_IS_BUSY_SCRIPT = (
+    "import ctypes, sys; c = ctypes.CDLL(None, use_errno=True); c.umount2(sys.argv[1].encode(), 4); "
+    "print(ctypes.get_errno())"
+)
 _EBUSY = 16
 
 
@@ -222,7 +242,9 @@ class MountBusy(GuestFault):
         StepText("a process keeps the mount of <service> busy on <node>"),
         StepText("the kernel keeps the mount of <service> busy on <node>", by="kernel"),
     )
-    heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("nothing keeps the mount of <service> busy on <node> any more"),)
+    heal_steps: ClassVar[tuple[StepText, ...]] = (
+        StepText("nothing keeps the mount of <service> busy on <node> any more"),
+    )
     needs: ClassVar[tuple[str, ...]] = ("mount {service}",)
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
@@ -240,31 +262,44 @@ class MountBusy(GuestFault):
 
     def inject(self, cluster: ClusterHandle) -> None:
         mountpoint, pid = self._mountpoint(cluster), self._pid_file
-        program = (f"sh -c 'echo $$ > {pid}; cd {mountpoint} && exec sleep 1000000'" if self.by == "process" else
-                   f"python3 -S -c {shlex.quote(_HIDDEN_HOLDER_SCRIPT)} {mountpoint} {pid}")
+        program = (
+            f"sh -c 'echo $$ > {pid}; cd {mountpoint} && exec sleep 1000000'"
+            if self.by == "process"
+            else f"python3 -S -c {shlex.quote(_HIDDEN_HOLDER_SCRIPT)} {mountpoint} {pid}"
+        )
         result = cluster.session(self.node).run(
             f"[ ! -e {pid} ] || exit 3; mountpoint -q {mountpoint} || exit 4; cd /; rm -f {pid}; "
             f"setsid {program} </dev/null >/dev/null 2>&1 & "
-            f"for i in $(seq 100); do [ -s {pid} ] && exit 0; sleep 0.05; done; exit 5", within=20, check=False)
+            f"for i in $(seq 100); do [ -s {pid} ] && exit 0; sleep 0.05; done; exit 5",
+            within=20,
+            check=False,
+        )
         if not result.ok:
-            raise FaultError({3: f"something keeps {mountpoint} busy on {self.node} already",
-                              4: f"{mountpoint} is not mounted on {self.node}"}.get(
-                                  result.status, f"nothing could be started on {self.node}: {result.err.strip()}"))
+            raise FaultError(
+                {
+                    3: f"something keeps {mountpoint} busy on {self.node} already",
+                    4: f"{mountpoint} is not mounted on {self.node}",
+                }.get(result.status, f"nothing could be started on {self.node}: {result.err.strip()}")
+            )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         mountpoint = self._mountpoint(cluster)
-        lines = self._run(cluster, f"python3 -S -c {shlex.quote(_IS_BUSY_SCRIPT)} {mountpoint}; fuser -m {mountpoint} "
-                                 f"2>/dev/null; echo; cat {self._pid_file} 2>/dev/null").splitlines()
+        lines = self._run(
+            cluster,
+            f"python3 -S -c {shlex.quote(_IS_BUSY_SCRIPT)} {mountpoint}; fuser -m {mountpoint} "
+            f"2>/dev/null; echo; cat {self._pid_file} 2>/dev/null",
+        ).splitlines()
         errno, users, pid = [*(line.strip() for line in lines), "", "", ""][:3]
         is_visible = pid in users.split()
         if errno != str(_EBUSY) or not pid or is_visible is not (self.by == "process"):
-            raise FaultError(f"not confirmed: {mountpoint} on {self.node}: errno {errno or 'none'}, used by "
-                             f"{users or 'nobody'}, kept busy by {pid or 'nobody'}")
+            raise FaultError(
+                f"not confirmed: {mountpoint} on {self.node}: errno {errno or 'none'}, used by "
+                f"{users or 'nobody'}, kept busy by {pid or 'nobody'}"
+            )
         return {"umount": "EBUSY", "fuser": "sees it" if is_visible else "does not see it"}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return (f"[ ! -s {self._pid_file} ] || kill -KILL $(cat {self._pid_file}) 2>/dev/null; "
-                f"rm -f {self._pid_file}")
+        return f"[ ! -s {self._pid_file} ] || kill -KILL $(cat {self._pid_file}) 2>/dev/null; rm -f {self._pid_file}"
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         if not cluster.session(self.node).run(f"[ ! -e {self._pid_file} ]", within=20, check=False).ok:
@@ -277,5 +312,8 @@ class MountBusy(GuestFault):
         """
         if self.by == "process":
             return Impact(slower_s=_KILL_HOLDER_S)
-        return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}),
-                    slower_s=topology.stack.action_timeout_s)
+        return Impact(
+            victims=frozenset({self.node}),
+            disturbed=frozenset({self.service}),
+            slower_s=topology.stack.action_timeout_s,
+        )

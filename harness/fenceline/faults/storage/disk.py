@@ -26,8 +26,10 @@ if TYPE_CHECKING:
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
-    "Storage, the disk behind a LUN", "on the storage host, below the iSCSI target",
-    "the disk is restored, and cached writes are written back")
+    "Storage, the disk behind a LUN",
+    "on the storage host, below the iSCSI target",
+    "the disk is restored, and cached writes are written back",
+)
 
 _WRITE_TIMEOUT_S = 30.0  # time within which a LUN that is in use must receive a write
 _FLAKEY_FEATURES = {"all": "", "reads": " 1 error_reads", "writes": " 1 error_writes"}
@@ -57,8 +59,9 @@ class _DiskFault(OnCluster):
     lun: Lun
 
     def impact(self, topology: Topology) -> Impact:
-        return (common_impacts.storage_lost(topology, common_impacts.services_on(topology, self.lun))
-                | common_impacts.sbd_disks_lost(topology, [self.lun]))
+        return common_impacts.storage_lost(
+            topology, common_impacts.services_on(topology, self.lun)
+        ) | common_impacts.sbd_disks_lost(topology, [self.lun])
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # A restart of the storage host restores the disk.
@@ -69,13 +72,13 @@ class _DiskFault(OnCluster):
         """Run a shell script on the storage host, with $D the disk, $M the mapped device and $N its size in sectors."""
         number = lun_number(cluster, self.lun)
         return cluster.session(cluster.topology.storage.iscsi.target).run(
-            f"{find_disk(number)}; M={device(self.lun)}; N=$(blockdev --getsz $D)\n{script}", within=60, check=check)
+            f"{find_disk(number)}; M={device(self.lun)}; N=$(blockdev --getsz $D)\n{script}", within=60, check=check
+        )
 
     def _swap_table_command(self, table: str) -> str:
         """Return shell code that swaps the table. Pending I/O completes first, and new I/O waits."""
         name = mapping(self.lun)
-        return (f'{DMSETUP} load {name} --table "{table}" && {DMSETUP} suspend {name}; '
-                f"{DMSETUP} resume {name}")
+        return f'{DMSETUP} load {name} --table "{table}" && {DMSETUP} suspend {name}; {DMSETUP} resume {name}'
 
     def _check_has_no_fault(self, cluster: ClusterHandle) -> None:
         output = self._run(cluster, f"{DMSETUP} table {mapping(self.lun)}; cat /sys/block/${{D##*/}}/dev").out
@@ -95,17 +98,22 @@ class _DiskFault(OnCluster):
 
     def _try_read(self, cluster: ClusterHandle) -> tuple[bool, float]:
         """Read one block with direct I/O, and return whether that succeeded and the seconds taken."""
-        result = self._run(cluster, "B=$(date +%s%N); dd if=$M of=/dev/null bs=4096 count=1 iflag=direct status=none "
-                         "2>/dev/null; echo $? $(($(date +%s%N) - B))")
+        result = self._run(
+            cluster,
+            "B=$(date +%s%N); dd if=$M of=/dev/null bs=4096 count=1 iflag=direct status=none "
+            "2>/dev/null; echo $? $(($(date +%s%N) - B))",
+        )
         status, elapsed_ns = result.out.split()
         return status == "0", int(elapsed_ns) / 1e9
 
     def _try_write(self, cluster: ClusterHandle) -> bool:
-        """Rewrite the first sector with its current content, and return whether that succeeded. No file system uses it.
-        """
-        result = self._run(cluster, "dd if=$D bs=512 count=1 iflag=direct status=none | "
-                         "dd of=$M bs=512 count=1 oflag=direct conv=notrunc iflag=fullblock status=none 2>/dev/null; "
-                         "echo $?")
+        """Rewrite the first sector with its current content, and return whether that succeeded. No file system uses it."""
+        result = self._run(
+            cluster,
+            "dd if=$D bs=512 count=1 iflag=direct status=none | "
+            "dd of=$M bs=512 count=1 oflag=direct conv=notrunc iflag=fullblock status=none 2>/dev/null; "
+            "echo $?",
+        )
         return result.out.strip() == "0"
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
@@ -136,14 +144,19 @@ class DiskErrors(_DiskFault):
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_has_no_fault(cluster)
         # dm-flakey is up for 0 s and down for 1 s in turn. Without a feature flag, all I/O fails while it is down.
-        self._run(cluster, "modprobe dm-flakey && " + self._swap_table_command(f"0 $N flakey $D 0 0 1{_FLAKEY_FEATURES[self.what]}"))
+        self._run(
+            cluster,
+            "modprobe dm-flakey && " + self._swap_table_command(f"0 $N flakey $D 0 0 1{_FLAKEY_FEATURES[self.what]}"),
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         observed = {"reads": self._try_read(cluster)[0], "writes": self._try_write(cluster)}
         expected = {"reads": self.what == "writes", "writes": self.what == "reads"}
         if observed != expected:
-            raise FaultError(f"not confirmed: on the disk behind {self.lun}, " + ", ".join(
-                f"{operation} {'pass' if passes else 'fail'}" for operation, passes in observed.items()))
+            raise FaultError(
+                f"not confirmed: on the disk behind {self.lun}, "
+                + ", ".join(f"{operation} {'pass' if passes else 'fail'}" for operation, passes in observed.items())
+            )
         return {operation: "pass" if passes else "I/O error" for operation, passes in observed.items()}
 
 
@@ -159,7 +172,8 @@ class BadSectors(_DiskFault):
     name: ClassVar[str] = "bad-sectors"
     needs: ClassVar[tuple[str, ...]] = ("virtual time",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("<count:count> sectors of the disk behind the LUN <lun> are bad, from sector <first:count> on"),)
+        StepText("<count:count> sectors of the disk behind the LUN <lun> are bad, from sector <first:count> on"),
+    )
 
     def _set_bad_sectors(self, cluster: ClusterHandle, sectors: range) -> None:
         cluster.machine(cluster.topology.storage.iscsi.target).fail_sectors(lun_number(cluster, self.lun), sectors)
@@ -168,15 +182,23 @@ class BadSectors(_DiskFault):
         self._set_bad_sectors(cluster, range(self.first, self.first + self.count))
 
     def _is_readable(self, cluster: ClusterHandle, sector: int) -> bool:
-        return self._run(cluster, f"dd if=$D of=/dev/null bs=512 count=1 skip={sector} iflag=direct status=none",
-                         check=False).ok
+        return self._run(
+            cluster, f"dd if=$D of=/dev/null bs=512 count=1 skip={sector} iflag=direct status=none", check=False
+        ).ok
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        readable_by_sector = {sector: self._is_readable(cluster, sector)
-                for sector in (self.first - 1, self.first, self.first + self.count - 1)}
+        readable_by_sector = {
+            sector: self._is_readable(cluster, sector)
+            for sector in (self.first - 1, self.first, self.first + self.count - 1)
+        }
         if list(readable_by_sector.values()) != [True, False, False]:
-            raise FaultError(f"not confirmed: on the disk behind {self.lun}, " + ", ".join(
-                f"sector {sector} can {'' if is_readable else 'not '}be read" for sector, is_readable in readable_by_sector.items()))
+            raise FaultError(
+                f"not confirmed: on the disk behind {self.lun}, "
+                + ", ".join(
+                    f"sector {sector} can {'' if is_readable else 'not '}be read"
+                    for sector, is_readable in readable_by_sector.items()
+                )
+            )
         return {"sectors": f"{self.first} to {self.first + self.count - 1}: I/O error"}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -204,13 +226,17 @@ class DiskDelay(_DiskFault):
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_has_no_fault(cluster)
-        self._run(cluster, "modprobe dm-delay && " + self._swap_table_command(f"0 $N delay $D 0 {self.delay * 1000:.0f}"))
+        self._run(
+            cluster, "modprobe dm-delay && " + self._swap_table_command(f"0 $N delay $D 0 {self.delay * 1000:.0f}")
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         readable, read_s = self._try_read(cluster)
         if not readable or read_s < self.delay:
-            raise FaultError(f"not confirmed: a block of the disk behind {self.lun} was read in {read_s:.3f} s"
-                             + ("" if readable else ", with an error"))
+            raise FaultError(
+                f"not confirmed: a block of the disk behind {self.lun} was read in {read_s:.3f} s"
+                + ("" if readable else ", with an error")
+            )
         return {"read_s": round(read_s, 3)}
 
 
@@ -229,8 +255,10 @@ class WriteCacheLies(_DiskFault):
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     needs: ClassVar[tuple[str, ...]] = ("guest module dm-snapshot", "guest module brd")
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the disk behind the LUN <lun> begins to answer from a write cache that lies",
-             given="the disk behind the LUN <lun> has a write cache that lies"),
+        StepText(
+            "the disk behind the LUN <lun> begins to answer from a write cache that lies",
+            given="the disk behind the LUN <lun> has a write cache that lies",
+        ),
     )
 
     @property
@@ -254,12 +282,17 @@ class WriteCacheLies(_DiskFault):
         size = largest + largest // 32 + 1024
         free = int(self._run(cluster, "sed -n 's/^MemAvailable: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo").out)
         if size > free * 0.8:
-            raise FaultError(f"{cluster.topology.storage.iscsi.target} has {free // 1024} MiB of memory left, and the cache needs {size // 1024}: give it more memory, or make the LUN smaller")
+            raise FaultError(
+                f"{cluster.topology.storage.iscsi.target} has {free // 1024} MiB of memory left, and the cache needs {size // 1024}: give it more memory, or make the LUN smaller"
+            )
         # Clear the header: a RAM disk that is built into the kernel may still hold an earlier snapshot.
-        self._run(cluster, f"modprobe -a dm-snapshot && modprobe brd rd_size={size} && "
-                  f"dd if=/dev/zero of=/dev/ram{number} bs=4096 count=1 oflag=direct status=none && "
-                  f'{DMSETUP} create {self._cache} --table "0 $N snapshot $D /dev/ram{number} P 8" && '
-                  + self._swap_table_command(f"0 $N linear /dev/mapper/{self._cache} 0"))
+        self._run(
+            cluster,
+            f"modprobe -a dm-snapshot && modprobe brd rd_size={size} && "
+            f"dd if=/dev/zero of=/dev/ram{number} bs=4096 count=1 oflag=direct status=none && "
+            f'{DMSETUP} create {self._cache} --table "0 $N snapshot $D /dev/ram{number} P 8" && '
+            + self._swap_table_command(f"0 $N linear /dev/mapper/{self._cache} 0"),
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         before = self._write_counts(cluster)
@@ -268,6 +301,7 @@ class WriteCacheLies(_DiskFault):
         def has_received_writes() -> bool:
             now.update(self._write_counts(cluster))
             return now["device"] > before["device"]
+
         cluster.poll(has_received_writes, _WRITE_TIMEOUT_S, f"something to be written to {self.lun}", FaultError)
         if now["disk"] != before["disk"]:
             raise FaultError(f"not confirmed: {now['disk'] - before['disk']} writes reached the disk behind {self.lun}")
@@ -275,19 +309,23 @@ class WriteCacheLies(_DiskFault):
 
     def _write_counts(self, cluster: ClusterHandle) -> dict[str, int]:
         """Return the number of completed writes of the mapped device and of the disk below it."""
-        counters = ("for d in $M $D; do awk '{print $5}' "
-                    "/sys/dev/block/$(printf %d:%d 0x$(stat -c %t $d) 0x$(stat -c %T $d))/stat; done")
+        counters = (
+            "for d in $M $D; do awk '{print $5}' "
+            "/sys/dev/block/$(printf %d:%d 0x$(stat -c %t $d) 0x$(stat -c %T $d))/stat; done"
+        )
         device_count, disk_count = (int(count) for count in self._run(cluster, counters).out.split())
         return {"device": device_count, "disk": disk_count}
 
     def _undo_command(self) -> str:
         # Suspending the device blocks writes during the copy. After a reboot of the storage host there is no cache to
         # write back, which is the purpose of the fault.
-        return (f"[ -e /dev/mapper/{self._cache} ] || exit 0; {DMSETUP} suspend {mapping(self.lun)} && "
-                f"dd if=/dev/mapper/{self._cache} of=$D bs=1M iflag=direct oflag=direct conv=notrunc status=none && "
-                f'{DMSETUP} load {mapping(self.lun)} --table "0 $N linear $D 0"; S=$?; '
-                f"{DMSETUP} resume {mapping(self.lun)}; [ $S = 0 ] && "
-                f"{DMSETUP} remove {self._cache} && modprobe -r brd")
+        return (
+            f"[ -e /dev/mapper/{self._cache} ] || exit 0; {DMSETUP} suspend {mapping(self.lun)} && "
+            f"dd if=/dev/mapper/{self._cache} of=$D bs=1M iflag=direct oflag=direct conv=notrunc status=none && "
+            f'{DMSETUP} load {mapping(self.lun)} --table "0 $N linear $D 0"; S=$?; '
+            f"{DMSETUP} resume {mapping(self.lun)}; [ $S = 0 ] && "
+            f"{DMSETUP} remove {self._cache} && modprobe -r brd"
+        )
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         evidence = super().confirm_healed(cluster)

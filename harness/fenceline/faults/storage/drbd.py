@@ -30,8 +30,10 @@ if TYPE_CHECKING:
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
-    "DRBD", "with DRBD's own commands and fault injection; a link cut in the fabric",
-    "the rule is deleted, the disk is reattached or the split brain is resolved; DRBD then resynchronises")
+    "DRBD",
+    "with DRBD's own commands and fault injection; a link cut in the fabric",
+    "the rule is deleted, the disk is reattached or the split brain is resolved; DRBD then resynchronises",
+)
 
 _NOTICE_MARGIN_S = 10.0  # added to DRBD's own timeouts when waiting for a state change
 _SYNC_MARGIN_S = 120.0  # added to the time that the resync itself takes
@@ -48,24 +50,33 @@ def resource_settings(cluster: ClusterHandle, resource: str) -> Drbd:
     """
     names = [candidate.name for candidate in cluster.topology.storage.drbd]
     if resource not in names:
-        raise FaultError(f"no DRBD resource {resource!r} in {cluster.topology.name}; there are "
-                         f"{', '.join(names) or 'none'}")
+        raise FaultError(
+            f"no DRBD resource {resource!r} in {cluster.topology.name}; there are {', '.join(names) or 'none'}"
+        )
     return drbd.resource(cluster.topology, resource)
 
 
 def configured_nodes(cluster: ClusterHandle, resource: str) -> list[str]:
     """Return the running nodes on which a DRBD resource is configured."""
-    return [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)
-            and cluster.agents.drbd_of(node, resource).get("role", "Unconfigured") != "Unconfigured"]
+    return [
+        node
+        for node in cluster.topology.cluster_nodes
+        if cluster.is_running(node)
+        and cluster.agents.drbd_of(node, resource).get("role", "Unconfigured") != "Unconfigured"
+    ]
 
 
 def is_in_sync(cluster: ClusterHandle, resource: str) -> bool:
     """Return whether both nodes report that they are connected, up to date and without out-of-sync blocks."""
-    states = [cluster.agents.drbd_of(node, resource) for node in cluster.topology.cluster_nodes
-              if cluster.is_running(node)]
+    states = [
+        cluster.agents.drbd_of(node, resource) for node in cluster.topology.cluster_nodes if cluster.is_running(node)
+    ]
     return len(states) == 2 and all(
-        state.get("connection") == "Connected" and state.get("disk") == state.get("peer_disk") == "UpToDate"
-        and state.get("kib") == 0 for state in states)
+        state.get("connection") == "Connected"
+        and state.get("disk") == state.get("peer_disk") == "UpToDate"
+        and state.get("kib") == 0
+        for state in states
+    )
 
 
 def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> None:
@@ -79,11 +90,13 @@ def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> No
         raise FaultError(f"{victim} is primary of {resource}: its changes can't be discarded while the disk is in use")
     survivor = next(node for node in cluster.topology.cluster_nodes if node != victim)
     cluster.session(victim).run(
-        f"drbdadm disconnect {resource}; drbdadm secondary {resource} && "
-        f"drbdadm connect --discard-my-data {resource}", within=30)
+        f"drbdadm disconnect {resource}; drbdadm secondary {resource} && drbdadm connect --discard-my-data {resource}",
+        within=30,
+    )
     # A node that is already waiting for a connection would refuse the command.
     cluster.session(survivor).run(
-        f"case $(drbdadm cstate {resource}) in StandAlone) drbdadm connect {resource};; esac", within=30)
+        f"case $(drbdadm cstate {resource}) in StandAlone) drbdadm connect {resource};; esac", within=30
+    )
 
 
 @fault
@@ -94,8 +107,7 @@ class DrbdLinkCut(BridgeRule, OnCluster):
     resource: DrbdResource
     name: ClassVar[str] = "drbd-link-cut"
     inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the replication link of <resource> is cut",
-             given="the replication link of <resource> is cut"),
+        StepText("the replication link of <resource> is cut", given="the replication link of <resource> is cut"),
     )
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the replication link of <resource> is restored"),)
 
@@ -111,7 +123,9 @@ class DrbdLinkCut(BridgeRule, OnCluster):
         topology, fabric = cluster.topology, cluster.fabric
         network, port = drbd.network(topology, self.resource), drbd.port(topology, self.resource)
         cards = [(node, network) for node in topology.cluster_nodes]
-        fabric.drop_packets(self._table, [Drop(Packets("tcp", ((port, port),), sender), cards) for sender in (False, True)])
+        fabric.drop_packets(
+            self._table, [Drop(Packets("tcp", ((port, port),), sender), cards) for sender in (False, True)]
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         config = resource_settings(cluster, self.resource)
@@ -119,10 +133,17 @@ class DrbdLinkCut(BridgeRule, OnCluster):
 
         def is_cut() -> bool:
             return all(cluster.agents.drbd_of(node, self.resource).get("connection") != "Connected" for node in nodes)
-        waited = cluster.poll(is_cut, config.ping_int + config.timeout + _NOTICE_MARGIN_S,
-                              f"DRBD on {', '.join(nodes)} to miss its peer", FaultError)
-        return {"connections": {node: cluster.agents.drbd_of(node, self.resource).get("connection") for node in nodes},
-                "waited_s": round(waited, 3)}
+
+        waited = cluster.poll(
+            is_cut,
+            config.ping_int + config.timeout + _NOTICE_MARGIN_S,
+            f"DRBD on {', '.join(nodes)} to miss its peer",
+            FaultError,
+        )
+        return {
+            "connections": {node: cluster.agents.drbd_of(node, self.resource).get("connection") for node in nodes},
+            "waited_s": round(waited, 3),
+        }
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._has_rules(cluster):
@@ -130,15 +151,22 @@ class DrbdLinkCut(BridgeRule, OnCluster):
         config = resource_settings(cluster, self.resource)
 
         def connections() -> list[str | None]:
-            return [cluster.agents.drbd_of(node, self.resource).get("connection")
-                    for node in configured_nodes(cluster, self.resource)]
+            return [
+                cluster.agents.drbd_of(node, self.resource).get("connection")
+                for node in configured_nodes(cluster, self.resource)
+            ]
 
         def have_reconnected() -> bool:
             # After a split brain the replicas connect and then go StandAlone, although the link works.
             states = connections()
             return len(states) < 2 or "StandAlone" in states or all(state == "Connected" for state in states)
-        waited = cluster.poll(have_reconnected, 2 * config.connect_int + config.timeout + _NOTICE_MARGIN_S,
-                              f"the replicas of {self.resource} to reconnect", FaultError)
+
+        waited = cluster.poll(
+            have_reconnected,
+            2 * config.connect_int + config.timeout + _NOTICE_MARGIN_S,
+            f"the replicas of {self.resource} to reconnect",
+            FaultError,
+        )
         return {"connections": connections(), "waited_s": round(waited, 3)}
 
 
@@ -154,18 +182,30 @@ class _ReplicaFault(OnNode):
         cluster.session(self.node).run(command, within=30)
 
     def _wait_for_disk_state(self, cluster: ClusterHandle, states: tuple[str, ...], since_ns: int) -> float:
-        return wait_for_event(cluster, lambda event: (
-            event.kind == "drbd.disk" and event.node == self.node and event.data["resource"] == self.resource
-            and event.data["disk"] in states), 20, f"{self.node}'s disk of {self.resource} to be "
-            f"{' or '.join(states)}", since_ns)
+        return wait_for_event(
+            cluster,
+            lambda event: (
+                event.kind == "drbd.disk"
+                and event.node == self.node
+                and event.data["resource"] == self.resource
+                and event.data["disk"] in states
+            ),
+            20,
+            f"{self.node}'s disk of {self.resource} to be {' or '.join(states)}",
+            since_ns,
+        )
 
     def heal_timeout_s(self, cluster: ClusterHandle) -> float:
         config = resource_settings(cluster, self.resource)
         return _SYNC_MARGIN_S + config.max_resync_s(config.size)
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        waited = cluster.poll(lambda: is_in_sync(cluster, self.resource), self.heal_timeout_s(cluster),
-                              f"both replicas of {self.resource} to be the same", FaultError)
+        waited = cluster.poll(
+            lambda: is_in_sync(cluster, self.resource),
+            self.heal_timeout_s(cluster),
+            f"both replicas of {self.resource} to be the same",
+            FaultError,
+        )
         return {"disks": "UpToDate", "waited_s": round(waited, 3)}
 
 
@@ -199,17 +239,28 @@ class DrbdSplitBrain(_ReplicaFault):
         self._run(cluster, f"drbdadm disconnect {self.resource} && drbdadm primary {self.resource}")
         try:
             # The primary starts a new data generation with its next write.
-            cluster.poll(lambda: cluster.agents.drbd_of(other, self.resource).get("kib", 0) > 0, 20,
-                         f"{other} to write to {self.resource} without its peer", FaultError)
+            cluster.poll(
+                lambda: cluster.agents.drbd_of(other, self.resource).get("kib", 0) > 0,
+                20,
+                f"{other} to write to {self.resource} without its peer",
+                FaultError,
+            )
         finally:
             self._run(cluster, f"drbdadm secondary {self.resource}; drbdadm connect {self.resource}")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         config = resource_settings(cluster, self.resource)
-        waited = wait_for_event(cluster, lambda event: (
-            event.kind == "drbd.helper" and event.data["resource"] == self.resource
-            and event.data["helper"] in SPLIT_BRAIN), 2 * config.connect_int + _NOTICE_MARGIN_S,
-            f"DRBD to report a split brain of {self.resource}", since_ns)
+        waited = wait_for_event(
+            cluster,
+            lambda event: (
+                event.kind == "drbd.helper"
+                and event.data["resource"] == self.resource
+                and event.data["helper"] in SPLIT_BRAIN
+            ),
+            2 * config.connect_int + _NOTICE_MARGIN_S,
+            f"DRBD to report a split brain of {self.resource}",
+            since_ns,
+        )
         return {"told": "split brain", "waited_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -237,8 +288,11 @@ class DrbdDiskFailure(_ReplicaFault):
     def inject(self, cluster: ClusterHandle) -> None:
         resource_settings(cluster, self.resource)
         minor = drbd.minor(cluster.topology, self.resource)
-        self._run(cluster, f"cd {_MODULE_PARAMETERS} && echo 100 > fault_rate && echo {1 << minor} > fault_devs && "
-                           f"echo {_ALL_IO} > enable_faults")
+        self._run(
+            cluster,
+            f"cd {_MODULE_PARAMETERS} && echo 100 > fault_rate && echo {1 << minor} > fault_devs && "
+            f"echo {_ALL_IO} > enable_faults",
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         waited = self._wait_for_disk_state(cluster, ("Failed", "Diskless"), since_ns)
@@ -246,8 +300,11 @@ class DrbdDiskFailure(_ReplicaFault):
 
     def heal(self, cluster: ClusterHandle) -> None:
         if is_up_after_boot(cluster, self.node):
-            self._run(cluster, f"echo 0 > {_MODULE_PARAMETERS}/enable_faults; case $(drbdadm dstate {self.resource}) in "
-                               f"Diskless/*) drbdadm attach {self.resource};; esac")
+            self._run(
+                cluster,
+                f"echo 0 > {_MODULE_PARAMETERS}/enable_faults; case $(drbdadm dstate {self.resource}) in "
+                f"Diskless/*) drbdadm attach {self.resource};; esac",
+            )
             if self.node not in configured_nodes(cluster, self.resource):
                 # DRBD failed to start there, and the cluster retries only after a cleanup.
                 with contextlib.suppress(FencelineError):
@@ -272,13 +329,18 @@ class DrbdResync(OneShot, _ReplicaFault):
     def inject(self, cluster: ClusterHandle) -> None:
         resource_settings(cluster, self.resource)
         if cluster.agents.drbd_of(self.node, self.resource).get("role") == "Primary":
-            raise FaultError(f"{self.node} is primary of {self.resource}: only the secondary's replica can be invalidated")
+            raise FaultError(
+                f"{self.node} is primary of {self.resource}: only the secondary's replica can be invalidated"
+            )
         self._run(cluster, f"drbdadm invalidate {self.resource}")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         waited = self._wait_for_disk_state(cluster, ("Inconsistent",), since_ns)
-        return {"disk": "Inconsistent", "kib": cluster.agents.drbd_of(self.node, self.resource).get("kib"),
-                "waited_s": round(waited, 3)}
+        return {
+            "disk": "Inconsistent",
+            "kib": cluster.agents.drbd_of(self.node, self.resource).get("kib"),
+            "waited_s": round(waited, 3),
+        }
 
     def heal(self, cluster: ClusterHandle) -> None:
         """Do nothing, because DRBD resynchronises by itself."""

@@ -20,7 +20,11 @@ if TYPE_CHECKING:
     from fenceline.model.topology import Topology
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
-FAMILY = ("Storage", "on the storage host, or inside the guest for a session", "the target is started, or the node logs in again")
+FAMILY = (
+    "Storage",
+    "on the storage host, or inside the guest for a session",
+    "the target is started, or the node logs in again",
+)
 
 _SESSION_STATES_COMMAND = "cat /sys/class/iscsi_session/session*/state 2>/dev/null; true"
 _NOTICE_TIMEOUT_S = 20.0  # time until an initiator must have noticed the loss
@@ -63,13 +67,15 @@ class TargetStop(OnCluster):
         iscsi = topology.storage.iscsi
         if iscsi is None:
             return Impact()
-        return (common_impacts.storage_lost(topology, common_impacts.services_of(topology, iscsi.target))
-                | common_impacts.sbd_disks_lost(topology, [lun.name for lun in iscsi.luns]))
+        return common_impacts.storage_lost(
+            topology, common_impacts.services_of(topology, iscsi.target)
+        ) | common_impacts.sbd_disks_lost(topology, [lun.name for lun in iscsi.luns])
 
     def _set_enabled(self, cluster: ClusterHandle, on: bool) -> None:
         name = _target(cluster)
         cluster.session(cluster.topology.storage.iscsi.target).run(
-            f"echo {int(on)} > /sys/kernel/config/target/iscsi/{name}/tpgt_1/enable", within=30)
+            f"echo {int(on)} > /sys/kernel/config/target/iscsi/{name}/tpgt_1/enable", within=30
+        )
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._set_enabled(cluster, False)
@@ -81,7 +87,10 @@ class TargetStop(OnCluster):
         def have_lost_sessions() -> bool:
             states_by_node.update({node: session_states(cluster, node) for node in _initiators(cluster)})
             return all(state != "LOGGED_IN" for states in states_by_node.values() for state in states)
-        waited = cluster.poll(have_lost_sessions, _NOTICE_TIMEOUT_S, "the initiators to lose their sessions", FaultError)
+
+        waited = cluster.poll(
+            have_lost_sessions, _NOTICE_TIMEOUT_S, "the initiators to lose their sessions", FaultError
+        )
         return {"sessions": states_by_node, "waited_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -94,6 +103,7 @@ class TargetStop(OnCluster):
 
         def are_logged_in() -> bool:
             return all("LOGGED_IN" in session_states(cluster, node) for node in _initiators(cluster))
+
         waited = cluster.poll(are_logged_in, _LOGIN_TIMEOUT_S, "every initiator to be logged in again", FaultError)
         return {"sessions": "logged in", "waited_s": round(waited, 3)}
 
@@ -103,8 +113,12 @@ class _SessionFault(GuestFault):
     needs: ClassVar[tuple[str, ...]] = ("iscsi",)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        cluster.poll(lambda: "LOGGED_IN" in session_states(cluster, self.node), _LOGIN_TIMEOUT_S,
-                     f"{self.node} to be logged in again", FaultError)
+        cluster.poll(
+            lambda: "LOGGED_IN" in session_states(cluster, self.node),
+            _LOGIN_TIMEOUT_S,
+            f"{self.node} to be logged in again",
+            FaultError,
+        )
         return {"sessions": session_states(cluster, self.node)}
 
 
@@ -129,13 +143,16 @@ class SessionLogout(_SessionFault):
         result = cluster.session(self.node).run(self._iscsiadm(cluster, "--logout"), within=40, check=False)
         # The kernel may not survive the loss of its disk: GFS2 withdraws and panics.
         if not result.ok and not (result.status == -1 and self._went_down(cluster, since_ns)):
-            raise FaultError(f"{self.node}: iscsiadm --logout gave {result.status}: "
-                             f"{(result.err or result.out).strip()[-200:]}")
+            raise FaultError(
+                f"{self.node}: iscsiadm --logout gave {result.status}: {(result.err or result.out).strip()[-200:]}"
+            )
 
     def _went_down(self, cluster: ClusterHandle, since_ns: int) -> bool:
         """Return whether the machine has gone down since ``since_ns``, waiting briefly for the event."""
         try:
-            wait_for_event(cluster, is_event("power.off", self.node), _POWER_OFF_TIMEOUT_S, f"{self.node} to be lost", since_ns)
+            wait_for_event(
+                cluster, is_event("power.off", self.node), _POWER_OFF_TIMEOUT_S, f"{self.node} to be lost", since_ns
+            )
         except FaultError:
             return False
         return True
@@ -150,9 +167,11 @@ class SessionLogout(_SessionFault):
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
         # The disk may come back under another name, so update the link that the cluster mounts.
-        links = " ".join(f"for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
-                         f"ln -sfn /dev/${{d##*/}} /dev/fenceline/{lun.name}; done;"
-                         for number, lun in enumerate(cluster.topology.storage.iscsi.luns))
+        links = " ".join(
+            f"for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
+            f"ln -sfn /dev/${{d##*/}} /dev/fenceline/{lun.name}; done;"
+            for number, lun in enumerate(cluster.topology.storage.iscsi.luns)
+        )
         return f"[ -e /sys/class/iscsi_session/session* ] || {self._iscsiadm(cluster, '--login')}; sleep 0.5; {links}"
 
 
@@ -213,8 +232,13 @@ class SessionReset(OneShot, _SessionFault):
         def has_new_connection() -> bool:
             now[:] = self._connections(cluster)
             return bool(now) and not set(now) & set(before)
-        waited = cluster.poll(has_new_connection, _LOGIN_TIMEOUT_S, f"{self.node} to have a connection other than {', '.join(before)}",
-                              FaultError)
+
+        waited = cluster.poll(
+            has_new_connection,
+            _LOGIN_TIMEOUT_S,
+            f"{self.node} to have a connection other than {', '.join(before)}",
+            FaultError,
+        )
         return {"connection_before": before, "connection_now": now, "waited_s": round(waited, 3)}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:

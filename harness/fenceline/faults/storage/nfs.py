@@ -26,8 +26,10 @@ if TYPE_CHECKING:
 
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = (
-    "Storage, NFS", "on the NFS server; a hang with rules on the switch",
-    "the server is started, the rules are deleted, or the exports are restored")
+    "Storage, NFS",
+    "on the NFS server; a hang with rules on the switch",
+    "the server is started, the rules are deleted, or the exports are restored",
+)
 
 #: A NULL call of NFS version 4 in one fragment, and the start of its reply (RFC 5531).
 _NULL_CALL = struct.pack("!IIIIIIIIIII", 0x80000000 | 40, 0xFE9CE, 0, 2, 100003, 4, 0, 0, 0, 0, 0)
@@ -69,8 +71,12 @@ class _ServerFault(OnCluster):
         return str(management_address(cluster.topology, self._server(cluster)))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        waited = cluster.poll(lambda: answers_null_call(cluster, self._address(cluster)), _RECOVERY_TIMEOUT_S,
-                              f"{self._server(cluster)} to answer as an NFS server", FaultError)
+        waited = cluster.poll(
+            lambda: answers_null_call(cluster, self._address(cluster)),
+            _RECOVERY_TIMEOUT_S,
+            f"{self._server(cluster)} to answer as an NFS server",
+            FaultError,
+        )
         return {"null_call": "answered", "waited_s": round(waited, 3)}
 
 
@@ -94,7 +100,9 @@ class NfsRestart(TimeLimited, _ServerFault):
         settings = topology.storage.nfs
         if settings is None:
             return Impact()
-        return Impact(slower_s=self.seconds + settings.grace, disturbed=common_impacts.services_of(topology, settings.server))
+        return Impact(
+            slower_s=self.seconds + settings.grace, disturbed=common_impacts.services_of(topology, settings.server)
+        )
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim("the daemon of the NFS server")})
@@ -103,7 +111,8 @@ class NfsRestart(TimeLimited, _ServerFault):
         start = nfs.start_command(cluster.topology.storage.nfs) if self._server(cluster) else ""
         # Restart in the background, so that this call returns immediately.
         cluster.session(self._server(cluster)).run(
-            f"rpc.nfsd 0 || exit 1; (sleep {self.seconds:g}; {start}) </dev/null >/dev/null 2>&1 &", within=30)
+            f"rpc.nfsd 0 || exit 1; (sleep {self.seconds:g}; {start}) </dev/null >/dev/null 2>&1 &", within=30
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """Check that no nfsd kernel thread is older than the fault. There are none while the server is down."""
@@ -112,6 +121,7 @@ class NfsRestart(TimeLimited, _ServerFault):
         def has_restarted() -> bool:
             ages[:] = process_ages(cluster, self._server(cluster), "nfsd")
             return not any(age > (cluster.clock.now_ns() - since_ns) / 1e9 + 1 for age in ages)
+
         cluster.poll(has_restarted, _NOTICE_TIMEOUT_S, "every nfsd that is older than the fault to end", FaultError)
         if ages and self.seconds >= 1:
             raise FaultError("not confirmed: the NFS server is already running again")
@@ -121,7 +131,8 @@ class NfsRestart(TimeLimited, _ServerFault):
         """Start the server, unless it has already restarted by itself."""
         if is_up_after_boot(cluster, self._server(cluster)):
             cluster.session(self._server(cluster)).run(
-                f"pgrep -x nfsd >/dev/null || {nfs.start_command(cluster.topology.storage.nfs)}", within=30)
+                f"pgrep -x nfsd >/dev/null || {nfs.start_command(cluster.topology.storage.nfs)}", within=30
+            )
 
 
 @fault
@@ -140,10 +151,16 @@ class NfsHang(BridgeRule, _ServerFault):
     def inject(self, cluster: ClusterHandle) -> None:
         server = self._server(cluster)
         ports = ((nfs.PORT, nfs.PORT),)
-        cluster.fabric.drop_packets(self._table, [
-            Drop(Packets("tcp", ports, sender=True),
-                 [(server, network) for network in cluster.topology.networks_of(server)]),
-            Drop(Packets("tcp", ports))])
+        cluster.fabric.drop_packets(
+            self._table,
+            [
+                Drop(
+                    Packets("tcp", ports, sender=True),
+                    [(server, network) for network in cluster.topology.networks_of(server)],
+                ),
+                Drop(Packets("tcp", ports)),
+            ],
+        )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if answers_null_call(cluster, self._address(cluster)):
@@ -154,20 +171,19 @@ class NfsHang(BridgeRule, _ServerFault):
         except FencelineError as error:
             raise FaultError(f"not confirmed: {error.message}") from error
         if not answers_arp:
-            raise FaultError(f"not confirmed: {self._server(cluster)} does not answer ARP either, so it is down and not hung")
+            raise FaultError(
+                f"not confirmed: {self._server(cluster)} does not answer ARP either, so it is down and not hung"
+            )
         return {"null_call": f"no answer within {_CALL_TIMEOUT_S:g} s", "arp": "answers"}
 
 
 @fault
 @dataclass(frozen=True)
 class NfsStale(_ServerFault):
-    """Re-exports the NFS server's directories with different fsids, which makes every file handle of its clients stale.
-    """
+    """Re-exports the NFS server's directories with different fsids, which makes every file handle of its clients stale."""
 
     name: ClassVar[str] = "nfs-stale"
-    inject_steps: ClassVar[tuple[StepText, ...]] = (
-        StepText("the file handles of the NFS server's clients are stale"),
-    )
+    inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the file handles of the NFS server's clients are stale"),)
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the NFS server has its old exports again"),)
 
     def impact(self, topology: Topology) -> Impact:
@@ -191,16 +207,20 @@ class NfsStale(_ServerFault):
 
     def _mount_states(self, cluster: ClusterHandle) -> dict[str, str]:
         """Access each mounted export, and return the result by node: "stale", "there" or an error message."""
-        mountpoints = [service.filesystem.mountpoint for service in cluster.topology.services.values()
-                       if service.filesystem and service.filesystem.export]
+        mountpoints = [
+            service.filesystem.mountpoint
+            for service in cluster.topology.services.values()
+            if service.filesystem and service.filesystem.export
+        ]
         states = {}
         for node in cluster.topology.cluster_nodes:
             for mountpoint in mountpoints:
                 if cluster.is_running(node) and f"mount {mountpoint}" in cluster.agents.holdings_of(node):
                     # Use a new name each time, to bypass the client's cache.
                     name = f".fenceline-{cluster.clock.now_ns()}"
-                    result = cluster.session(node).run(f"timeout 10 touch -c {mountpoint}/{name}", within=20,
-                                                     check=False)
+                    result = cluster.session(node).run(
+                        f"timeout 10 touch -c {mountpoint}/{name}", within=20, check=False
+                    )
                     error = "stale" if "tale file handle" in result.err else result.err.strip()
                     states[node] = "there" if result.ok else error
         return states
@@ -212,7 +232,13 @@ class NfsStale(_ServerFault):
             states.clear()
             states.update(self._mount_states(cluster))
             return bool(states) and set(states.values()) == {"stale"}
-        cluster.poll(is_stale, _NOTICE_TIMEOUT_S, f"every client with a mount to get a stale file handle ({states or 'none has a mount'})", FaultError)
+
+        cluster.poll(
+            is_stale,
+            _NOTICE_TIMEOUT_S,
+            f"every client with a mount to get a stale file handle ({states or 'none has a mount'})",
+            FaultError,
+        )
         return {"clients": dict(states)}
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -221,6 +247,10 @@ class NfsStale(_ServerFault):
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         super().confirm_healed(cluster)
-        cluster.poll(lambda: "stale" not in self._mount_states(cluster).values(), _RECOVERY_TIMEOUT_S,
-                     "no client to have a stale file handle", FaultError)
+        cluster.poll(
+            lambda: "stale" not in self._mount_states(cluster).values(),
+            _RECOVERY_TIMEOUT_S,
+            "no client to have a stale file handle",
+            FaultError,
+        )
         return {"clients": self._mount_states(cluster)}

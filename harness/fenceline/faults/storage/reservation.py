@@ -69,8 +69,9 @@ class _ReservationFault(OnCluster):
     def _member_keys(self, cluster: ClusterHandle) -> dict[str, int]:
         """Return the reservation key of each running member."""
         lun_number(cluster, self.lun)  # raises for an unknown LUN
-        keys = {node: number for number, node in enumerate(cluster.topology.cluster_nodes, 1)
-                 if cluster.is_running(node)}
+        keys = {
+            node: number for number, node in enumerate(cluster.topology.cluster_nodes, 1) if cluster.is_running(node)
+        }
         if not keys:
             raise FaultError("no member is running that could send commands to the target")
         return keys
@@ -95,8 +96,10 @@ class _ReservationFault(OnCluster):
     def _read_reservation(self, cluster: ClusterHandle, node: str) -> tuple[frozenset[int], int | None]:
         """Return the registered keys and the holder's key, as seen from a node."""
         try:
-            return (parse_keys(self._sg_persist(cluster, node, "--in --read-keys")),
-                    parse_holder(self._sg_persist(cluster, node, "--in --read-reservation")))
+            return (
+                parse_keys(self._sg_persist(cluster, node, "--in --read-keys")),
+                parse_holder(self._sg_persist(cluster, node, "--in --read-reservation")),
+            )
         except ValueError as error:
             raise FaultError(f"{node}: {error}") from error
 

@@ -14,7 +14,13 @@ from functools import cached_property, reduce
 from operator import or_
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.survivability import partition_victims, has_quorum, surviving_partitions, poorly_connected, connected_partitions
+from fenceline.judge.exemptions.survivability import (
+    partition_victims,
+    has_quorum,
+    surviving_partitions,
+    poorly_connected,
+    connected_partitions,
+)
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, returned_ns
 from fenceline.judge.timeline.history import OFF, History
 from fenceline.judge.exemptions.failure_detection import was_detected
@@ -43,8 +49,9 @@ def manual_change_spans(history: History) -> tuple[tuple[int, int], ...]:
 
     Only the safety invariants are checked during these spans.
     """
-    return tuple((cause.begin_ns, cause.until_ns) for cause in Causes(history).faults
-                 if cause.record.begin.data.get("outsider"))
+    return tuple(
+        (cause.begin_ns, cause.until_ns) for cause in Causes(history).faults if cause.record.begin.data.get("outsider")
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,16 +126,21 @@ class Causes:
 
     @cached_property
     def faults(self) -> tuple[Cause, ...]:
-        """All faults in the order in which they began. A fault that pauses a machine repeatedly appears once per pause.
-        """
-        causes = [Cause(record, begin_ns, self._reacted_ns(record), number)
-                 for record in fault_records(self.history) for number, begin_ns in enumerate(self._occurrences(record))]
+        """All faults in the order in which they began. A fault that pauses a machine repeatedly appears once per pause."""
+        causes = [
+            Cause(record, begin_ns, self._reacted_ns(record), number)
+            for record in fault_records(self.history)
+            for number, begin_ns in enumerate(self._occurrences(record))
+        ]
         return tuple(sorted(causes, key=lambda cause: cause.begin_ns))
 
     def _occurrences(self, record: FaultRecord) -> list[int]:
         begin_ns, end_ns = record.begin.t_ns, record.ended_ns or self.history.log_end_ns
-        paused = [event.t_ns for event in self.history.by_kind.get("power.paused", ())
-                  if event.node in record.impact.lost | record.impact.victims and begin_ns <= event.t_ns <= end_ns]
+        paused = [
+            event.t_ns
+            for event in self.history.by_kind.get("power.paused", ())
+            if event.node in record.impact.lost | record.impact.victims and begin_ns <= event.t_ns <= end_ns
+        ]
         return [begin_ns, *paused[1:]]
 
     @cached_property
@@ -141,9 +153,11 @@ class Causes:
         if record.ended_ns is None:
             return self.history.log_end_ns
         # A slowdown still affects operations started before it was healed. Its seconds cover one whole takeover.
-        slower_s = sum(other.impact.slower_s for other in fault_records(self.history)
-                     if other.begin.t_ns <= record.ended_ns
-                     and (other.ended_ns is None or other.ended_ns >= record.begin.t_ns))
+        slower_s = sum(
+            other.impact.slower_s
+            for other in fault_records(self.history)
+            if other.begin.t_ns <= record.ended_ns and (other.ended_ns is None or other.ended_ns >= record.begin.t_ns)
+        )
         return record.ended_ns + self.reaction_ns + round(slower_s * SECOND)
 
     @cached_property
@@ -151,8 +165,11 @@ class Causes:
         """The spans from each power-off of a node until it was working again (see ``returned_ns``)."""
         spans = {}
         for node, power in self.history.power.items():
-            spans[node] = tuple((interval.start.latest_ns, self._back_ns(node, interval.start.latest_ns))
-                                for interval in power if interval.value == OFF)
+            spans[node] = tuple(
+                (interval.start.latest_ns, self._back_ns(node, interval.start.latest_ns))
+                for interval in power
+                if interval.value == OFF
+            )
         return spans
 
     def _back_ns(self, node: str, off_ns: int) -> int:
@@ -166,13 +183,18 @@ class Causes:
         """
         if cause.covers(ns):
             return True
-        return any(cause.covers(off_ns) and off_ns <= ns <= back_ns + self.reaction_ns
-                   for off_ns, back_ns in self.downtime.get(node, ()))
+        return any(
+            cause.covers(off_ns) and off_ns <= ns <= back_ns + self.reaction_ns
+            for off_ns, back_ns in self.downtime.get(node, ())
+        )
 
     def targeting(self, node: str, ns: int) -> list[Cause]:
         """Return the faults for which ``node`` may be fenced directly at ``ns``, latest first."""
-        return [cause for cause in reversed(self.faults) if node in cause.targeted
-                and (self.lasts(cause, node, ns) or self._waits_for_a_peer(cause, node, ns))]
+        return [
+            cause
+            for cause in reversed(self.faults)
+            if node in cause.targeted and (self.lasts(cause, node, ns) or self._waits_for_a_peer(cause, node, ns))
+        ]
 
     def _waits_for_a_peer(self, cause: Cause, node: str, ns: int) -> bool:
         """Return whether ``node`` became unclean for ``cause`` with no peer up to fence it, and one has just returned.
@@ -182,11 +204,19 @@ class Causes:
         others = [other for other in self.history.topology.cluster_nodes if other != node]
         for event in self.history.events_of("unclean"):
             unclean_ns = event.t_ns
-            if event.data["target"] != node or not cause.covers(unclean_ns) or unclean_ns > ns or any(
-                    unclean_ns < off_ns < ns for off_ns, _ in self.downtime.get(node, ())):
+            if (
+                event.data["target"] != node
+                or not cause.covers(unclean_ns)
+                or unclean_ns > ns
+                or any(unclean_ns < off_ns < ns for off_ns, _ in self.downtime.get(node, ()))
+            ):
                 continue
-            return_times = [back_ns for other in others for off_ns, back_ns in self.downtime.get(other, ())
-                    if off_ns <= unclean_ns < back_ns]
+            return_times = [
+                back_ns
+                for other in others
+                for off_ns, back_ns in self.downtime.get(other, ())
+                if off_ns <= unclean_ns < back_ns
+            ]
             if others and len(return_times) >= len(others) and ns <= min(return_times) + self.reaction_ns:
                 return True
         return False
@@ -194,17 +224,27 @@ class Causes:
     def explains_stop(self, node: str, ns: int) -> bool:
         """Return whether a fault explains that ``node`` stopped at ``ns``: it was lost, left, or could be fenced."""
         return self.is_legitimate_victim(node, ns) or any(
-            node in cause.impact.left and self.lasts(cause, node, ns) for cause in self.faults)
+            node in cause.impact.left and self.lasts(cause, node, ns) for cause in self.faults
+        )
 
     def is_legitimate_victim(self, node: str, ns: int) -> bool:
         """Return whether some fault made ``node`` a legitimate fencing victim at ``ns``."""
-        return bool(self.targeting(node, ns) or self.splitting(node, ns) or self.degrading_links(node, ns)
-                    or self.removing_quorum(node, ns))
+        return bool(
+            self.targeting(node, ns)
+            or self.splitting(node, ns)
+            or self.degrading_links(node, ns)
+            or self.removing_quorum(node, ns)
+        )
 
     def splitting(self, node: str, ns: int) -> list[Split]:
         """Return the detected splits in which ``node`` may be on the losing side, latest first."""
-        return [split for split in reversed(self.splits) if split.may_exclude(node) and self.lasts(split, node, ns)
-                and was_detected(self.history, node, split.cut_ns, ns)]
+        return [
+            split
+            for split in reversed(self.splits)
+            if split.may_exclude(node)
+            and self.lasts(split, node, ns)
+            and was_detected(self.history, node, split.cut_ns, ns)
+        ]
 
     def degrading_links(self, node: str, ns: int) -> list[Cause]:
         """Return the faults whose packet loss or delay may get ``node`` or a peer declared dead at ``ns``, latest
@@ -213,7 +253,9 @@ class Causes:
         causes = list(self.active_at(ns))
         degrading = [cause for cause in causes if cause.impact.unsteady]
         # Lost nodes are ignored here, because the cluster may still be reacting to a fault that has ended.
-        impact = reduce(or_, (Impact(unheard=cause.impact.unheard, unsteady=cause.impact.unsteady) for cause in causes), Impact())
+        impact = reduce(
+            or_, (Impact(unheard=cause.impact.unheard, unsteady=cause.impact.unsteady) for cause in causes), Impact()
+        )
         return degrading if degrading and node in poorly_connected(self.history.topology, impact) else []
 
     def removing_quorum(self, node: str, ns: int) -> list[Cause]:
@@ -224,8 +266,11 @@ class Causes:
         topology, sbd = self.history.topology, self.history.topology.fencing.sbd
         if not (sbd is not None and not sbd.luns or topology.stack.quorum.without_quorum == "suicide"):
             return []
-        down = frozenset(other for other in topology.cluster_nodes if other != node
-                         and any(off_ns <= ns < back_ns for off_ns, back_ns in self.downtime.get(other, ())))
+        down = frozenset(
+            other
+            for other in topology.cluster_nodes
+            if other != node and any(off_ns <= ns < back_ns for off_ns, back_ns in self.downtime.get(other, ()))
+        )
         impact = self.impact_at(ns) | Impact(lost=down)
         partitions = [partition for partition in connected_partitions(topology, impact) if node in partition]
         is_stranded = partitions and not any(has_quorum(topology, impact, partition) for partition in partitions)
@@ -246,32 +291,56 @@ class Causes:
         cutting = [cause for cause in self.faults if cause.impact.unheard]
         if not cutting:
             return ()
-        cuts = sorted({cause.begin_ns for cause in cutting} | {
-            event.t_ns for event in self.history.by_kind.get("link.down", ()) if self._is_new_cut(event.t_ns, cutting)})
+        cuts = sorted(
+            {cause.begin_ns for cause in cutting}
+            | {
+                event.t_ns
+                for event in self.history.by_kind.get("link.down", ())
+                if self._is_new_cut(event.t_ns, cutting)
+            }
+        )
         # The sides change whenever another node leaves, is lost or returns.
-        timestamps = sorted({*cuts, *(cause.begin_ns for cause in self.faults),
-                         *(cause.record.ended_ns for cause in self.faults if cause.record.ended_ns is not None),
-                         *(ns for spans in self.downtime.values() for span in spans for ns in span)})
+        timestamps = sorted(
+            {
+                *cuts,
+                *(cause.begin_ns for cause in self.faults),
+                *(cause.record.ended_ns for cause in self.faults if cause.record.ended_ns is not None),
+                *(ns for spans in self.downtime.values() for span in spans for ns in span),
+            }
+        )
         for begin_ns, end_ns in zip(timestamps, [*timestamps[1:], self.history.log_end_ns], strict=True):
-            active = [cause for cause in self.faults if cause.begin_ns <= begin_ns
-                      and cause.record.is_active(begin_ns)]
+            active = [cause for cause in self.faults if cause.begin_ns <= begin_ns and cause.record.is_active(begin_ns)]
             cuts_now = [cause for cause in active if cause.impact.unheard]
             if not cuts_now:
                 continue
             impact = reduce(or_, (cause.impact for cause in active))
-            down = frozenset(node for node, spans in self.downtime.items() for off_ns, back_ns in spans
-                             if off_ns <= begin_ns < back_ns)
+            down = frozenset(
+                node
+                for node, spans in self.downtime.items()
+                for off_ns, back_ns in spans
+                if off_ns <= begin_ns < back_ns
+            )
             # A node that is down may be fenced again for the same split, because it is still cut off when it returns.
             sides = self._sides(impact | Impact(lost=down)) or self._sides(impact)
             number = bisect_right(cuts, begin_ns)
-            splits.append(Split(f"cut {number}", cuts_now[-1].title, cuts[number - 1], begin_ns,
-                               end_ns + self.reaction_ns, sides, frozenset(self.history.topology.cluster_nodes)))
+            splits.append(
+                Split(
+                    f"cut {number}",
+                    cuts_now[-1].title,
+                    cuts[number - 1],
+                    begin_ns,
+                    end_ns + self.reaction_ns,
+                    sides,
+                    frozenset(self.history.topology.cluster_nodes),
+                )
+            )
         return tuple(splits)
 
     def _is_new_cut(self, ns: int, cutting: Iterable[Cause]) -> bool:
         # Exclude the links that the fault itself cuts while it is being injected.
-        return any((cause.record.injected_ns or cause.begin_ns) < ns < (cause.record.ended_ns or ns + 1)
-                   for cause in cutting)
+        return any(
+            (cause.record.injected_ns or cause.begin_ns) < ns < (cause.record.ended_ns or ns + 1) for cause in cutting
+        )
 
     def _sides(self, impact: Impact) -> tuple[frozenset[str], ...]:
         """Return the partitions that may survive, or nothing if the live members are all connected."""
@@ -285,8 +354,13 @@ class Causes:
         # No fully connected partition has quorum. But if some member reaches enough others for quorum, or members
         # without quorum reset themselves, then any member that misses another may be fenced.
         connected = connected_partitions(topology, impact)
-        reachable = [frozenset().union(*(partition for partition in connected if node in partition)) for node in victims]
-        if (any(has_quorum(topology, impact, reached) for reached in reachable) or SBD in topology.fencing.devices
-                or topology.stack.quorum.without_quorum == "suicide"):
+        reachable = [
+            frozenset().union(*(partition for partition in connected if node in partition)) for node in victims
+        ]
+        if (
+            any(has_quorum(topology, impact, reached) for reached in reachable)
+            or SBD in topology.fencing.devices
+            or topology.stack.quorum.without_quorum == "suicide"
+        ):
             return (frozenset().union(*connected) - victims,)
         return ()

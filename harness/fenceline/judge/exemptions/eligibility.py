@@ -20,29 +20,43 @@ from fenceline.model.verdict import Verdict
 _ELIGIBLE_AFTER_NS = 30 * SECOND
 
 
-def eligible_nodes(history: History, timeline: list[tuple[int, Impairment]], interruption: Interruption) -> Iterator[str]:
+def eligible_nodes(
+    history: History, timeline: list[tuple[int, Impairment]], interruption: Interruption
+) -> Iterator[str]:
     """Yield the members other than the old owner that could have run the service throughout ``interruption``.
 
     Such a member is in the failover domain, was running and quorate all the time, and no active fault made it
     ineligible. The most preferred member comes first.
     """
     topology = history.topology
-    impacts = [impairment.impact for index, (at_ns, impairment) in enumerate(timeline) if at_ns <= interruption.required_end_ns
-              and (timeline[index + 1][0] if index + 1 < len(timeline) else history.log_end_ns) >= interruption.begin_ns]
+    impacts = [
+        impairment.impact
+        for index, (at_ns, impairment) in enumerate(timeline)
+        if at_ns <= interruption.required_end_ns
+        and (timeline[index + 1][0] if index + 1 < len(timeline) else history.log_end_ns) >= interruption.begin_ns
+    ]
     if any(exemption_reason(topology, interruption.service, impact) for impact in impacts):
         return
     for node in topology.preferred_nodes(interruption.service):
-        if node == interruption.old_owner or node not in topology.cluster_nodes or any(
+        if (
+            node == interruption.old_owner
+            or node not in topology.cluster_nodes
+            or any(
                 node in impact.lost | impact.left | impact.unfit or (interruption.service, node) in impact.unfit_for
-                for impact in impacts):
+                for impact in impacts
+            )
+        ):
             continue
         if history.ran_throughout(node, interruption.begin_ns, interruption.required_end_ns) and any(
-                quorate.value and quorate.spans(interruption.begin_ns, interruption.required_end_ns) for quorate in history.quorum.get(node, ())):
+            quorate.value and quorate.spans(interruption.begin_ns, interruption.required_end_ns)
+            for quorate in history.quorum.get(node, ())
+        ):
             yield node
 
 
-def judge_preference(history: History, tally: Tally, name: str, timeline: list[tuple[int, Impairment]],
-                     causes: Causes) -> None:
+def judge_preference(
+    history: History, tally: Tally, name: str, timeline: list[tuple[int, Impairment]], causes: Causes
+) -> None:
     """Check that a service that leaves its node moves to the most preferred eligible node.
 
     The check is skipped where something else also decides: an administrator moved the service, it had failed on the
@@ -53,11 +67,24 @@ def judge_preference(history: History, tally: Tally, name: str, timeline: list[t
     for interruption in all_interruptions:
         if interruption.new_owner in (None, interruption.old_owner) or _was_directed(history, causes, interruption):
             continue
-        since_ns = max(history.ready_ns() or history.start_ns, interruption.begin_ns - round(_ELIGIBLE_AFTER_NS * slowdown(history)))
-        for node in eligible_nodes(history, timeline, replace(interruption, begin_ns=min(since_ns, interruption.begin_ns))):
-            if (domain.prefers(node, interruption.new_owner) and _is_member(history, node, interruption)
-                    and not had_failed(history, causes, all_interruptions, node, interruption)):
-                tally.add(Verdict.FAIL, interruption.required_end_ns, f"{name} left {interruption.old_owner} at {history.at(interruption.begin_ns)} and moved to {interruption.new_owner} at {history.at(interruption.required_end_ns)}, though its failover domain prefers {node}, which was eligible all the time", *interruption.events)
+        since_ns = max(
+            history.ready_ns() or history.start_ns,
+            interruption.begin_ns - round(_ELIGIBLE_AFTER_NS * slowdown(history)),
+        )
+        for node in eligible_nodes(
+            history, timeline, replace(interruption, begin_ns=min(since_ns, interruption.begin_ns))
+        ):
+            if (
+                domain.prefers(node, interruption.new_owner)
+                and _is_member(history, node, interruption)
+                and not had_failed(history, causes, all_interruptions, node, interruption)
+            ):
+                tally.add(
+                    Verdict.FAIL,
+                    interruption.required_end_ns,
+                    f"{name} left {interruption.old_owner} at {history.at(interruption.begin_ns)} and moved to {interruption.new_owner} at {history.at(interruption.required_end_ns)}, though its failover domain prefers {node}, which was eligible all the time",
+                    *interruption.events,
+                )
                 break
 
 
@@ -68,41 +95,78 @@ def is_placed_by_domain(history: History, name: str) -> bool:
     which a failover domain cannot express.
     """
     topology = history.topology
-    return (bool(topology.services[name].domain.nodes) and len(topology.service_nodes) > 2
-            and not (topology.stack.moves_addresses_only or topology.stack.runs_own_configuration)
-            and is_independent(topology, name))
+    return (
+        bool(topology.services[name].domain.nodes)
+        and len(topology.service_nodes) > 2
+        and not (topology.stack.moves_addresses_only or topology.stack.runs_own_configuration)
+        and is_independent(topology, name)
+    )
 
 
 def is_independent(topology: Topology, name: str) -> bool:
     """Return whether the service ``name`` runs on one node, and no other service or ping affects its placement."""
     stack, service = topology.stack, topology.services[name]
-    return (service.active == "one" and not (stack.displaces_services or stack.ping_loss_timeout_s)
-            and coupled_services(topology, name) == {name}
-            and not (service.apart_from or any(name in other.apart_from for other in topology.services.values())))
+    return (
+        service.active == "one"
+        and not (stack.displaces_services or stack.ping_loss_timeout_s)
+        and coupled_services(topology, name) == {name}
+        and not (service.apart_from or any(name in other.apart_from for other in topology.services.values()))
+    )
 
 
 def _was_directed(history: History, causes: Causes, interruption: Interruption) -> bool:
     """Return whether an administrator had moved, stopped or unmanaged the service at that time."""
-    return any(cause.begin_ns <= (interruption.end_ns or interruption.begin_ns) and cause.until_ns >= interruption.begin_ns
-               and interruption.service in cause.impact.disturbed | cause.impact.unmanaged | cause.impact.stopped
-               for cause in causes.faults)
+    return any(
+        cause.begin_ns <= (interruption.end_ns or interruption.begin_ns)
+        and cause.until_ns >= interruption.begin_ns
+        and interruption.service in cause.impact.disturbed | cause.impact.unmanaged | cause.impact.stopped
+        for cause in causes.faults
+    )
 
 
 def _is_member(history: History, node: str, interruption: Interruption) -> bool:
     """Return whether the new owner saw ``node`` as a member."""
-    views = [event for event in history.by_kind.get("quorum", ()) if event.node == interruption.new_owner and event.t_ns <= interruption.required_end_ns]
+    views = [
+        event
+        for event in history.by_kind.get("quorum", ())
+        if event.node == interruption.new_owner and event.t_ns <= interruption.required_end_ns
+    ]
     return not views or node in (views[-1].data.get("members") or ())
 
 
-def had_failed(history: History, causes: Causes, all_interruptions: list[Interruption], node: str, interruption: Interruption) -> bool:
+def had_failed(
+    history: History, causes: Causes, all_interruptions: list[Interruption], node: str, interruption: Interruption
+) -> bool:
     """Return whether the service may have failed on ``node`` since it booted. The fail count then keeps it away."""
-    booted_ns = max((event.t_ns for event in history.by_kind.get("power.on", ())
-                     if event.node == node and event.t_ns <= interruption.begin_ns), default=history.start_ns)
-    tried = any(held.node == node and interruption.begin_ns < held.start.latest_ns < interruption.required_end_ns
-                for key in ownership_keys(history, interruption.service) for held in history.facts.get(key, ()))
-    return tried or any(
-        other.old_owner == node and other.how is LostBy.RELEASED and booted_ns <= other.begin_ns < interruption.begin_ns
-        for other in all_interruptions) or any(
-        booted_ns <= cause.until_ns and cause.begin_ns <= interruption.required_end_ns
-        and ((interruption.service, node) in cause.impact.unfit_for or node in cause.impact.victims or
-             interruption.service in cause.impact.disturbed | cause.impact.stopped) for cause in causes.faults)
+    booted_ns = max(
+        (
+            event.t_ns
+            for event in history.by_kind.get("power.on", ())
+            if event.node == node and event.t_ns <= interruption.begin_ns
+        ),
+        default=history.start_ns,
+    )
+    tried = any(
+        held.node == node and interruption.begin_ns < held.start.latest_ns < interruption.required_end_ns
+        for key in ownership_keys(history, interruption.service)
+        for held in history.facts.get(key, ())
+    )
+    return (
+        tried
+        or any(
+            other.old_owner == node
+            and other.how is LostBy.RELEASED
+            and booted_ns <= other.begin_ns < interruption.begin_ns
+            for other in all_interruptions
+        )
+        or any(
+            booted_ns <= cause.until_ns
+            and cause.begin_ns <= interruption.required_end_ns
+            and (
+                (interruption.service, node) in cause.impact.unfit_for
+                or node in cause.impact.victims
+                or interruption.service in cause.impact.disturbed | cause.impact.stopped
+            )
+            for cause in causes.faults
+        )
+    )

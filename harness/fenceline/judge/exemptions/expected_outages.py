@@ -13,21 +13,33 @@ from fenceline.model.verdict import Outage
 
 def expected_outages(history: History) -> dict[str, str]:
     """Return the services whose outage the scenario expects, each with the stated reason."""
-    return {event.data["outage"]: str(event.data.get("why", "")) for event in history.events_of("expect")
-            if "outage" in event.data}
+    return {
+        event.data["outage"]: str(event.data.get("why", ""))
+        for event in history.events_of("expect")
+        if "outage" in event.data
+    }
 
 
 def is_expected(history: History, service: str, ns: int) -> bool:
     """Return whether the scenario expects ``service`` to be down at ``ns``."""
     first_ns, recovery_ns = history.first_fault_ns(), recovered_ns(history)
-    return (service in expected_outages(history) and (first_ns is None or ns >= first_ns)
-            and (recovery_ns is None or ns <= recovery_ns))
+    return (
+        service in expected_outages(history)
+        and (first_ns is None or ns >= first_ns)
+        and (recovery_ns is None or ns <= recovery_ns)
+    )
 
 
 def recovered_ns(history: History) -> int | None:
     """Return when the cluster was found recovered at the end, or None if it was not or was never checked."""
-    return next((event.t_ns for event in history.events_of("whole")
-                 if not event.data.get("problems") and not event.data.get("skipped")), None)
+    return next(
+        (
+            event.t_ns
+            for event in history.events_of("whole")
+            if not event.data.get("problems") and not event.data.get("skipped")
+        ),
+        None,
+    )
 
 
 def unexpected_outages(history: History, outages: Iterable[Outage]) -> list[Outage]:

@@ -24,13 +24,17 @@ def was_detected(history: History, node: str, cut_ns: int, ns: int) -> bool:
         if not views:
             return True
         expected = members if member == node else {node}
-        if any((following is None or following.t_ns >= cut_ns) and not expected <= set(event.data.get("members") or ())
-               for event, following in zip(views, [*views[1:], None], strict=True)):
+        if any(
+            (following is None or following.t_ns >= cut_ns) and not expected <= set(event.data.get("members") or ())
+            for event, following in zip(views, [*views[1:], None], strict=True)
+        ):
             return True
     return False
 
 
-def without_undetected_pauses(history: History, impact: Impact, begin_ns: int, injected_ns: int | None, ended_ns: int | None) -> Impact:
+def without_undetected_pauses(
+    history: History, impact: Impact, begin_ns: int, injected_ns: int | None, ended_ns: int | None
+) -> Impact:
     """Return ``impact`` without the members that the fault paused too briefly for anyone to notice.
 
     Those members continued as before, and the others had nothing to react to. Only pauses during the injection of this
@@ -38,8 +42,11 @@ def without_undetected_pauses(history: History, impact: Impact, begin_ns: int, i
     """
     if injected_ns is None or ended_ns is None:
         return impact
-    paused = {event.node for event in history.by_kind.get("power.paused", ())
-             if event.node in history.topology.cluster_nodes and begin_ns <= event.t_ns <= injected_ns}
+    paused = {
+        event.node
+        for event in history.by_kind.get("power.paused", ())
+        if event.node in history.topology.cluster_nodes and begin_ns <= event.t_ns <= injected_ns
+    }
     missed = {event.node for event in history.by_kind.get("power.off", ()) if begin_ns <= event.t_ns <= ended_ns}
     missed |= {node for node in paused if was_detected(history, node, begin_ns, ended_ns)}
     return replace(impact, lost=impact.lost - (paused - missed), victims=impact.victims - (paused - missed))

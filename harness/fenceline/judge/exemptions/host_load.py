@@ -34,16 +34,19 @@ def host_delay_s(events: Iterable[Event], begin_ns: int, end_ns: int) -> float:
     return total_s
 
 
-def judge_overrun(events: Iterable[Event], begin_ns: int, end_ns: int, seconds: float,
-                 allowed_s: float) -> tuple[Verdict, str]:
+def judge_overrun(
+    events: Iterable[Event], begin_ns: int, end_ns: int, seconds: float, allowed_s: float
+) -> tuple[Verdict, str]:
     """Judge a duration of ``seconds`` that exceeds ``allowed_s``, taking the host's delay into account.
 
     Returns:
         FAIL, or UNKNOWN if the host's delay explains the excess; and a remark on that delay to append to the reason.
     """
     delay_s = host_delay_s(events, begin_ns, end_ns)
-    return (Verdict.FAIL if seconds - delay_s > allowed_s else Verdict.UNKNOWN,
-            f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else "")
+    return (
+        Verdict.FAIL if seconds - delay_s > allowed_s else Verdict.UNKNOWN,
+        f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else "",
+    )
 
 
 def longest_starvation_s(events: Iterable[Event], begin_ns: int, end_ns: int) -> dict[str, float]:
@@ -62,7 +65,10 @@ def longest_starvation_s(events: Iterable[Event], begin_ns: int, end_ns: int) ->
         if event.t_ns - int(period_s * SECOND) - last_ns > SECOND // 2:  # samples without any wait are not recorded
             current = {}
         last_ns = event.t_ns
-        current = {node: current.get(node, 0.0) + min(float(seconds), period_s) for node, seconds in waited.items()
-               if float(seconds) >= period_s / 2}
+        current = {
+            node: current.get(node, 0.0) + min(float(seconds), period_s)
+            for node, seconds in waited.items()
+            if float(seconds) >= period_s / 2
+        }
         longest.update({node: seconds for node, seconds in current.items() if seconds > longest.get(node, 0.0)})
     return longest

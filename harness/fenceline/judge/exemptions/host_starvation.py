@@ -29,7 +29,7 @@ def starvation_remark(history: History, at_ns: int) -> str:
         for begin_ns, end_ns in _silences(history, node, at_ns):
             starved_s = longest_starvation_s(history.events_of("host.waited"), begin_ns, end_ns).get(node, 0.0)
             if starved_s > timeout_s and end_ns - begin_ns >= timeout_s * SECOND:
-                return (f"; but the host had just kept {node} from running for {starved_s:.1f} s at a time, and a member that is silent for {timeout_s:g} s is considered lost")
+                return f"; but the host had just kept {node} from running for {starved_s:.1f} s at a time, and a member that is silent for {timeout_s:g} s is considered lost"
     return ""
 
 
@@ -41,8 +41,11 @@ def _silences(history: History, node: str, at_ns: int) -> Iterator[tuple[int, in
     if not history.by_kind.get("tick"):
         yield at_ns - _LOOKBACK_NS, at_ns
         return
-    events = [event for event in history.between(at_ns - _LOOKBACK_NS - SECOND, at_ns)
-            if event.node == node and event.kind in ("tick", "power.on", "power.off", "agent.start")]
+    events = [
+        event
+        for event in history.between(at_ns - _LOOKBACK_NS - SECOND, at_ns)
+        if event.node == node and event.kind in ("tick", "power.on", "power.off", "agent.start")
+    ]
     for before, event in zip(events, [*events[1:], None], strict=False):
         # A node that is off or booting is silent, but it is not a member that could be lost.
         if before.kind in ("power.off", "power.on") or (event is not None and event.kind == "power.on"):

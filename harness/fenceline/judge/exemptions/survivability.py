@@ -17,8 +17,9 @@ from fenceline.model.topology import Topology
 Partition = frozenset[str]
 
 
-def is_survivable(topology: Topology, off: Collection[str] = (), cut: Collection[str] = (),
-               paused: Collection[str] = ()) -> bool:
+def is_survivable(
+    topology: Topology, off: Collection[str] = (), cut: Collection[str] = (), paused: Collection[str] = ()
+) -> bool:
     """Return whether all services should keep running without the nodes that are ``off``, ``cut`` or ``paused``."""
     impact = Impact()
     for node in sorted({*off, *cut, *paused}):
@@ -40,7 +41,10 @@ def exemption_reason(topology: Topology, service: str, impact: Impact, *, stays_
     if real_servers and all(node in impact.lost | impact.left | impact.unfit for node in real_servers):
         role = "client" if topology.services[service].client else "real server"
         return f"no {role} ({', '.join(real_servers)}) is left"
-    reasons = [_exemption_in(topology, service, impact, partition, stays_in_place) for partition in surviving_partitions(topology, impact)]
+    reasons = [
+        _exemption_in(topology, service, impact, partition, stays_in_place)
+        for partition in surviving_partitions(topology, impact)
+    ]
     if not reasons:
         return _no_quorum_reason(topology, impact)
     return None if None in reasons else reasons[0]
@@ -57,7 +61,9 @@ def _no_quorum_reason(topology: Topology, impact: Impact) -> str:
     return f"no quorum {' '.join(details)}"
 
 
-def _exemption_in(topology: Topology, service: str, impact: Impact, partition: Partition, stays_in_place: bool) -> str | None:
+def _exemption_in(
+    topology: Topology, service: str, impact: Impact, partition: Partition, stays_in_place: bool
+) -> str | None:
     """Return why the quorate ``partition`` is not required to run ``service``, or None if it is."""
     blocker = None if stays_in_place else _fencing_blocker(topology, impact, partition)
     if blocker:
@@ -67,7 +73,11 @@ def _exemption_in(topology: Topology, service: str, impact: Impact, partition: P
         return f"no node of its failover domain ({', '.join(topology.preferred_nodes(service))}) is eligible to run it"
     settings = topology.services[service]
     for other in settings.apart_from:
-        if other not in impact.stopped and len(eligible) == 1 and eligible == _eligible_nodes(topology, other, impact, partition):
+        if (
+            other not in impact.stopped
+            and len(eligible) == 1
+            and eligible == _eligible_nodes(topology, other, impact, partition)
+        ):
             return f"only {', '.join(eligible)} is left, and is needed for {other}, which must run on a different node"
     for other in (*settings.after, *settings.colocated_with):
         reason = exemption_reason(topology, other, impact, stays_in_place=stays_in_place)
@@ -79,15 +89,20 @@ def _exemption_in(topology: Topology, service: str, impact: Impact, partition: P
 def _eligible_nodes(topology: Topology, service: str, impact: Impact, partition: Partition) -> frozenset[str]:
     """Return the nodes on which ``partition`` can run ``service``."""
     serving = {*partition, *topology.nodes_with("remote")} - impact.lost - impact.left - impact.unfit
-    return frozenset(node for node in topology.preferred_nodes(service)
-                     if node in serving and (service, node) not in impact.unfit_for)
+    return frozenset(
+        node
+        for node in topology.preferred_nodes(service)
+        if node in serving and (service, node) not in impact.unfit_for
+    )
 
 
 def _fencing_blocker(topology: Topology, impact: Impact, partition: Partition) -> str | None:
     """Return why ``partition`` cannot fence the other nodes, or None if it can."""
     if topology.fencing.method == "none":
         return None
-    others = {node for node in topology.service_nodes if node in impact.lost} | (_live_members(topology, impact) - partition)
+    others = {node for node in topology.service_nodes if node in impact.lost} | (
+        _live_members(topology, impact) - partition
+    )
     unsafe = sorted((others | impact.victims) & unfenceable_nodes(topology, impact))
     if unsafe:
         return f"{', '.join(unsafe)} can't be fenced"
@@ -98,9 +113,18 @@ def _fencing_blocker(topology: Topology, impact: Impact, partition: Partition) -
 
 def unfenceable_nodes(topology: Topology, impact: Impact) -> frozenset[str]:
     """Return the nodes that cannot be fenced: each fencing level has a failed device, or most SBD devices are gone."""
-    without_level = (node for node, _ in impact.devices_out if all(
-        any((node, device) in impact.devices_out for device in level) for level in topology.fencing.levels_of(node)))
-    return impact.unfenceable | frozenset(without_level) | common_impacts.sbd_disks_lost(topology, impact.pills).unfenceable
+    without_level = (
+        node
+        for node, _ in impact.devices_out
+        if all(
+            any((node, device) in impact.devices_out for device in level) for level in topology.fencing.levels_of(node)
+        )
+    )
+    return (
+        impact.unfenceable
+        | frozenset(without_level)
+        | common_impacts.sbd_disks_lost(topology, impact.pills).unfenceable
+    )
 
 
 # -- partitions ----------------------------------------------------------------------------------------------
@@ -130,14 +154,23 @@ def partition_victims(topology: Topology, impact: Impact) -> frozenset[str]:
 def poorly_connected(topology: Topology, impact: Impact) -> frozenset[str]:
     """Return the members whose link to another member is so poor that either may be declared dead."""
     bad_links = impact.unheard | impact.unsteady
-    return frozenset(node for partition in connected_partitions(topology, impact) for pair in combinations(sorted(partition), 2)
-                     if not _hear_each_other(bad_links, topology, *pair) for node in pair)
+    return frozenset(
+        node
+        for partition in connected_partitions(topology, impact)
+        for pair in combinations(sorted(partition), 2)
+        if not _hear_each_other(bad_links, topology, *pair)
+        for node in pair
+    )
 
 
 def legitimate_victims(topology: Topology, impact: Impact) -> frozenset[str]:
     """Return the nodes that the cluster may legitimately fence under ``impact``."""
     nodes = frozenset(topology.service_nodes)
-    return partition_victims(topology, impact) | poorly_connected(topology, impact) | (nodes & (impact.lost | impact.victims))
+    return (
+        partition_victims(topology, impact)
+        | poorly_connected(topology, impact)
+        | (nodes & (impact.lost | impact.victims))
+    )
 
 
 def has_quorum(topology: Topology, impact: Impact, partition: Partition) -> bool:
@@ -167,9 +200,14 @@ def _tie_breaker(topology: Topology) -> str | None:
 def _reaches_quorum_device(topology: Topology, impact: Impact, node: str) -> bool:
     """Return whether ``node`` can reach the quorum device."""
     device = topology.stack.quorum.device
-    return not impact.quorum_device and device not in impact.lost | impact.left and not any(
-        (network, node, device) in impact.unheard or (network, device, node) in impact.unheard
-        for network in topology.networks_with("management"))
+    return (
+        not impact.quorum_device
+        and device not in impact.lost | impact.left
+        and not any(
+            (network, node, device) in impact.unheard or (network, device, node) in impact.unheard
+            for network in topology.networks_with("management")
+        )
+    )
 
 
 def _live_members(topology: Topology, impact: Impact) -> frozenset[str]:
@@ -179,22 +217,29 @@ def _live_members(topology: Topology, impact: Impact) -> frozenset[str]:
 def connected_partitions(topology: Topology, impact: Impact) -> tuple[Partition, ...]:
     """Return the maximal sets of live members in which every member hears every other."""
     alive = _live_members(topology, impact)
-    disconnected = frozenset(pair for pair in combinations(sorted(alive), 2)
-                      if not _hear_each_other(impact.unheard, topology, *pair))
+    disconnected = frozenset(
+        pair for pair in combinations(sorted(alive), 2) if not _hear_each_other(impact.unheard, topology, *pair)
+    )
     return _cliques(alive, disconnected)
 
 
 def _hear_each_other(unheard: Collection[Link], topology: Topology, first: str, second: str) -> bool:
-    return any((network, first, second) not in unheard and (network, second, first) not in unheard
-               for network in common_impacts.heartbeat_networks(topology)
-               if network in topology.networks_of(first) and network in topology.networks_of(second))
+    return any(
+        (network, first, second) not in unheard and (network, second, first) not in unheard
+        for network in common_impacts.heartbeat_networks(topology)
+        if network in topology.networks_of(first) and network in topology.networks_of(second)
+    )
 
 
 @lru_cache(maxsize=256)
 def _cliques(nodes: Partition, disconnected: frozenset[tuple[str, str]]) -> tuple[Partition, ...]:
     cliques = {nodes} if nodes else set()
     for first, second in sorted(disconnected):
-        split = {partition - {removed} if {first, second} <= partition else partition for partition in cliques for removed in (first, second)}
+        split = {
+            partition - {removed} if {first, second} <= partition else partition
+            for partition in cliques
+            for removed in (first, second)
+        }
         cliques = {partition for partition in split if not any(partition < larger for larger in split)}
     return tuple(sorted(cliques, key=sorted))
 
@@ -202,8 +247,15 @@ def _cliques(nodes: Partition, disconnected: frozenset[tuple[str, str]]) -> tupl
 # -- what may be interrupted -----------------------------------------------------------------------------------
 
 
-def affects_service(topology: Topology, service: str, node: str, impact: Impact, victims: Collection[str] = (), *,
-         in_place: bool = False) -> bool:
+def affects_service(
+    topology: Topology,
+    service: str,
+    node: str,
+    impact: Impact,
+    victims: Collection[str] = (),
+    *,
+    in_place: bool = False,
+) -> bool:
     """Return whether ``impact`` justifies interrupting or moving ``service`` while it runs on ``node``.
 
     ``victims`` are the nodes that the impact makes legitimate fencing targets. With ``in_place``, the question is
@@ -212,31 +264,53 @@ def affects_service(topology: Topology, service: str, node: str, impact: Impact,
     """
     host = topology.storage_host(service)
     unavailable = impact.lost | impact.left | impact.unfit
-    return (node in unavailable | impact.victims | set(victims)
-            or (topology.stack.displaces_services and not in_place and not unavailable.isdisjoint(topology.service_nodes))
-            or (service, node) in impact.unfit_for
-            or host in unavailable
-            or bool((required_services if in_place else coupled_services)(topology, service) & (impact.disturbed | impact.stopped)))
+    return (
+        node in unavailable | impact.victims | set(victims)
+        or (topology.stack.displaces_services and not in_place and not unavailable.isdisjoint(topology.service_nodes))
+        or (service, node) in impact.unfit_for
+        or host in unavailable
+        or bool(
+            (required_services if in_place else coupled_services)(topology, service)
+            & (impact.disturbed | impact.stopped)
+        )
+    )
 
 
 def spans_nodes(topology: Topology, service: str) -> bool:
     """Return whether ``service`` depends on several nodes, because it runs or has a replica on each of them."""
     return topology.services[service].active == "all" or any(
-        service in common_impacts.services_on(topology, disk.name) for kind in storage_kinds_in(topology) if kind.promotes
-        for disk in kind.disks(topology))
+        service in common_impacts.services_on(topology, disk.name)
+        for kind in storage_kinds_in(topology)
+        if kind.promotes
+        for disk in kind.disks(topology)
+    )
 
 
 def coupled_services(topology: Topology, service: str) -> frozenset[str]:
-    """Return ``service`` and all services tied to it by ordering, by colocation or by the stack moving them together.
-    """
-    return _reachable(service, {name: {*settings.after, *settings.colocated_with, *topology.stack.moved_with(topology, name), *(
-        other for other, other_settings in topology.services.items() if name in other_settings.colocated_with)}
-        for name, settings in topology.services.items()})
+    """Return ``service`` and all services tied to it by ordering, by colocation or by the stack moving them together."""
+    return _reachable(
+        service,
+        {
+            name: {
+                *settings.after,
+                *settings.colocated_with,
+                *topology.stack.moved_with(topology, name),
+                *(
+                    other
+                    for other, other_settings in topology.services.items()
+                    if name in other_settings.colocated_with
+                ),
+            }
+            for name, settings in topology.services.items()
+        },
+    )
 
 
 def required_services(topology: Topology, service: str) -> frozenset[str]:
     """Return ``service`` and all services that it cannot run without."""
-    return _reachable(service, {name: (*settings.after, *settings.colocated_with) for name, settings in topology.services.items()})
+    return _reachable(
+        service, {name: (*settings.after, *settings.colocated_with) for name, settings in topology.services.items()}
+    )
 
 
 def _reachable(start: str, edges: Mapping[str, Iterable[str]]) -> frozenset[str]:
@@ -245,4 +319,3 @@ def _reachable(start: str, edges: Mapping[str, Iterable[str]]) -> frozenset[str]
         frontier = {other for name in frontier for other in edges.get(name, ())} - reached
         reached |= frontier
     return frozenset(reached)
-

@@ -18,8 +18,11 @@ def is_handover(history: History, earlier: Interval, later: Interval) -> bool:
     Either the earlier owner released it on hearing of the later one, or the later owner yielded after taking it at the
     same moment or resuming with it.
     """
-    return _released_within(earlier, later.start, _handover_ns(history, later)) or later_owner_yielded(history, earlier, later) or _released_on_resume(
-        history, later)
+    return (
+        _released_within(earlier, later.start, _handover_ns(history, later))
+        or later_owner_yielded(history, earlier, later)
+        or _released_on_resume(history, later)
+    )
 
 
 def later_owner_yielded(history: History, earlier: Interval, later: Interval) -> bool:
@@ -27,7 +30,9 @@ def later_owner_yielded(history: History, earlier: Interval, later: Interval) ->
     it.
     """
     within_ns = _handover_ns(history, later)
-    return (later.start.latest_ns - earlier.start.latest_ns <= within_ns) and _released_within(later, later.start, within_ns)
+    return (later.start.latest_ns - earlier.start.latest_ns <= within_ns) and _released_within(
+        later, later.start, within_ns
+    )
 
 
 def is_handover_pending(history: History, earlier: Interval, later: Interval) -> bool:
@@ -53,11 +58,14 @@ def is_takeover_from_paused(history: History, earlier: Interval, later: Interval
 
 
 def regained_after_pause(history: History, later: Interval, node: str, ns: int) -> bool:
-    """Return whether ``node``, which had been paused, owns the address at ``ns`` because the later owner yielded to it.
-    """
+    """Return whether ``node``, which had been paused, owns the address at ``ns`` because the later owner yielded to it."""
     resumed = _resumed_edge(history, node, later.start.latest_ns)
-    return (resumed is not None and resumed.latest_ns <= ns and _is_preferred(history, later, node)
-            and _released_within(later, resumed, _handover_ns(history, later)))
+    return (
+        resumed is not None
+        and resumed.latest_ns <= ns
+        and _is_preferred(history, later, node)
+        and _released_within(later, resumed, _handover_ns(history, later))
+    )
 
 
 def has_not_heard(history: History, claim: Event, rival: Event) -> bool:
@@ -66,22 +74,35 @@ def has_not_heard(history: History, claim: Event, rival: Event) -> bool:
     That is so if the rival has only just taken the address, or the node has only just resumed.
     """
     within_ns = history.topology.stack.handover_s * SECOND
-    return claim.t_ns - rival.t_ns <= within_ns or (within_ns > 0 and any(
-        event.node == claim.node and 0 <= claim.t_ns - event.t_ns <= within_ns
-        for event in history.by_kind.get("power.resumed", ())))
+    return claim.t_ns - rival.t_ns <= within_ns or (
+        within_ns > 0
+        and any(
+            event.node == claim.node and 0 <= claim.t_ns - event.t_ns <= within_ns
+            for event in history.by_kind.get("power.resumed", ())
+        )
+    )
 
 
 def _resumed_edge(history: History, node: str, since_ns: int) -> Edge | None:
     """Return when ``node``, paused at ``since_ns``, resumed. Return None if it lost power first or never resumed."""
-    event = next((event for event in history.events_of("power.resumed", "power.off")
-                  if event.node == node and event.t_ns >= since_ns), None)
+    event = next(
+        (
+            event
+            for event in history.events_of("power.resumed", "power.off")
+            if event.node == node and event.t_ns >= since_ns
+        ),
+        None,
+    )
     return Edge.of(event) if event is not None and event.kind == "power.resumed" else None
 
 
 def _released_on_resume(history: History, later: Interval) -> bool:
     event = later.start.event
-    return (event is not None and event.kind == "power.resumed"
-            and _released_within(later, later.start, _handover_ns(history, later)))
+    return (
+        event is not None
+        and event.kind == "power.resumed"
+        and _released_within(later, later.start, _handover_ns(history, later))
+    )
 
 
 def _is_preferred(history: History, later: Interval, node: str) -> bool:
@@ -90,14 +111,21 @@ def _is_preferred(history: History, later: Interval, node: str) -> bool:
     A master yields when it hears a better one, even without preemption (RFC 5798, 6.4.3). ``moved_only_for_cause``
     checks whether that failback was allowed.
     """
-    domains = (service.domain for service in history.topology.services.values()
-               if service.vip is not None and str(service.vip.address) == later.key[1])
+    domains = (
+        service.domain
+        for service in history.topology.services.values()
+        if service.vip is not None and str(service.vip.address) == later.key[1]
+    )
     return any(domain.prefers(node, later.node) for domain in domains)
 
 
 def _released_within(interval: Interval, since: Edge, within_ns: float) -> bool:
-    return (within_ns > 0 and interval.ended is Ended.RELEASED and interval.end is not None
-            and interval.end.latest_ns - since.latest_ns <= within_ns)
+    return (
+        within_ns > 0
+        and interval.ended is Ended.RELEASED
+        and interval.end is not None
+        and interval.end.latest_ns - since.latest_ns <= within_ns
+    )
 
 
 def _is_fresh(history: History, since: Edge, within_ns: float) -> bool:

@@ -25,8 +25,12 @@ from fenceline.model.verdict import CheckResult, Verdict
 WITHIN_NS = 2 * SECOND
 
 
-@invariant("new owner announces itself", order=220, step_text="the new owner announced itself",
-         violated_when="A node that took over a virtual IP address sent no gratuitous ARP within 2 s. (VRRP sends it at once, and IPaddr2 within 1 s.) The node's own link is observed, so an announcement that the network drops still counts. The result is UNKNOWN if the link was not observed.")
+@invariant(
+    "new owner announces itself",
+    order=220,
+    step_text="the new owner announced itself",
+    violated_when="A node that took over a virtual IP address sent no gratuitous ARP within 2 s. (VRRP sends it at once, and IPaddr2 within 1 s.) The node's own link is observed, so an announcement that the network drops still counts. The result is UNKNOWN if the link was not observed.",
+)
 def new_owner_announces_itself(history: History) -> CheckResult:
     """Check that a node that takes over a VIP after the cluster is ready announces it within ``WITHIN_NS``.
 
@@ -42,7 +46,11 @@ def new_owner_announces_itself(history: History) -> CheckResult:
         if delay_s is not None and (slowest is None or delay_s > slowest[0]):
             slowest = (delay_s, f"{later.node} {ip}")
     if slowest is None:
-        return tally.result("no address was taken over" if not takeovers else "no takeover lasted long enough to require an announcement")
+        return tally.result(
+            "no address was taken over"
+            if not takeovers
+            else "no takeover lasted long enough to require an announcement"
+        )
     return tally.result(f"every new owner announced itself, {slowest[1]} after {slowest[0]:.3f} s")
 
 
@@ -65,37 +73,70 @@ def _takeovers(history: History) -> Iterator[tuple[str, Interval, Interval]]:
 
 def _due_ns(history: History, later: Interval) -> int:
     taken_ns = later.start.latest_ns
-    slower_s = sum(record.impact.slower_s for record in fault_records(history) if later.node in record.targets
-                   and record.begin.t_ns <= taken_ns and (record.ended_ns is None or record.ended_ns >= taken_ns))
-    return taken_ns + round(WITHIN_NS * slowdown(history) + slower_s * SECOND) + _starved_ns(
-        history, later.node, later.start)
+    slower_s = sum(
+        record.impact.slower_s
+        for record in fault_records(history)
+        if later.node in record.targets
+        and record.begin.t_ns <= taken_ns
+        and (record.ended_ns is None or record.ended_ns >= taken_ns)
+    )
+    return (
+        taken_ns
+        + round(WITHIN_NS * slowdown(history) + slower_s * SECOND)
+        + _starved_ns(history, later.node, later.start)
+    )
 
 
 def _judge_takeover(history: History, tally: Tally, ip: str, earlier: Interval, later: Interval) -> float | None:
     """Judge one takeover. If it was announced in time, return after how many seconds."""
     taken = later.start
     due_ns = _due_ns(history, later)
-    subject = (f"{later.node} took {ip} from {earlier.node} at {history.at(taken.latest_ns)}, and announced it")
+    subject = f"{later.node} took {ip} from {earlier.node} at {history.at(taken.latest_ns)}, and announced it"
     announcement = _announcement(history, ip, later)
     held_ns = _held_until(history, later)
     if announcement is not None and announcement.t_ns - announcement.late_ns <= due_ns:
         if announcement.t_ns > due_ns:
-            tally.add(Verdict.UNKNOWN, announcement.t_ns, f"{subject} at {history.at(announcement.t_ns)}: the error bounds leave open whether that was in time", *later.events, announcement)
+            tally.add(
+                Verdict.UNKNOWN,
+                announcement.t_ns,
+                f"{subject} at {history.at(announcement.t_ns)}: the error bounds leave open whether that was in time",
+                *later.events,
+                announcement,
+            )
         return max(announcement.t_ns - taken.latest_ns, 0) / SECOND
     if held_ns < due_ns:
         return None
     late = f"only at {history.at(announcement.t_ns)}" if announcement is not None else "to nobody"
     doubt = _doubt(history, later.node, taken, due_ns)
     if doubt:
-        tally.add(Verdict.UNKNOWN, taken.latest_ns, f"{subject} {late}, as far as was observed: {doubt}", *later.events, announcement)
+        tally.add(
+            Verdict.UNKNOWN,
+            taken.latest_ns,
+            f"{subject} {late}, as far as was observed: {doubt}",
+            *later.events,
+            announcement,
+        )
     elif (delay_s := _host_delay_s(history, taken, announcement)) >= NEGLIGIBLE_S and (
-            _waited_until_ns(history, announcement) - delay_s * SECOND <= due_ns):
-        tally.add(Verdict.UNKNOWN, taken.latest_ns, f"{subject} {late}; but machines waited {delay_s:.1f} s for a host CPU", *later.events, announcement)
+        _waited_until_ns(history, announcement) - delay_s * SECOND <= due_ns
+    ):
+        tally.add(
+            Verdict.UNKNOWN,
+            taken.latest_ns,
+            f"{subject} {late}; but machines waited {delay_s:.1f} s for a host CPU",
+            *later.events,
+            announcement,
+        )
     elif not _has_link(history, later.node, taken.earliest_ns, due_ns):
         return None
     else:
-        tally.add(Verdict.FAIL, taken.latest_ns, f"{subject} {late}; {(due_ns - taken.latest_ns) / SECOND:g} s are "
-                  "allowed", *earlier.events, *later.events, announcement)
+        tally.add(
+            Verdict.FAIL,
+            taken.latest_ns,
+            f"{subject} {late}; {(due_ns - taken.latest_ns) / SECOND:g} s are allowed",
+            *earlier.events,
+            *later.events,
+            announcement,
+        )
     return None
 
 
@@ -111,14 +152,21 @@ def _announcement(history: History, ip: str, later: Interval) -> Event | None:
     """Return the new owner's first announcement, as seen on its own link or on the bridge."""
     # The kernel may notify the agent of the address after the first announcement has left.
     since_ns = later.start.earliest_ns - CLEAN_GAP_NS
-    return next((event for event in history.events_of("arp.sent", "arp")
-                 if event.node == later.node and event.t_ns >= since_ns and event.data.get("ip") == ip
-                 and event.data.get("how", "gratuitous") == "gratuitous"), None)
+    return next(
+        (
+            event
+            for event in history.events_of("arp.sent", "arp")
+            if event.node == later.node
+            and event.t_ns >= since_ns
+            and event.data.get("ip") == ip
+            and event.data.get("how", "gratuitous") == "gratuitous"
+        ),
+        None,
+    )
 
 
 def _held_until(history: History, interval: Interval) -> int:
-    """Return until when the node certainly had the address and was running. If it still is, that is far in the future.
-    """
+    """Return until when the node certainly had the address and was running. If it still is, that is far in the future."""
     if interval.ended is not Ended.OPEN and interval.end is not None:
         until_ns = interval.end.earliest_ns
     else:
@@ -147,10 +195,16 @@ def _doubt(history: History, node: str, taken: Edge, due_ns: int) -> str | None:
 
 def _starved_ns(history: History, node: str, taken: Edge) -> int:
     """Return for how long the guest was not run around the takeover, going by the gaps between its ticks."""
-    ticks = [event.t_ns for event in history.by_kind.get("tick", ())
-             if event.node == node and taken.latest_ns - SECOND <= event.t_ns <= taken.latest_ns + WITHIN_NS + SECOND]
-    return sum(next_ns - tick_ns for tick_ns, next_ns in zip(ticks, ticks[1:], strict=False)
-               if next_ns - tick_ns > TRUSTED_LATE_NS)
+    ticks = [
+        event.t_ns
+        for event in history.by_kind.get("tick", ())
+        if event.node == node and taken.latest_ns - SECOND <= event.t_ns <= taken.latest_ns + WITHIN_NS + SECOND
+    ]
+    return sum(
+        next_ns - tick_ns
+        for tick_ns, next_ns in zip(ticks, ticks[1:], strict=False)
+        if next_ns - tick_ns > TRUSTED_LATE_NS
+    )
 
 
 def _has_link(history: History, node: str, begin_ns: int, end_ns: int) -> bool:

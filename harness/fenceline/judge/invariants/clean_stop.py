@@ -13,8 +13,11 @@ from fenceline.model.impact import Impact
 from fenceline.model.verdict import CheckResult
 
 
-@invariant("stops when told", order=215,
-         violated_when="An administrator stopped the cluster stack on a member, and 90 s later it was still running, although no other fault was active and the member had not been fenced.")
+@invariant(
+    "stops when told",
+    order=215,
+    violated_when="An administrator stopped the cluster stack on a member, and 90 s later it was still running, although no other fault was active and the member had not been fenced.",
+)
 def stops_when_told(history: History) -> CheckResult:
     """Check that a healthy cluster stops when told to. A member on which a resource cannot stop must be fenced.
 
@@ -27,7 +30,12 @@ def stops_when_told(history: History) -> CheckResult:
         seconds = (end_ns - begin_ns) / SECOND
         # A healthy cluster needs at most half of that time.
         verdict, doubt = judge_overrun(history.events_of("host.waited"), begin_ns, end_ns, seconds, seconds / 2)
-        tally.add(verdict, begin_ns, f"{record.title}: requested at {history.at(begin_ns)}, the cluster had not done it {seconds:.1f} s later ({record.unconfirmed}){doubt}", record.begin)
+        tally.add(
+            verdict,
+            begin_ns,
+            f"{record.title}: requested at {history.at(begin_ns)}, the cluster had not done it {seconds:.1f} s later ({record.unconfirmed}){doubt}",
+            record.begin,
+        )
     return tally.result("the cluster carried out every command")
 
 
@@ -37,6 +45,11 @@ def ignored_commands(history: History) -> list[FaultRecord]:
     if not given_up or history.topology.stack.runs_own_configuration:
         return []
     others = [cause for cause in Causes(history).faults if cause.impact != Impact()]
-    return [record for record, given_up_ns in given_up if not any(
-        cause.record.id != record.id and cause.begin_ns <= given_up_ns and cause.until_ns >= record.begin.t_ns
-        for cause in others)]
+    return [
+        record
+        for record, given_up_ns in given_up
+        if not any(
+            cause.record.id != record.id and cause.begin_ns <= given_up_ns and cause.until_ns >= record.begin.t_ns
+            for cause in others
+        )
+    ]

@@ -24,13 +24,20 @@ def cluster_fs_losses(history: History) -> list[tuple[str, Loss]]:
     for name, service in history.topology.services.items():
         filesystem = service.filesystem
         if filesystem is not None and filesystem.mountpoint in history.topology.cluster_mountpoints:
-            result += [(name, loss) for loss in member_losses(history)
-                      if _had_mounted(history, filesystem.mountpoint, loss.lost, loss.seen)]
+            result += [
+                (name, loss)
+                for loss in member_losses(history)
+                if _had_mounted(history, filesystem.mountpoint, loss.lost, loss.seen)
+            ]
     return sorted(result, key=lambda entry: entry[1].seen.t_ns)
 
 
-@invariant("cluster file system freezes", order=120, safety=True,
-         violated_when="After losing a node that had the cluster file system mounted, a survivor acknowledged a write before that node was fenced. The lost node counts as fenced when it is really off and its fence device or an operator has confirmed that, or when it is powered on again. Writes sent within 1 s of the loss are ignored.")
+@invariant(
+    "cluster file system freezes",
+    order=120,
+    safety=True,
+    violated_when="After losing a node that had the cluster file system mounted, a survivor acknowledged a write before that node was fenced. The lost node counts as fenced when it is really off and its fence device or an operator has confirmed that, or when it is powered on again. Writes sent within 1 s of the loss are ignored.",
+)
 def freeze_until_fenced(history: History) -> CheckResult:
     """Check that a survivor acknowledges no record until the lost node is fenced or powered on again.
 
@@ -43,12 +50,21 @@ def freeze_until_fenced(history: History) -> CheckResult:
     notes = []
     for name, loss in cluster_fs_losses(history):
         begin_ns, until_ns = loss.seen.t_ns + LOCK_MANAGER_DELAY_NS, loss.until_ns(history)
-        acks = [event for event in history.by_kind.get("append", ()) if event.data.get("ok")
-                and event.data.get("service") == name and event.data.get("from") == loss.survivor]
+        acks = [
+            event
+            for event in history.by_kind.get("append", ())
+            if event.data.get("ok") and event.data.get("service") == name and event.data.get("from") == loss.survivor
+        ]
         premature = [event for event in acks if event.data["sent_ns"] > begin_ns and event.t_ns < until_ns]
         if premature:
             how = "before it was fenced" if loss.fenced_ns is not None else "though it was never fenced"
-            tally.add(Verdict.FAIL, premature[0].t_ns, f"{loss.survivor} acknowledged {len(premature)} records of {name} from {history.at(premature[0].t_ns)} to {history.at(premature[-1].t_ns)}: it had lost {loss.lost} at {history.at(loss.seen.t_ns)}, and kept writing {how}", loss.seen, *premature[:5])
+            tally.add(
+                Verdict.FAIL,
+                premature[0].t_ns,
+                f"{loss.survivor} acknowledged {len(premature)} records of {name} from {history.at(premature[0].t_ns)} to {history.at(premature[-1].t_ns)}: it had lost {loss.lost} at {history.at(loss.seen.t_ns)}, and kept writing {how}",
+                loss.seen,
+                *premature[:5],
+            )
         else:
             notes.append(_freeze_note(history, loss, acks))
     return tally.result("; ".join(notes) or "no node was lost that had it mounted")
@@ -79,8 +95,12 @@ def _had_mounted(history: History, mountpoint: str, node: str, loss: Event) -> b
     return False
 
 
-@invariant("same on every node", order=130, safety=True,
-         violated_when="Two nodes returned different contents for the same file on a cluster file system: the later read did not begin with the data of the earlier read.")
+@invariant(
+    "same on every node",
+    order=130,
+    safety=True,
+    violated_when="Two nodes returned different contents for the same file on a cluster file system: the later read did not begin with the data of the earlier read.",
+)
 def same_on_every_node(history: History) -> CheckResult:
     """Check that all nodes read the same shared ledger: each read is a prefix of the next."""
     tally = Tally("same on every node")
@@ -88,17 +108,27 @@ def same_on_every_node(history: History) -> CheckResult:
     for name, service in history.topology.services.items():
         if service.active != "all":
             continue
-        reads = sorted((event for event in history.by_kind.get("ledger.read", ())
-                        if event.data.get("service") == name), key=lambda event: event.data["sent_ns"])
+        reads = sorted(
+            (event for event in history.by_kind.get("ledger.read", ()) if event.data.get("service") == name),
+            key=lambda event: event.data["sent_ns"],
+        )
         for earlier, later in zip(reads, reads[1:], strict=False):
             earlier_records, later_records = earlier.data.get("records") or [], later.data.get("records") or []
-            position = next((index for index, record in enumerate(earlier_records) if later_records[index:index + 1] != [record]), None)
+            position = next(
+                (index for index, record in enumerate(earlier_records) if later_records[index : index + 1] != [record]),
+                None,
+            )
             if position is not None:
                 actual = later_records[position] if position < len(later_records) else "nothing"
-                tally.add(Verdict.FAIL, later.t_ns, f"the ledger of {name} differs: read through "
-                          f"{earlier.data.get('from')} at {history.at(earlier.t_ns)}, line {position + 1} is {earlier_records[position]}, and "
-                          f"through {later.data.get('from')} at {history.at(later.t_ns)} it is {actual}",
-                          without_records(earlier), without_records(later))
+                tally.add(
+                    Verdict.FAIL,
+                    later.t_ns,
+                    f"the ledger of {name} differs: read through "
+                    f"{earlier.data.get('from')} at {history.at(earlier.t_ns)}, line {position + 1} is {earlier_records[position]}, and "
+                    f"through {later.data.get('from')} at {history.at(later.t_ns)} it is {actual}",
+                    without_records(earlier),
+                    without_records(later),
+                )
         nodes = sorted({str(event.data.get("from")) for event in reads})
         if reads:
             notes.append(f"{name}, read {len(reads)} times through {', '.join(nodes)}, was the same")

@@ -40,13 +40,24 @@ def judge_primaries(history: History, tally: Tally) -> str:
             verdict, at_ns = check_overlap(first, second)
             if verdict is not Verdict.PASS:
                 verb = "was" if verdict is Verdict.FAIL else "may have been"
-                tally.add(verdict, at_ns, f"{key[1]} {verb} primary on {first.node} and {second.node} at once, at "
-                          f"{history.at(at_ns)}", *first.events, *second.events)
+                tally.add(
+                    verdict,
+                    at_ns,
+                    f"{key[1]} {verb} primary on {first.node} and {second.node} at once, at {history.at(at_ns)}",
+                    *first.events,
+                    *second.events,
+                )
     return "; ".join(seen)
 
 
-@invariant("no split brain", order=30, safety=True, step_text="no replica had a history of its own", needs=("DRBD",),
-         violated_when="The replicas of a DRBD resource diverged: DRBD called its `split-brain` handlers, or an Inconsistent or Outdated replica was forced to UpToDate without its peer.")
+@invariant(
+    "no split brain",
+    order=30,
+    safety=True,
+    step_text="no replica had a history of its own",
+    needs=("DRBD",),
+    violated_when="The replicas of a DRBD resource diverged: DRBD called its `split-brain` handlers, or an Inconsistent or Outdated replica was forced to UpToDate without its peer.",
+)
 def no_split_brain(history: History) -> CheckResult:
     """Check that DRBD never reported a split brain, and that no stale replica was forced to UpToDate.
 
@@ -58,9 +69,20 @@ def no_split_brain(history: History) -> CheckResult:
         if event.data.get("helper") in SPLIT_BRAIN:
             reports[str(event.data.get("resource"))].append(event)
     for name, events in reports.items():
-        tally.add(Verdict.FAIL, events[0].t_ns, f"the replicas of {name} had diverged when they connected at {history.at(events[0].t_ns)}, as DRBD on {' and '.join(sorted({str(event.node) for event in events}))} reports", *events)
+        tally.add(
+            Verdict.FAIL,
+            events[0].t_ns,
+            f"the replicas of {name} had diverged when they connected at {history.at(events[0].t_ns)}, as DRBD on {' and '.join(sorted({str(event.node) for event in events}))} reports",
+            *events,
+        )
     for before, forced in _forced_promotions(history):
-        tally.add(Verdict.FAIL, forced.t_ns, f"{forced.node} forced its replica of {forced.data['resource']} to UpToDate at {history.at(forced.t_ns)}, without its peer, though it was {before.data['disk']} since {history.at(before.t_ns)}", before, forced)
+        tally.add(
+            Verdict.FAIL,
+            forced.t_ns,
+            f"{forced.node} forced its replica of {forced.data['resource']} to UpToDate at {history.at(forced.t_ns)}, without its peer, though it was {before.data['disk']} since {history.at(before.t_ns)}",
+            before,
+            forced,
+        )
     names = ", ".join(drbd.name for drbd in history.topology.storage.drbd)
     return tally.result(f"no split brain: {names}" if names else "not judged: no DRBD")
 
@@ -78,13 +100,19 @@ def _forced_promotions(history: History) -> Iterator[tuple[Event, Event]]:
     for event in history.events_of("drbd.disk"):
         key = event.node, str(event.data.get("resource"))
         before, last[key] = last.get(key), event
-        if (before is None or ready_ns is None or event.t_ns <= ready_ns or before.data.get("disk") not in STALE
-                or event.data.get("disk") != "UpToDate"):
+        if (
+            before is None
+            or ready_ns is None
+            or event.t_ns <= ready_ns
+            or before.data.get("disk") not in STALE
+            or event.data.get("disk") != "UpToDate"
+        ):
             continue
         until_then = [link for link in links[key] if link.t_ns <= event.t_ns + _SAME_CHANGE_NS]
         nearby = [link for link in until_then if link.t_ns >= event.t_ns - _SAME_CHANGE_NS] + until_then[-1:]
         if {before.data.get("replication"), event.data.get("replication")} == {"Off"} and not any(
-                link.data.get("connection") == "Connected" for link in nearby):
+            link.data.get("connection") == "Connected" for link in nearby
+        ):
             yield before, event
 
 
@@ -106,7 +134,10 @@ def allowed_loss(history: History, service: str, lost: list[Event], acknowledged
     ``acknowledged`` holds all acknowledged appends. Return None if nothing was lost or the service is not on DRBD.
     """
     filesystem = history.topology.services[service].filesystem
-    candidate = next((candidate for candidate in history.topology.storage.drbd if filesystem and candidate.name == filesystem.drbd), None)
+    candidate = next(
+        (candidate for candidate in history.topology.storage.drbd if filesystem and candidate.name == filesystem.drbd),
+        None,
+    )
     if candidate is None or not lost:
         return None
     if candidate.protocol == "C":
@@ -125,27 +156,43 @@ def allowed_loss(history: History, service: str, lost: list[Event], acknowledged
 
 def _after_power_cut(history: History, drbd: Any, node: str, lost: list[Event], acknowledged: list[Event]) -> Allowance:
     last_ns = max(event.t_ns for event in lost)
-    cuts = [interval.start for interval in history.power.get(node, ())
-            if interval.value == OFF and interval.start.event is not None and interval.start.latest_ns >= last_ns]
+    cuts = [
+        interval.start
+        for interval in history.power.get(node, ())
+        if interval.value == OFF and interval.start.event is not None and interval.start.latest_ns >= last_ns
+    ]
     if not cuts:
         return Allowance(False, f"protocol {drbd.protocol} may lose none while {node} has power")
     cut_ns = cuts[0].latest_ns
     window_ns = round(drbd.timeout * SECOND) + SLACK_NS
     first_ns = min(event.t_ns for event in lost)
     if cut_ns - first_ns > window_ns:
-        return Allowance(False, f"the first was acknowledged {(cut_ns - first_ns) / SECOND:.1f} s before the power of {node} was cut, which is longer than DRBD's timeout")
+        return Allowance(
+            False,
+            f"the first was acknowledged {(cut_ns - first_ns) / SECOND:.1f} s before the power of {node} was cut, which is longer than DRBD's timeout",
+        )
     ids = {event.data["id"] for event in lost}
-    kept = [event for event in acknowledged if event.data.get("from") == node and event.data["id"] not in ids
-            and first_ns < event.t_ns <= cut_ns]
+    kept = [
+        event
+        for event in acknowledged
+        if event.data.get("from") == node and event.data["id"] not in ids and first_ns < event.t_ns <= cut_ns
+    ]
     if kept:
         return Allowance(False, f"{len(kept)} later records that {node} acknowledged are there: a replica has no holes")
     if drbd.protocol == "B" and not _peer_lost_power(history, node, cut_ns, window_ns):
         return Allowance(False, "protocol B may lose none while the peer has power")
-    return Allowance(True, f"protocol {drbd.protocol} may lose the last that {node} acknowledged before its power was "
-                           f"cut at {history.at(cut_ns)}")
+    return Allowance(
+        True,
+        f"protocol {drbd.protocol} may lose the last that {node} acknowledged before its power was "
+        f"cut at {history.at(cut_ns)}",
+    )
 
 
 def _peer_lost_power(history: History, node: str, cut_ns: int, window_ns: int) -> bool:
-    return any(abs(interval.start.latest_ns - cut_ns) <= window_ns for peer in history.topology.cluster_nodes
-               if peer != node for interval in history.power.get(peer, ())
-               if interval.value == OFF and interval.start.event is not None)
+    return any(
+        abs(interval.start.latest_ns - cut_ns) <= window_ns
+        for peer in history.topology.cluster_nodes
+        if peer != node
+        for interval in history.power.get(peer, ())
+        if interval.value == OFF and interval.start.event is not None
+    )

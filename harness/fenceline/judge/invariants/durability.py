@@ -20,8 +20,12 @@ SLACK_NS = SECOND // 10
 READ_ROUND_NS = 60 * SECOND
 
 
-@invariant("no lost acknowledgement", order=80, safety=True,
-         violated_when="A write that the ledger service or the database had acknowledged was missing, duplicated or out of order when the data was read back.")
+@invariant(
+    "no lost acknowledgement",
+    order=80,
+    safety=True,
+    violated_when="A write that the ledger service or the database had acknowledged was missing, duplicated or out of order when the data was read back.",
+)
 def no_lost_acknowledgement(history: History) -> CheckResult:
     """Check that every record acknowledged before a read is in the ledger exactly once and in order.
 
@@ -43,23 +47,36 @@ def no_lost_acknowledgement(history: History) -> CheckResult:
             _judge_read(history, tally, service, events, read)
         last_ns = max((event.data["sent_ns"] for event in reads), default=None)
         if acknowledged and (last_ns is None or all(event.t_ns > last_ns for event in acknowledged)):
-            error = next((f": {event.data.get('error')}" for event in reversed(history.events_of("ledger.unread"))
-                        if event.data.get("service") == service), "")
+            error = next(
+                (
+                    f": {event.data.get('error')}"
+                    for event in reversed(history.events_of("ledger.unread"))
+                    if event.data.get("service") == service
+                ),
+                "",
+            )
             # This is also reached while a scenario is still running and its log is incomplete.
-            tally.add(Verdict.UNKNOWN, history.end_ns, f"{len(acknowledged)} records of {service} were acknowledged "
-                      f"and never read back{error}")
+            tally.add(
+                Verdict.UNKNOWN,
+                history.end_ns,
+                f"{len(acknowledged)} records of {service} were acknowledged and never read back{error}",
+            )
         elif (unread := _last_failed_read(history, service, reads)) is not None:
             later = [event for event in acknowledged if last_ns is not None and last_ns < event.t_ns <= unread.t_ns]
             if later:
-                tally.add(Verdict.UNKNOWN, unread.t_ns, f"{len(later)} records of {service} were acknowledged after it "
-                          f"was read, and could not be read at {history.at(unread.t_ns)}: {unread.data.get('error')}",
-                          unread)
+                tally.add(
+                    Verdict.UNKNOWN,
+                    unread.t_ns,
+                    f"{len(later)} records of {service} were acknowledged after it "
+                    f"was read, and could not be read at {history.at(unread.t_ns)}: {unread.data.get('error')}",
+                    unread,
+                )
         checked = sum(event.t_ns <= (last_ns or 0) for event in acknowledged)
         note = f"{service}: {checked} acknowledged records are there, once and in order"
         lost = lost_records(history, service)
         if lost:
             allowance = allowed_loss(history, service, lost, acknowledged)
-            note = (f"{service}: {len(lost)} of {checked} acknowledged records were lost ({_id_range(lost)}), which the topology allows: {allowance.reason if allowance else ''}")
+            note = f"{service}: {len(lost)} of {checked} acknowledged records were lost ({_id_range(lost)}), which the topology allows: {allowance.reason if allowance else ''}"
         notes.append(note)
     return tally.result("; ".join(notes) or "not judged: no client wrote to a ledger")
 
@@ -73,8 +90,14 @@ def _last_failed_read(history: History, service: str, reads: list[Event]) -> Eve
     last_ns = max((event.t_ns for event in reads), default=history.start_ns)
     if history.topology.services[service].active == "all":
         last_ns += READ_ROUND_NS
-    return next((event for event in reversed(history.by_kind.get("ledger.unread", ()))
-                 if event.data.get("service") == service and event.t_ns > last_ns), None)
+    return next(
+        (
+            event
+            for event in reversed(history.by_kind.get("ledger.unread", ()))
+            if event.data.get("service") == service and event.t_ns > last_ns
+        ),
+        None,
+    )
 
 
 def _judge_read(history: History, tally: Tally, service: str, appends: list[Event], read: Event) -> None:
@@ -85,26 +108,50 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
     end_marker: list[Any] = [None, "", None]
     for (number, text, _), (following, _, _) in pairwise([*records, end_marker]):
         if number is None and (verdict := _judge_line(text, following, sent)) is not Verdict.PASS:
-            tally.add(verdict, read.t_ns, f"the ledger of {service}, read at {at}, has a line that nobody wrote: "
-                      f"{text!r}", without_records(read))
+            tally.add(
+                verdict,
+                read.t_ns,
+                f"the ledger of {service}, read at {at}, has a line that nobody wrote: {text!r}",
+                without_records(read),
+            )
     written = [(number, node) for number, node, _ in records if number is not None and number >= first]
     for number, count in Counter(number for number, _ in written).items():
         if count > 1:
-            tally.add(Verdict.FAIL, read.t_ns, f"record {number} of {service} is there {count} times, read at {at}",
-                      sent.get(number), without_records(read))
+            tally.add(
+                Verdict.FAIL,
+                read.t_ns,
+                f"record {number} of {service} is there {count} times, read at {at}",
+                sent.get(number),
+                without_records(read),
+            )
         if number > newest:
-            tally.add(Verdict.FAIL, read.t_ns, f"record {number} of {service} is there, and nobody wrote it",
-                      without_records(read))
+            tally.add(
+                Verdict.FAIL,
+                read.t_ns,
+                f"record {number} of {service} is there, and nobody wrote it",
+                without_records(read),
+            )
     acknowledged = _acknowledged_before(appends, read)
     lost = _missing(acknowledged, read)
     allowance = allowed_loss(history, service, lost, acknowledged)
     if lost and not (allowance and allowance.allowed):
         nodes = ", ".join(sorted({str(event.data.get("from")) for event in lost}))
-        tally.add(Verdict.FAIL, lost[0].t_ns, f"{len(lost)} acknowledged records of {service} were lost ({_id_range(lost)}), acknowledged by {nodes} from {history.at(lost[0].t_ns)} to {history.at(lost[-1].t_ns)}, missing at {at}{'; ' + allowance.reason if allowance else ''}", *lost[:5],
-                  without_records(read))
+        tally.add(
+            Verdict.FAIL,
+            lost[0].t_ns,
+            f"{len(lost)} acknowledged records of {service} were lost ({_id_range(lost)}), acknowledged by {nodes} from {history.at(lost[0].t_ns)} to {history.at(lost[-1].t_ns)}, missing at {at}{'; ' + allowance.reason if allowance else ''}",
+            *lost[:5],
+            without_records(read),
+        )
     _judge_thinned(history, tally, service, set(sent) | {number for number, _ in written}, read)
-    _judge_order(history, tally, service, [sent[number] for number, _ in written if number in sent],
-                 {event.data["id"] for event in acknowledged}, read)
+    _judge_order(
+        history,
+        tally,
+        service,
+        [sent[number] for number, _ in written if number in sent],
+        {event.data["id"] for event in acknowledged},
+        read,
+    )
     for number, node in written:
         if number in sent:
             _judge_author(history, tally, service, sent[number], node, read)
@@ -133,11 +180,18 @@ def _judge_thinned(history: History, tally: Tally, service: str, known: set[int]
         first, last = quiet.data.get("records", {}).get(service, (1, 0))
         lost = [number for number in range(first, last + 1) if number not in known]
         if lost and quiet.t_ns < read.data["sent_ns"]:
-            tally.add(Verdict.FAIL, quiet.t_ns, f"{len(lost)} acknowledged records of {service} were lost ({lost[0]}{f' to {lost[-1]}' if len(lost) > 1 else ''}), acknowledged before {history.at(quiet.t_ns)}, missing at {history.at(read.t_ns)}", quiet, without_records(read))
+            tally.add(
+                Verdict.FAIL,
+                quiet.t_ns,
+                f"{len(lost)} acknowledged records of {service} were lost ({lost[0]}{f' to {lost[-1]}' if len(lost) > 1 else ''}), acknowledged before {history.at(quiet.t_ns)}, missing at {history.at(read.t_ns)}",
+                quiet,
+                without_records(read),
+            )
 
 
-def _judge_order(history: History, tally: Tally, service: str, in_read_order: list[Event], acknowledged: set[int],
-                 read: Event) -> None:
+def _judge_order(
+    history: History, tally: Tally, service: str, in_read_order: list[Event], acknowledged: set[int], read: Event
+) -> None:
     """Check that a record precedes every record that was sent after its acknowledgement.
 
     ``in_read_order`` holds the append events in the order of the ledger.
@@ -145,7 +199,14 @@ def _judge_order(history: History, tally: Tally, service: str, in_read_order: li
     newest: Event | None = None
     for append in in_read_order:
         if newest is not None and append.data["id"] in acknowledged and append.t_ns < newest.data["sent_ns"]:
-            tally.add(Verdict.FAIL, read.t_ns, f"record {append.data['id']} of {service} comes after record {newest.data['id']}, read at {history.at(read.t_ns)}", append, newest, without_records(read))
+            tally.add(
+                Verdict.FAIL,
+                read.t_ns,
+                f"record {append.data['id']} of {service} comes after record {newest.data['id']}, read at {history.at(read.t_ns)}",
+                append,
+                newest,
+                without_records(read),
+            )
             return
         if newest is None or append.data["sent_ns"] > newest.data["sent_ns"]:
             newest = append
@@ -179,14 +240,28 @@ def _judge_author(history: History, tally: Tally, service: str, append: Event, n
         if interval.value != OFF or interval.start.event is None:
             continue
         if interval.start.latest_ns + SLACK_NS < sent_ns and (
-                interval.end is None or append.t_ns < interval.end.earliest_ns):
-            tally.add(Verdict.FAIL, append.t_ns, f"record {append.data['id']} of {service}, sent at "
-                      f"{history.at(sent_ns)}, bears the name of {node}, which was off since "
-                      f"{history.at(interval.start.latest_ns)}", interval.start.event, append, without_records(read))
+            interval.end is None or append.t_ns < interval.end.earliest_ns
+        ):
+            tally.add(
+                Verdict.FAIL,
+                append.t_ns,
+                f"record {append.data['id']} of {service}, sent at "
+                f"{history.at(sent_ns)}, bears the name of {node}, which was off since "
+                f"{history.at(interval.start.latest_ns)}",
+                interval.start.event,
+                append,
+                without_records(read),
+            )
 
 
 def without_records(read: Event) -> Event:
     """Return ``read`` with a count in place of its records, which would bloat the verdict."""
     data = {key: value for key, value in read.data.items() if key != "records"}
-    return Event(read.t_ns, read.source, read.node, read.kind, data | {"records": len(read.data.get("records") or ())},
-                 read.late_ns)
+    return Event(
+        read.t_ns,
+        read.source,
+        read.node,
+        read.kind,
+        data | {"records": len(read.data.get("records") or ())},
+        read.late_ns,
+    )

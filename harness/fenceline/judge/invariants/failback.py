@@ -42,23 +42,42 @@ class MissingFailback:
     until_ns: int
 
 
-@invariant("failback", order=185, needs_healing=True,
-         violated_when="A service with `failback: true` was not back on its preferred node 30 s (plus `preempt_delay`) after the cluster had recovered, either between two faults or at the end. This does not apply if other services affect its placement.")
+@invariant(
+    "failback",
+    order=185,
+    needs_healing=True,
+    violated_when="A service with `failback: true` was not back on its preferred node 30 s (plus `preempt_delay`) after the cluster had recovered, either between two faults or at the end. This does not apply if other services affect its placement.",
+)
 def failback(history: History) -> CheckResult:
     """Check that a service with ``failback: true`` returns to its preferred node once the cluster is healthy again."""
     tally = Tally("failback", manual_change_spans(history))
     names = _failback_services(history.topology)
     healthy_spans = _healthy_spans(history) if names else []
     if not healthy_spans:
-        return tally.result("not judged: " + ("the cluster was never found recovered" if names else
-                                               "no service fails back by its failover domain alone"))
+        return tally.result(
+            "not judged: "
+            + (
+                "the cluster was never found recovered"
+                if names
+                else "no service fails back by its failover domain alone"
+            )
+        )
     for missing in _missing_failbacks(history, names, healthy_spans):
         if missing.until_ns <= missing.due_ns:
             continue
         seconds = (missing.until_ns - missing.healthy_ns) / SECOND
-        verdict, doubt = judge_overrun(history.events_of("host.waited"), missing.healthy_ns, missing.until_ns, seconds,
-                                      (missing.due_ns - missing.healthy_ns) / SECOND)
-        tally.add(verdict, missing.due_ns, f"{missing.service} was still on {missing.node} {seconds:.1f} s after the cluster had recovered, though it should fail back to {missing.preferred}{doubt}")
+        verdict, doubt = judge_overrun(
+            history.events_of("host.waited"),
+            missing.healthy_ns,
+            missing.until_ns,
+            seconds,
+            (missing.due_ns - missing.healthy_ns) / SECOND,
+        )
+        tally.add(
+            verdict,
+            missing.due_ns,
+            f"{missing.service} was still on {missing.node} {seconds:.1f} s after the cluster had recovered, though it should fail back to {missing.preferred}{doubt}",
+        )
     return tally.result(f"{', '.join(names)} failed back, or still had time to")
 
 
@@ -68,7 +87,9 @@ def missing_failbacks(history: History) -> Iterator[MissingFailback]:
     return _missing_failbacks(history, names, _healthy_spans(history) if names else [])
 
 
-def _missing_failbacks(history: History, names: list[str], healthy_spans: list[tuple[int, int]]) -> Iterator[MissingFailback]:
+def _missing_failbacks(
+    history: History, names: list[str], healthy_spans: list[tuple[int, int]]
+) -> Iterator[MissingFailback]:
     """Yield the missing failbacks of the services ``names`` in each of the ``healthy_spans``."""
     topology, expected = history.topology, expected_outages(history)
     within_ns = round((_WITHIN_S * slowdown(history) + (topology.stack.failback_s or 0)) * SECOND)
@@ -78,10 +99,16 @@ def _missing_failbacks(history: History, names: list[str], healthy_spans: list[t
         node = owner_at(history, name, until_ns)
         if until_ns < min(due_ns, history.log_end_ns) or node is None or node != owner_at(history, name, healthy_ns):
             continue
-        preferred = next((other for other in topology.preferred_nodes(name)
-                          if topology.services[name].domain.prefers(other, node)
-                          and history.ran_throughout(other, healthy_ns, until_ns)
-                          and _can_regain(history, name, other)), None)
+        preferred = next(
+            (
+                other
+                for other in topology.preferred_nodes(name)
+                if topology.services[name].domain.prefers(other, node)
+                and history.ran_throughout(other, healthy_ns, until_ns)
+                and _can_regain(history, name, other)
+            ),
+            None,
+        )
         if preferred is not None:
             yield MissingFailback(name, node, preferred, healthy_ns, due_ns, end_ns)
 
@@ -98,11 +125,16 @@ def _healthy_spans(history: History) -> list[tuple[int, int]]:
     for event in history.events_of("state", "fault.begin", "healing", "whole"):
         # A failed action keeps a service off its node until it is cleaned up. A status without resources means that the
         # configuration has not been read yet.
-        is_healthy = (event.kind == "state" and bool(event.data["resources"])
-                    and not status_problems(history.topology, event.data)
-                    and not unmanaged_problems(history.topology, event.data))
+        is_healthy = (
+            event.kind == "state"
+            and bool(event.data["resources"])
+            and not status_problems(history.topology, event.data)
+            and not unmanaged_problems(history.topology, event.data)
+        )
         if not is_healthy and since_ns is not None:
-            if all(impairment.impact == Impact() for _, impairment in impairments_during(timeline, since_ns, event.t_ns)):
+            if all(
+                impairment.impact == Impact() for _, impairment in impairments_during(timeline, since_ns, event.t_ns)
+            ):
                 spans.append((since_ns, event.t_ns))
             since_ns = None
         elif is_healthy and since_ns is None and first_ns is not None and event.t_ns > first_ns:
@@ -110,8 +142,15 @@ def _healthy_spans(history: History) -> list[tuple[int, int]]:
         if event.t_ns == healthy_ns:
             break
     if healthy_ns is not None:
-        spans.append((healthy_ns, min((event.t_ns for event in history.events_of("fault.begin") if event.t_ns > healthy_ns),
-                                    default=history.log_end_ns)))
+        spans.append(
+            (
+                healthy_ns,
+                min(
+                    (event.t_ns for event in history.events_of("fault.begin") if event.t_ns > healthy_ns),
+                    default=history.log_end_ns,
+                ),
+            )
+        )
     return spans
 
 
@@ -123,10 +162,14 @@ def _failback_services(topology: Topology) -> list[str]:
 def _must_fail_back(topology: Topology, name: str) -> bool:
     """Return whether the failover domain alone makes the service ``name`` fail back."""
     stack, service = topology.stack, topology.services[name]
-    return (service.domain.failback and stack.failback_s is not None and "resource-stickiness" not in service.meta
-            and is_independent(topology, name)
-            # A replicated service follows the promoted replica, whatever its failover domain prefers.
-            and not (stack.manages_resources and spans_nodes(topology, name)))
+    return (
+        service.domain.failback
+        and stack.failback_s is not None
+        and "resource-stickiness" not in service.meta
+        and is_independent(topology, name)
+        # A replicated service follows the promoted replica, whatever its failover domain prefers.
+        and not (stack.manages_resources and spans_nodes(topology, name))
+    )
 
 
 def _can_regain(history: History, name: str, node: str) -> bool:
@@ -134,6 +177,10 @@ def _can_regain(history: History, name: str, node: str) -> bool:
     stack = history.topology.stack
     if stack.manages_resources or stack.moves_addresses_only:
         return True
-    left_ns = max((interruption.begin_ns for interruption in interruptions(history, name) if interruption.old_owner == node), default=None)
-    return left_ns is not None and any(event.node == node and event.t_ns > left_ns
-                                       for event in history.events_of("power.on"))
+    left_ns = max(
+        (interruption.begin_ns for interruption in interruptions(history, name) if interruption.old_owner == node),
+        default=None,
+    )
+    return left_ns is not None and any(
+        event.node == node and event.t_ns > left_ns for event in history.events_of("power.on")
+    )

@@ -45,13 +45,23 @@ def fencings(history: History) -> list[Fencing]:
     result = []
     for event in history.fencing_events():
         request = _first_request(history, event) if event.kind == "power.off" else None
-        result.append(Fencing(node_of(event), event.t_ns, request.t_ns if request else event.t_ns,
-                             (request, event) if request else (event,)))
+        result.append(
+            Fencing(
+                node_of(event),
+                event.t_ns,
+                request.t_ns if request else event.t_ns,
+                (request, event) if request else (event,),
+            )
+        )
     for event in history.by_kind.get("bmc.done", ()):
         if event.node is None or event.data.get("action") not in POWER_CUT_ACTIONS or not event.data.get("ok"):
             continue
-        if not any(fencing.node == event.node and fencing.requested_ns - BMC_TOLERANCE_NS <= event.t_ns
-                   and fencing.at_ns + history.topology.fencing.timeout * SECOND >= event.t_ns for fencing in result):
+        if not any(
+            fencing.node == event.node
+            and fencing.requested_ns - BMC_TOLERANCE_NS <= event.t_ns
+            and fencing.at_ns + history.topology.fencing.timeout * SECOND >= event.t_ns
+            for fencing in result
+        ):
             result.append(Fencing(event.node, event.t_ns, event.t_ns, (event,), was_off=True))
     return sorted(result, key=lambda fencing: fencing.at_ns)
 
@@ -64,17 +74,40 @@ def _first_request(history: History, cut: Event) -> Event | None:
     sbd = history.topology.fencing.sbd
     if sbd is not None and cut.data.get("why") == "sysrq":
         since_ns = cut.t_ns - round(sbd.message_wait * SECOND)
-        return next((event for event in reversed(history.by_kind.get("write", ())) if event.node != cut.node
-                     and event.data.get("lun") in sbd.luns and since_ns <= event.t_ns <= cut.t_ns), None)
+        return next(
+            (
+                event
+                for event in reversed(history.by_kind.get("write", ()))
+                if event.node != cut.node and event.data.get("lun") in sbd.luns and since_ns <= event.t_ns <= cut.t_ns
+            ),
+            None,
+        )
     begin_ns = cut.t_ns - round(history.topology.fencing.timeout * SECOND)
-    on_ns = max((event.t_ns for event in history.by_kind.get("power.on", ())
-                 if event.node == cut.node and event.t_ns < cut.t_ns), default=begin_ns)
-    return next((event for event in history.by_kind.get("bmc.request", ()) if event.node == cut.node
-                 and event.data.get("action") in POWER_CUT_ACTIONS and max(begin_ns, on_ns) <= event.t_ns <= cut.t_ns), None)
+    on_ns = max(
+        (
+            event.t_ns
+            for event in history.by_kind.get("power.on", ())
+            if event.node == cut.node and event.t_ns < cut.t_ns
+        ),
+        default=begin_ns,
+    )
+    return next(
+        (
+            event
+            for event in history.by_kind.get("bmc.request", ())
+            if event.node == cut.node
+            and event.data.get("action") in POWER_CUT_ACTIONS
+            and max(begin_ns, on_ns) <= event.t_ns <= cut.t_ns
+        ),
+        None,
+    )
 
 
-@invariant("fenced only for cause", order=150,
-         violated_when="After the first fault, a node was fenced (or its fence device was asked to fence it), or it rebooted or shut down by itself, although no active fault made it a legitimate victim.")
+@invariant(
+    "fenced only for cause",
+    order=150,
+    violated_when="After the first fault, a node was fenced (or its fence device was asked to fence it), or it rebooted or shut down by itself, although no active fault made it a legitimate victim.",
+)
 def fenced_only_for_cause(history: History) -> CheckResult:
     """Check that, from the first fault on, only legitimate victims of an active or just healed fault are fenced.
 
@@ -101,22 +134,50 @@ def fenced_only_for_cause(history: History) -> CheckResult:
         judged.append(fencing.node)
         returned = _recovered_remark(history, causes, fencing, all_fencings)
         if (returned or not causes.is_legitimate_victim(fencing.node, fencing.requested_ns)) and not was_frozen(
-                history, fencing.node, fencing.requested_ns):
+            history, fencing.node, fencing.requested_ns
+        ):
             doubt = starvation_remark(history, fencing.requested_ns)
             remark = returned or _no_cause_remark(causes, fencing.node, fencing.requested_ns)
-            tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, fencing.at_ns, f"{fencing.node} was fenced at "
-                      f"{history.at(fencing.at_ns)}{remark}{doubt}", *fencing.events)
+            tally.add(
+                Verdict.UNKNOWN if doubt else Verdict.FAIL,
+                fencing.at_ns,
+                f"{fencing.node} was fenced at {history.at(fencing.at_ns)}{remark}{doubt}",
+                *fencing.events,
+            )
     for event in history.by_kind.get("bmc.request", ()):
-        if (event.data.get("action") in POWER_CUT_ACTIONS and event.node is not None and first_ns is not None
-                and event.t_ns >= first_ns and not causes.is_legitimate_victim(event.node, event.t_ns)
-                and not any(fencing.node == event.node and fencing.requested_ns <= event.t_ns <= fencing.at_ns for fencing in all_fencings)):
+        if (
+            event.data.get("action") in POWER_CUT_ACTIONS
+            and event.node is not None
+            and first_ns is not None
+            and event.t_ns >= first_ns
+            and not causes.is_legitimate_victim(event.node, event.t_ns)
+            and not any(
+                fencing.node == event.node and fencing.requested_ns <= event.t_ns <= fencing.at_ns
+                for fencing in all_fencings
+            )
+        ):
             doubt = starvation_remark(history, event.t_ns)
-            tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, event.t_ns, f"{event.data.get('from', 'somebody')} asked the fence device of {event.node} for \"{event.data['action']}\" at {history.at(event.t_ns)}{_no_cause_remark(causes, event.node, event.t_ns)}{doubt}", event)
+            tally.add(
+                Verdict.UNKNOWN if doubt else Verdict.FAIL,
+                event.t_ns,
+                f'{event.data.get("from", "somebody")} asked the fence device of {event.node} for "{event.data["action"]}" at {history.at(event.t_ns)}{_no_cause_remark(causes, event.node, event.t_ns)}{doubt}',
+                event,
+            )
     for event in history.by_kind.get("power.off", ()):
-        if (is_self_shutdown(event) and event.node in history.topology.service_nodes and first_ns is not None
-                and first_ns <= event.t_ns <= history.end_ns and not causes.explains_stop(event.node, event.t_ns)):
+        if (
+            is_self_shutdown(event)
+            and event.node in history.topology.service_nodes
+            and first_ns is not None
+            and first_ns <= event.t_ns <= history.end_ns
+            and not causes.explains_stop(event.node, event.t_ns)
+        ):
             verb = "rebooted" if event.data["why"] == "reboot" else "shut down"
-            tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {verb} by itself at {history.at(event.t_ns)}{_no_cause_remark(causes, event.node, event.t_ns)}", event)
+            tally.add(
+                Verdict.FAIL,
+                event.t_ns,
+                f"{event.node} {verb} by itself at {history.at(event.t_ns)}{_no_cause_remark(causes, event.node, event.t_ns)}",
+                event,
+            )
     return tally.result(f"each had a cause: {', '.join(judged)}" if judged else "nobody was fenced after a fault")
 
 
@@ -126,20 +187,39 @@ def _recovered_remark(history: History, causes: Causes, fencing: Fencing, all_fe
     The node had been off or lost for a fault that has ended, and had been a member again for longer than an earlier
     fencing request could be pending. ``one_fault_one_fencing`` covers nodes that were already fenced for that fault.
     """
-    missed = [(loss.seen.t_ns, loss.back_ns) for loss in member_losses(history) if loss.lost == fencing.node and loss.back_ns]
-    gone_ns, back_ns = max((span for span in (*causes.downtime.get(fencing.node, ()), *missed) if span[1] < fencing.requested_ns),
-                           key=lambda span: span[1], default=(0, 0))
+    missed = [
+        (loss.seen.t_ns, loss.back_ns) for loss in member_losses(history) if loss.lost == fencing.node and loss.back_ns
+    ]
+    gone_ns, back_ns = max(
+        (span for span in (*causes.downtime.get(fencing.node, ()), *missed) if span[1] < fencing.requested_ns),
+        key=lambda span: span[1],
+        default=(0, 0),
+    )
     pending_ns = causes.reaction_ns - round(DECISION_S * SECOND)
     nearby = [cause for cause in causes.faults if cause.begin_ns <= fencing.requested_ns and cause.until_ns >= gone_ns]
     # A node that was never off may still have a stop that fails, or be fenced by a peer that could not do it before.
     is_pending = (gone_ns, back_ns) in missed and any(
-        fencing.node in cause.impact.victims or cause.impact.disarmed or cause.impact.unfenceable or cause.impact.devices_out
-        for cause in nearby)
-    if (not gone_ns or is_pending or fencing.requested_ns <= max(gone_ns + causes.reaction_ns, back_ns + pending_ns)
-            or any(cause.record.ended_ns is None or cause.record.ended_ns > back_ns + pending_ns for cause in nearby)
-            or any(cause.impact.affects_only_fencing or cause.impact.slower_s or cause.impact.fencing_slower for cause in nearby)
-            or any(other is not fencing and other.node == fencing.node and gone_ns <= other.at_ns < fencing.at_ns for other in all_fencings)
-            or was_detected(history, fencing.node, back_ns + pending_ns, fencing.requested_ns)):
+        fencing.node in cause.impact.victims
+        or cause.impact.disarmed
+        or cause.impact.unfenceable
+        or cause.impact.devices_out
+        for cause in nearby
+    )
+    if (
+        not gone_ns
+        or is_pending
+        or fencing.requested_ns <= max(gone_ns + causes.reaction_ns, back_ns + pending_ns)
+        or any(cause.record.ended_ns is None or cause.record.ended_ns > back_ns + pending_ns for cause in nearby)
+        or any(
+            cause.impact.affects_only_fencing or cause.impact.slower_s or cause.impact.fencing_slower
+            for cause in nearby
+        )
+        or any(
+            other is not fencing and other.node == fencing.node and gone_ns <= other.at_ns < fencing.at_ns
+            for other in all_fencings
+        )
+        or was_detected(history, fencing.node, back_ns + pending_ns, fencing.requested_ns)
+    ):
         return ""
     return f", though it had been back since {history.at(back_ns)}, and no fault had affected it since"
 
@@ -152,8 +232,11 @@ def _no_cause_remark(causes: Causes, node: str, ns: int) -> str:
     return f", which {' and '.join(dict.fromkeys(titles))} does not justify"
 
 
-@invariant("one fault, one fencing", order=160,
-         violated_when="A node was fenced twice for the same fault, or the survivor of a network partition was fenced too after the other side had been. Or a node that had already been off for a fault rebooted or shut down by itself again.")
+@invariant(
+    "one fault, one fencing",
+    order=160,
+    violated_when="A node was fenced twice for the same fault, or the survivor of a network partition was fenced too after the other side had been. Or a node that had already been off for a fault rebooted or shut down by itself again.",
+)
 def one_fault_one_fencing(history: History) -> CheckResult:
     """Check that no node is fenced again without a new fault, and that the survivor of a split is not fenced for it.
 
@@ -173,10 +256,19 @@ def one_fault_one_fencing(history: History) -> CheckResult:
         degrading = causes.degrading_links(fencing.node, fencing.requested_ns)
         last = next((other for other in reversed(all_fencings) if other.node == fencing.node), None)
         all_fencings.append(fencing)
-        if last is not None and not fencing.was_off and not (targeting or splitting or degrading) and _is_same_quorum_loss(
-                history, causes, fencing, last):
-            tally.add(Verdict.FAIL, fencing.at_ns, f"{fencing.node} was fenced again at {history.at(fencing.at_ns)} for lack of quorum, which it had not regained since it was fenced at {history.at(last.at_ns)}",
-                      *last.events, *fencing.events)
+        if (
+            last is not None
+            and not fencing.was_off
+            and not (targeting or splitting or degrading)
+            and _is_same_quorum_loss(history, causes, fencing, last)
+        ):
+            tally.add(
+                Verdict.FAIL,
+                fencing.at_ns,
+                f"{fencing.node} was fenced again at {history.at(fencing.at_ns)} for lack of quorum, which it had not regained since it was fenced at {history.at(last.at_ns)}",
+                *last.events,
+                *fencing.events,
+            )
         if not (targeting or splitting or degrading) or (fencing.was_off and last is not None):
             continue  # a device may confirm more than once that a node is off
         if any(last is None or cause.begin_ns > last.at_ns for cause in targeting):
@@ -187,7 +279,12 @@ def one_fault_one_fencing(history: History) -> CheckResult:
             count = 1 + sum(other.requested_ns >= since_ns for other in all_fencings[:-1])
             explained = _max_explained_fencings(degrading, fencing.requested_ns - since_ns)
             if count > explained:
-                tally.add(Verdict.FAIL, fencing.at_ns, f"{fencing.node} was fenced at {history.at(fencing.at_ns)}, fencing {count} in {(fencing.requested_ns - since_ns) / SECOND:.0f} s of {degrading[0].title}: the loss rate explains at most {explained} in that time", *fencing.events)
+                tally.add(
+                    Verdict.FAIL,
+                    fencing.at_ns,
+                    f"{fencing.node} was fenced at {history.at(fencing.at_ns)}, fencing {count} in {(fencing.requested_ns - since_ns) / SECOND:.0f} s of {degrading[0].title}: the loss rate explains at most {explained} in that time",
+                    *fencing.events,
+                )
             continue
         conflicts = [_conflicting_fencing(split, fencing, last, all_fencings[:-1]) for split in splitting]
         if None in conflicts:
@@ -195,15 +292,32 @@ def one_fault_one_fencing(history: History) -> CheckResult:
         before = conflicts[0] if conflicts else last
         assert before is not None  # a first fencing for a targeting fault was accepted above
         title = splitting[0].title if conflicts else targeting[0].title
-        again = (f"{fencing.node} was fenced again at {history.at(fencing.at_ns)}" if before.node == fencing.node else
-                 f"{fencing.node}, which had survived the fencing of {before.node}, was fenced at {history.at(fencing.at_ns)}")
-        tally.add(Verdict.FAIL, fencing.at_ns, f"{again}, because of {title}, for which {before.node} had been fenced at {history.at(before.at_ns)}", *before.events, *fencing.events)
+        again = (
+            f"{fencing.node} was fenced again at {history.at(fencing.at_ns)}"
+            if before.node == fencing.node
+            else f"{fencing.node}, which had survived the fencing of {before.node}, was fenced at {history.at(fencing.at_ns)}"
+        )
+        tally.add(
+            Verdict.FAIL,
+            fencing.at_ns,
+            f"{again}, because of {title}, for which {before.node} had been fenced at {history.at(before.at_ns)}",
+            *before.events,
+            *fencing.events,
+        )
     for event, previous_stop in _repeated_self_stops(history, causes):
         verb = "rebooted" if event.data["why"] == "reboot" else "shut down"
-        tally.add(Verdict.FAIL, event.t_ns, f"{event.node} {verb} by itself again at {history.at(event.t_ns)}, though no fault had begun since it went off at {history.at(previous_stop.t_ns)}", previous_stop,
-                  event)
-    return tally.result(f"{len(all_fencings)} fencings, none of them a second one for the same fault" if all_fencings
-                         else "nobody was fenced after a fault")
+        tally.add(
+            Verdict.FAIL,
+            event.t_ns,
+            f"{event.node} {verb} by itself again at {history.at(event.t_ns)}, though no fault had begun since it went off at {history.at(previous_stop.t_ns)}",
+            previous_stop,
+            event,
+        )
+    return tally.result(
+        f"{len(all_fencings)} fencings, none of them a second one for the same fault"
+        if all_fencings
+        else "nobody was fenced after a fault"
+    )
 
 
 def _repeated_self_stops(history: History, causes: Causes) -> Iterator[tuple[Event, Event]]:
@@ -211,9 +325,14 @@ def _repeated_self_stops(history: History, causes: Causes) -> Iterator[tuple[Eve
     last: dict[str | None, Event] = {}
     for event in history.events_of("power.off"):
         before, last[event.node] = last.get(event.node), event
-        if (before is not None and is_self_shutdown(event) and event.node in history.topology.service_nodes
-                and event.t_ns <= history.end_ns and causes.explains_stop(event.node, event.t_ns)
-                and not any(before.t_ns < cause.begin_ns <= event.t_ns for cause in causes.faults)):
+        if (
+            before is not None
+            and is_self_shutdown(event)
+            and event.node in history.topology.service_nodes
+            and event.t_ns <= history.end_ns
+            and causes.explains_stop(event.node, event.t_ns)
+            and not any(before.t_ns < cause.begin_ns <= event.t_ns for cause in causes.faults)
+        ):
             yield event, before
 
 
@@ -223,9 +342,14 @@ def _is_same_quorum_loss(history: History, causes: Causes, fencing: Fencing, las
     A node that boots without quorum must wait for it, and not reset itself in a loop.
     """
     faults = causes.removing_quorum(fencing.node, fencing.requested_ns)
-    return bool(faults) and all(cause.begin_ns <= last.at_ns for cause in faults) and not any(
-        event.node == fencing.node and event.data["quorate"] and last.at_ns < event.t_ns <= fencing.requested_ns
-        for event in history.by_kind.get("quorum", ()))
+    return (
+        bool(faults)
+        and all(cause.begin_ns <= last.at_ns for cause in faults)
+        and not any(
+            event.node == fencing.node and event.data["quorate"] and last.at_ns < event.t_ns <= fencing.requested_ns
+            for event in history.by_kind.get("quorum", ())
+        )
+    )
 
 
 def _max_explained_fencings(degrading: list[Cause], duration_ns: int) -> float:
@@ -248,7 +372,9 @@ def _max_explained_fencings(degrading: list[Cause], duration_ns: int) -> float:
     return max(count, 1)
 
 
-def _conflicting_fencing(split: Split, fencing: Fencing, last: Fencing | None, all_fencings: list[Fencing]) -> Fencing | None:
+def _conflicting_fencing(
+    split: Split, fencing: Fencing, last: Fencing | None, all_fencings: list[Fencing]
+) -> Fencing | None:
     """Return the earlier fencing for ``split`` that makes ``fencing`` a violation, or None."""
     if last is not None and last.at_ns >= split.cut_ns:
         return last

@@ -12,13 +12,25 @@ from fenceline.judge.exemptions.expected_outages import expected_outages, is_exp
 from fenceline.judge.timeline.resource_actions import action_begin_event
 from fenceline.judge.exemptions.causes import Cause, Causes, Split
 from fenceline.judge.invariants.cluster_fs import cluster_fs_losses
-from fenceline.judge.exemptions.survivability import coupled_services, has_quorum, affects_service, required_services, exemption_reason
+from fenceline.judge.exemptions.survivability import (
+    coupled_services,
+    has_quorum,
+    affects_service,
+    required_services,
+    exemption_reason,
+)
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import Ended, History, resource_key, POWER_CUT_ACTIONS, Key
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.registry import invariant
 from fenceline.judge.exemptions.host_starvation import starvation_remark
-from fenceline.judge.timeline.ownership import Interruption, LostBy, interruptions, ownership_keys, interruptions_per_node
+from fenceline.judge.timeline.ownership import (
+    Interruption,
+    LostBy,
+    interruptions,
+    ownership_keys,
+    interruptions_per_node,
+)
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.model.event import Event
@@ -35,8 +47,11 @@ class _UsedCauses:
     restarted: dict[str, set[str]] = field(default_factory=dict)
 
 
-@invariant("moved only for cause", order=170,
-         violated_when="A service was moved, restarted or stopped although no fault affected it, or was interrupted a second time for the same fault.")
+@invariant(
+    "moved only for cause",
+    order=170,
+    violated_when="A service was moved, restarted or stopped although no fault affected it, or was interrupted a second time for the same fault.",
+)
 def moved_only_for_cause(history: History) -> CheckResult:
     """Check that, once the cluster is ready, every interruption of a service has a cause of its own.
 
@@ -57,17 +72,25 @@ def moved_only_for_cause(history: History) -> CheckResult:
     for name, service in history.topology.services.items():
         if name in expected:
             notes.append(f"the outage of {name} is expected")
-        for service_interruptions in interruptions_per_node(history, name) if service.active == "all" else [interruptions(history, name)]:
+        for service_interruptions in (
+            interruptions_per_node(history, name) if service.active == "all" else [interruptions(history, name)]
+        ):
             used = _UsedCauses()
             for interruption in service_interruptions:
                 if is_expected(history, name, interruption.begin_ns):
                     continue
                 count += 1
                 objection = _objection(history, causes, timeline, used, interruption)
-                if objection is not None and not was_frozen(history, interruption.old_owner, interruption.begin_ns, interruption.service):
+                if objection is not None and not was_frozen(
+                    history, interruption.old_owner, interruption.begin_ns, interruption.service
+                ):
                     doubt = starvation_remark(history, interruption.begin_ns)
-                    tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, interruption.begin_ns,
-                              f"{_describe(history, interruption)} {objection}{doubt}", *interruption.events)
+                    tally.add(
+                        Verdict.UNKNOWN if doubt else Verdict.FAIL,
+                        interruption.begin_ns,
+                        f"{_describe(history, interruption)} {objection}{doubt}",
+                        *interruption.events,
+                    )
     notes.append(f"{count} interruptions, each with a cause of its own" if count else "nothing was interrupted")
     return tally.result("; ".join(notes))
 
@@ -78,9 +101,13 @@ def was_frozen(history: History, node: str, ns: int, service: str | None = None)
     Its monitor then times out, and so does the stop that follows. With ``service``, consider only that service.
     """
     checked_ns = _monitor_timeout_ns(history.topology)
-    return any(service in (None, name) and loss.survivor == node
-               and loss.seen.t_ns + checked_ns <= min(ns, loss.until_ns(history))
-               and ns <= loss.until_ns(history) + checked_ns for name, loss in cluster_fs_losses(history))
+    return any(
+        service in (None, name)
+        and loss.survivor == node
+        and loss.seen.t_ns + checked_ns <= min(ns, loss.until_ns(history))
+        and ns <= loss.until_ns(history) + checked_ns
+        for name, loss in cluster_fs_losses(history)
+    )
 
 
 def _describe(history: History, interruption: Interruption) -> str:
@@ -91,29 +118,50 @@ def _describe(history: History, interruption: Interruption) -> str:
     return f"{text} and {how} from {history.at(interruption.required_end_ns)},"
 
 
-def _objection(history: History, causes: Causes, timeline: list[tuple[int, Impairment]], used: _UsedCauses,
-               interruption: Interruption) -> str | None:
+def _objection(
+    history: History,
+    causes: Causes,
+    timeline: list[tuple[int, Impairment]],
+    used: _UsedCauses,
+    interruption: Interruption,
+) -> str | None:
     """Return why ``interruption`` should not have happened, or None if it had a cause."""
-    if interruption.how is LostBy.PAUSED and interruption.new_owner == interruption.old_owner and not _was_released(history, interruption):
+    if (
+        interruption.how is LostBy.PAUSED
+        and interruption.new_owner == interruption.old_owner
+        and not _was_released(history, interruption)
+    ):
         return None  # it was only paused, and then continued
     reasons = list(_possible_causes(history, causes, interruption))
     # The interruption uses up every active cause, so the list must not short-circuit.
-    if (any([_use_cause(history, used, cause, interruption) for cause in reasons]) or interruption.how in (LostBy.OFF, LostBy.UNKNOWN)
-            or _is_exempt(history, causes, timeline, interruption) or _lost_quorum(history, causes, interruption) or _followed_dependency(history, interruption)
-            or _made_room(history, causes, interruption)):
+    if (
+        any([_use_cause(history, used, cause, interruption) for cause in reasons])
+        or interruption.how in (LostBy.OFF, LostBy.UNKNOWN)
+        or _is_exempt(history, causes, timeline, interruption)
+        or _lost_quorum(history, causes, interruption)
+        or _followed_dependency(history, interruption)
+        or _made_room(history, causes, interruption)
+    ):
         return None
     before = next(iter(reasons), None)
     interruption = _as_intended(history, causes, interruption)
     returned = _return_event(history, causes, interruption)
-    failback_trigger = returned or _move_lifted_event(history, causes, interruption) or _expired_failure_event(history, causes, interruption)
-    if (failback_trigger is not None and _is_failback(history.topology, interruption)
-            and (key := f"return {failback_trigger.t_ns}") not in used.left):
+    failback_trigger = (
+        returned
+        or _move_lifted_event(history, causes, interruption)
+        or _expired_failure_event(history, causes, interruption)
+    )
+    if (
+        failback_trigger is not None
+        and _is_failback(history.topology, interruption)
+        and (key := f"return {failback_trigger.t_ns}") not in used.left
+    ):
         used.left[key] = {interruption.old_owner}
         return None
     if before is not None:
         return f"though {before.title} had interrupted it already"
     if returned is not None:
-        return (f"without a cause: {interruption.new_owner} had returned at {history.at(returned.t_ns)}, and its failover domain has no failback")
+        return f"without a cause: {interruption.new_owner} had returned at {history.at(returned.t_ns)}, and its failover domain has no failback"
     first_ns = history.first_fault_ns()
     titles = dict.fromkeys(cause.title for cause in causes.active_at(interruption.begin_ns))
     if first_ns is None or interruption.begin_ns < first_ns:
@@ -125,9 +173,14 @@ def _objection(history: History, causes: Causes, timeline: list[tuple[int, Impai
 
 def _was_released(history: History, interruption: Interruption) -> bool:
     """Return whether the old owner released a resource of the service during the interruption."""
-    return any(held.node == interruption.old_owner and held.ended is Ended.RELEASED and held.end is not None
-               and interruption.begin_ns < held.end.latest_ns <= (interruption.end_ns or history.log_end_ns)
-               for key in ownership_keys(history, interruption.service) for held in history.facts.get(key, ()))
+    return any(
+        held.node == interruption.old_owner
+        and held.ended is Ended.RELEASED
+        and held.end is not None
+        and interruption.begin_ns < held.end.latest_ns <= (interruption.end_ns or history.log_end_ns)
+        for key in ownership_keys(history, interruption.service)
+        for held in history.facts.get(key, ())
+    )
 
 
 def _use_cause(history: History, used: _UsedCauses, cause: Cause | Split, interruption: Interruption) -> bool:
@@ -135,8 +188,11 @@ def _use_cause(history: History, used: _UsedCauses, cause: Cause | Split, interr
     left, restarted = used.left.setdefault(cause.id, set()), used.restarted.setdefault(cause.id, set())
     # A split is decided once the service has left one side. If both sides ran it, one must give it up when they merge.
     lost_carrier = isinstance(cause, Split) and _lost_carrier(history, interruption)
-    must_leave = (not left or _had_two_owners(history, interruption) or lost_carrier if isinstance(cause, Split) else
-           cause.displaces(interruption.service, interruption.old_owner))
+    must_leave = (
+        not left or _had_two_owners(history, interruption) or lost_carrier
+        if isinstance(cause, Split)
+        else cause.displaces(interruption.service, interruption.old_owner)
+    )
     if interruption.new_owner == interruption.old_owner:
         if restarted or (left and not lost_carrier):
             return False
@@ -152,20 +208,32 @@ def _use_cause(history: History, used: _UsedCauses, cause: Cause | Split, interr
 def _had_two_owners(history: History, interruption: Interruption) -> bool:
     """Return whether a second node also held the service when it was interrupted."""
     service = history.topology.services[interruption.service]
-    keys = {resource_key(resource) for resource in service.group if resource.kind != "daemon"} if service.active == "one" else ()
+    keys = (
+        {resource_key(resource) for resource in service.group if resource.kind != "daemon"}
+        if service.active == "one"
+        else ()
+    )
     # An unobservable resource has the key None, under which there are no facts.
-    return any(held.node != interruption.old_owner and held.covers(interruption.begin_ns)
-               and any(running.covers(interruption.begin_ns) for running in history.running_intervals(held.node))
-               for key in keys for held in history.facts.get(cast(Key, key), ()))
+    return any(
+        held.node != interruption.old_owner
+        and held.covers(interruption.begin_ns)
+        and any(running.covers(interruption.begin_ns) for running in history.running_intervals(held.node))
+        for key in keys
+        for held in history.facts.get(cast(Key, key), ())
+    )
 
 
 def _lost_carrier(history: History, interruption: Interruption) -> bool:
     """Return whether a link of the owning director went down. VRRP then releases the address at once."""
     return history.topology.stack.moves_addresses_only and any(
-        event.node == interruption.old_owner and interruption.owned_since_ns <= event.t_ns <= interruption.begin_ns for event in history.events_of("link.down"))
+        event.node == interruption.old_owner and interruption.owned_since_ns <= event.t_ns <= interruption.begin_ns
+        for event in history.events_of("link.down")
+    )
 
 
-def _is_exempt(history: History, causes: Causes, timeline: list[tuple[int, Impairment]], interruption: Interruption) -> bool:
+def _is_exempt(
+    history: History, causes: Causes, timeline: list[tuple[int, Impairment]], interruption: Interruption
+) -> bool:
     """Return whether no node could run the service when it stopped or shortly before.
 
     An exemption that began later does not count. Nor does one that had ended when the service arrived on that node.
@@ -173,8 +241,11 @@ def _is_exempt(history: History, causes: Causes, timeline: list[tuple[int, Impai
     since_ns = max(_stop_begun_ns(history, interruption) - causes.reaction_ns, interruption.owned_since_ns)
     for index, (at_ns, impairment) in enumerate(timeline):
         until_ns = timeline[index + 1][0] if index + 1 < len(timeline) else history.log_end_ns
-        if at_ns <= interruption.begin_ns and until_ns >= since_ns and exemption_reason(
-                history.topology, interruption.service, impairment.impact, stays_in_place=True):
+        if (
+            at_ns <= interruption.begin_ns
+            and until_ns >= since_ns
+            and exemption_reason(history.topology, interruption.service, impairment.impact, stays_in_place=True)
+        ):
             return True
     return False
 
@@ -185,7 +256,9 @@ def _stop_begun_ns(history: History, interruption: Interruption) -> int:
     The two may be far apart: an application that ignores SIGTERM keeps serving until it is killed.
     """
     resources = [(interruption.service, resource) for resource in history.topology.services[interruption.service].group]
-    begin = action_begin_event(history, "stop.begin", interruption.old_owner, resources, interruption.owned_since_ns, interruption.begin_ns)
+    begin = action_begin_event(
+        history, "stop.begin", interruption.old_owner, resources, interruption.owned_since_ns, interruption.begin_ns
+    )
     return interruption.begin_ns if begin is None else min(begin.t_ns, interruption.begin_ns)
 
 
@@ -202,11 +275,16 @@ def _lost_quorum(history: History, causes: Causes, interruption: Interruption) -
     earliest_ns = max(interruption.moving_since_ns, _stop_begun_ns(history, interruption) - causes.reaction_ns)
     for event in history.events_of("quorum"):
         seen = frozenset(event.data.get("members") or ())
-        if (event.data["quorate"] or not seen or interruption.old_owner in members - {event.node}
-                or not earliest_ns <= event.t_ns <= interruption.begin_ns + event.late_ns):
+        if (
+            event.data["quorate"]
+            or not seen
+            or interruption.old_owner in members - {event.node}
+            or not earliest_ns <= event.t_ns <= interruption.begin_ns + event.late_ns
+        ):
             continue
         if not has_quorum(topology, causes.impact_at(event.t_ns), seen) and all(
-                causes.explains_stop(node, event.t_ns) for node in members - seen):
+            causes.explains_stop(node, event.t_ns) for node in members - seen
+        ):
             return True
     return False
 
@@ -218,9 +296,12 @@ def _followed_dependency(history: History, interruption: Interruption) -> bool:
     """
     topology = history.topology
     until_ns = interruption.begin_ns + round(topology.stack.action_timeout_s * SECOND)
-    return any(other_interruption.overlaps(interruption.begin_ns, until_ns)
-               for name in required_services(topology, interruption.service) if interruption.service not in required_services(topology, name)
-               for other_interruption in interruptions(history, name))
+    return any(
+        other_interruption.overlaps(interruption.begin_ns, until_ns)
+        for name in required_services(topology, interruption.service)
+        if interruption.service not in required_services(topology, name)
+        for other_interruption in interruptions(history, name)
+    )
 
 
 def _made_room(history: History, causes: Causes, interruption: Interruption) -> bool:
@@ -230,17 +311,27 @@ def _made_room(history: History, causes: Causes, interruption: Interruption) -> 
     """
     topology = history.topology
     for name, other in topology.services.items():
-        if name not in topology.services[interruption.service].apart_from and interruption.service not in other.apart_from:
+        if (
+            name not in topology.services[interruption.service].apart_from
+            and interruption.service not in other.apart_from
+        ):
             continue
         for other_interruption in interruptions(history, name):
-            if other_interruption.new_owner != interruption.old_owner or other_interruption.begin_ns > (interruption.end_ns or history.log_end_ns) or (
-                    other_interruption.required_end_ns < interruption.begin_ns):
+            if (
+                other_interruption.new_owner != interruption.old_owner
+                or other_interruption.begin_ns > (interruption.end_ns or history.log_end_ns)
+                or (other_interruption.required_end_ns < interruption.begin_ns)
+            ):
                 continue
-            reasons = [cause for cause in _possible_causes(history, causes, other_interruption) if isinstance(cause, Cause)]
-            ineligible = {other_interruption.old_owner} | {node for cause in reasons for node in topology.service_nodes
-                                    if cause.displaces(name, node)}
+            reasons = [
+                cause for cause in _possible_causes(history, causes, other_interruption) if isinstance(cause, Cause)
+            ]
+            ineligible = {other_interruption.old_owner} | {
+                node for cause in reasons for node in topology.service_nodes if cause.displaces(name, node)
+            }
             if any(_is_move_to(cause, name, interruption.old_owner) for cause in reasons) or (
-                    reasons and set(topology.preferred_nodes(name)) - ineligible == {interruption.old_owner}):
+                reasons and set(topology.preferred_nodes(name)) - ineligible == {interruption.old_owner}
+            ):
                 return True
     return False
 
@@ -252,13 +343,17 @@ def _possible_causes(history: History, causes: Causes, interruption: Interruptio
     related = (required_services if in_place else coupled_services)(topology, interruption.service)
     machines = {interruption.old_owner, *(topology.storage_host(name) for name in related)}
     for cause in reversed(causes.faults):
-        if _ended_before_move(topology, cause, interruption) and not _was_deferred(causes, related, cause, interruption.begin_ns):
+        if _ended_before_move(topology, cause, interruption) and not _was_deferred(
+            causes, related, cause, interruption.begin_ns
+        ):
             continue
         impact = cause.impact
         if any((name, interruption.old_owner) in impact.unmanaged_on for name in related):
             # nothing is started or stopped on that node
             impact = replace(impact, unfit=impact.unfit - {interruption.old_owner})
-        is_affected = any(affects_service(topology, name, interruption.old_owner, impact, in_place=in_place) for name in related)
+        is_affected = any(
+            affects_service(topology, name, interruption.old_owner, impact, in_place=in_place) for name in related
+        )
         if not is_affected:
             continue
         since_ns = interruption.begin_ns
@@ -266,9 +361,14 @@ def _possible_causes(history: History, causes: Causes, interruption: Interruptio
             may_hang = _may_hang_monitors(topology, related, interruption.old_owner, impact, in_place=in_place)
             since_ns = max(cause.begin_ns, stopped_ns - (_monitor_timeout_ns(topology) if may_hang else 0))
         if _was_deferred(causes, related, cause, interruption.begin_ns) or any(
-                causes.lasts(cause, node, since_ns) for node in machines if node is not None):
+            causes.lasts(cause, node, since_ns) for node in machines if node is not None
+        ):
             yield cause
-    yield from (split for split in causes.splitting(interruption.old_owner, interruption.begin_ns) if not _was_split_decided(history, split, interruption))
+    yield from (
+        split
+        for split in causes.splitting(interruption.old_owner, interruption.begin_ns)
+        if not _was_split_decided(history, split, interruption)
+    )
 
 
 def _was_split_decided(history: History, split: Split, interruption: Interruption) -> bool:
@@ -277,16 +377,23 @@ def _was_split_decided(history: History, split: Split, interruption: Interruptio
     The split is then decided, and the service must keep running on this side.
     """
     return not _is_being_shut_down(history, interruption.old_owner, interruption.begin_ns) and any(
-        split.cut_ns <= event.t_ns < interruption.begin_ns and any(
-            interruption.old_owner in side and event.node not in side for side in split.sides) for event in history.fencing_events())
+        split.cut_ns <= event.t_ns < interruption.begin_ns
+        and any(interruption.old_owner in side and event.node not in side for side in split.sides)
+        for event in history.fencing_events()
+    )
 
 
 def _is_being_shut_down(history: History, node: str, ns: int) -> bool:
     """Return whether the fence device of ``node`` had pressed its power button and was waiting for it at ``ns``."""
-    events = [event for event in history.events_of("bmc.request", "bmc.done")
-            if event.node == node and event.data.get("action") in POWER_CUT_ACTIONS]
-    return any(request.kind == "bmc.request" and request.t_ns <= ns <= done.t_ns and done.data.get("mode") == "gentle"
-               for request, done in pairwise(events))
+    events = [
+        event
+        for event in history.events_of("bmc.request", "bmc.done")
+        if event.node == node and event.data.get("action") in POWER_CUT_ACTIONS
+    ]
+    return any(
+        request.kind == "bmc.request" and request.t_ns <= ns <= done.t_ns and done.data.get("mode") == "gentle"
+        for request, done in pairwise(events)
+    )
 
 
 def _ended_before_move(topology: Topology, cause: Cause, interruption: Interruption) -> bool:
@@ -295,7 +402,11 @@ def _ended_before_move(topology: Topology, cause: Cause, interruption: Interrupt
     This is never so for a service that is active on all nodes.
     """
     ended_ns = cause.record.ended_ns
-    return topology.services[interruption.service].active == "one" and ended_ns is not None and ended_ns <= interruption.moving_since_ns
+    return (
+        topology.services[interruption.service].active == "one"
+        and ended_ns is not None
+        and ended_ns <= interruption.moving_since_ns
+    )
 
 
 def _was_deferred(causes: Causes, related: frozenset[str], cause: Cause, ns: int) -> bool:
@@ -304,11 +415,18 @@ def _was_deferred(causes: Causes, related: frozenset[str], cause: Cause, ns: int
     Being unmanaged is itself no cause for an interruption.
     """
     return cause.begin_ns <= ns and any(
-        related & other.impact.unmanaged and other.begin_ns <= cause.until_ns and cause.begin_ns <= other.until_ns
-        and other.record.ended_ns is not None and other.record.ended_ns <= ns <= other.until_ns for other in causes.faults)
+        related & other.impact.unmanaged
+        and other.begin_ns <= cause.until_ns
+        and cause.begin_ns <= other.until_ns
+        and other.record.ended_ns is not None
+        and other.record.ended_ns <= ns <= other.until_ns
+        for other in causes.faults
+    )
 
 
-def _may_hang_monitors(topology: Topology, related: frozenset[str], node: str, impact: Impact, *, in_place: bool) -> bool:
+def _may_hang_monitors(
+    topology: Topology, related: frozenset[str], node: str, impact: Impact, *, in_place: bool
+) -> bool:
     """Return whether monitor operations on ``node`` may hang under ``impact``.
 
     They do not if the node itself is down. Nor do they notice standby mode or a cut service network.
@@ -324,7 +442,11 @@ def _monitor_timeout_ns(topology: Topology) -> int:
 
 def _is_failback(topology: Topology, interruption: Interruption) -> bool:
     domain = topology.services[interruption.service].domain
-    return domain.failback and interruption.new_owner is not None and domain.prefers(interruption.new_owner, interruption.old_owner)
+    return (
+        domain.failback
+        and interruption.new_owner is not None
+        and domain.prefers(interruption.new_owner, interruption.old_owner)
+    )
 
 
 def _as_intended(history: History, causes: Causes, interruption: Interruption) -> Interruption:
@@ -332,13 +454,21 @@ def _as_intended(history: History, causes: Causes, interruption: Interruption) -
 
     The log may have ended first, or the preferred node may have been lost or cut off during the move.
     """
+
     def was_diverted(node: str) -> bool:
-        return any(interruption.begin_ns <= cause.begin_ns <= (interruption.end_ns or history.log_end_ns)
-                   and (cause.displaces(interruption.service, node) or cause.impact.unheard) for cause in causes.faults)
+        return any(
+            interruption.begin_ns <= cause.begin_ns <= (interruption.end_ns or history.log_end_ns)
+            and (cause.displaces(interruption.service, node) or cause.impact.unheard)
+            for cause in causes.faults
+        )
 
     for node in history.topology.preferred_nodes(interruption.service):
         intended = replace(interruption, new_owner=node)
-        if node != interruption.new_owner and _is_failback(history.topology, intended) and (interruption.new_owner is None or was_diverted(node)):
+        if (
+            node != interruption.new_owner
+            and _is_failback(history.topology, intended)
+            and (interruption.new_owner is None or was_diverted(node))
+        ):
             return intended
     return interruption
 
@@ -347,8 +477,14 @@ def _move_lifted_event(history: History, causes: Causes, interruption: Interrupt
     """Return the event that lifted an administrator's move while the old owner ran the service, if any."""
     related = coupled_services(history.topology, interruption.service)
     ended = {cause.record.id for cause in causes.faults if cause.impact.disturbed & related}
-    return next((event for event in reversed(history.events_of("fault.healed")) if str(event.data.get("id")) in ended
-                 and interruption.owned_since_ns < event.t_ns <= interruption.begin_ns), None)
+    return next(
+        (
+            event
+            for event in reversed(history.events_of("fault.healed"))
+            if str(event.data.get("id")) in ended and interruption.owned_since_ns < event.t_ns <= interruption.begin_ns
+        ),
+        None,
+    )
 
 
 def _is_move_to(cause: Cause, service: str, node: str | None) -> bool:
@@ -360,21 +496,35 @@ def _expired_failure_event(history: History, causes: Causes, interruption: Inter
     """Return the event of the service's last failure on the new owner, if the cluster forgets failures by itself."""
     if not history.topology.stack.clears_failures(history.topology, interruption.service):
         return None
-    failures = (before for before in interruptions(history, interruption.service) if before.old_owner == interruption.new_owner
-            and before.how is LostBy.RELEASED and before.begin_ns < interruption.begin_ns and before.events
-            and not any(_is_move_to(cause, interruption.service, before.new_owner) for cause in causes.active_at(before.begin_ns)))
+    failures = (
+        before
+        for before in interruptions(history, interruption.service)
+        if before.old_owner == interruption.new_owner
+        and before.how is LostBy.RELEASED
+        and before.begin_ns < interruption.begin_ns
+        and before.events
+        and not any(
+            _is_move_to(cause, interruption.service, before.new_owner) for cause in causes.active_at(before.begin_ns)
+        )
+    )
     return max((before.events[-1] for before in failures), key=lambda event: event.t_ns, default=None)
 
 
 def _return_event(history: History, causes: Causes, interruption: Interruption) -> Event | None:
     """Return the event that shows that the new owner returned while the old owner ran or was acquiring the service."""
+
     def within(event: Event) -> bool:
         return interruption.moving_since_ns < event.t_ns <= interruption.begin_ns
 
-    events = [event for event in history.events_of("power.on", "power.resumed")
-             if event.node == interruption.new_owner and within(event) and not event.data.get("baseline")]
+    events = [
+        event
+        for event in history.events_of("power.on", "power.resumed")
+        if event.node == interruption.new_owner and within(event) and not event.data.get("baseline")
+    ]
     healed = {cause.record.id for cause in causes.faults if interruption.new_owner in cause.record.targets}
-    events += [event for event in history.events_of("fault.healed") if str(event.data.get("id")) in healed and within(event)]
+    events += [
+        event for event in history.events_of("fault.healed") if str(event.data.get("id")) in healed and within(event)
+    ]
     members: frozenset[str] | None = None
     for event in history.events_of("quorum"):
         if event.node != interruption.old_owner:
@@ -383,4 +533,8 @@ def _return_event(history: History, causes: Causes, interruption: Interruption) 
         if members is not None and interruption.new_owner in current - members and within(event):
             events.append(event)
         members = current
-    return max(events, key=lambda event: event.t_ns, default=None) if interruption.new_owner != interruption.old_owner else None
+    return (
+        max(events, key=lambda event: event.t_ns, default=None)
+        if interruption.new_owner != interruption.old_owner
+        else None
+    )

@@ -35,8 +35,11 @@ _FRESH_NS = 2 * SECOND
 BUDGET_MARGIN_NS = SECOND // 2
 
 
-@invariant("liveness at the end", order=230,
-         violated_when="A service was down for longer than its `failover_budget` (plus any delay that the active faults declare), although enough of the cluster was left to run it. Outages after the same fault share one budget. Outages that no fault explains may last only 2 s in total. A service also counts as down while it acknowledges no writes, while no node runs all of its resources, and while it keeps failing a share of the requests.")
+@invariant(
+    "liveness at the end",
+    order=230,
+    violated_when="A service was down for longer than its `failover_budget` (plus any delay that the active faults declare), although enough of the cluster was left to run it. Outages after the same fault share one budget. Outages that no fault explains may last only 2 s in total. A service also counts as down while it acknowledges no writes, while no node runs all of its resources, and while it keeps failing a share of the requests.",
+)
 def liveness(history: History) -> CheckResult:
     """Check that every outage was within its service's budget, and that every service answered at the end.
 
@@ -61,7 +64,9 @@ def liveness(history: History) -> CheckResult:
             notes.append(f"the outage of {name} is expected" + (f" ({expected[name]})" if expected[name] else ""))
             if not required:
                 continue
-        exemptions = [exemption for outage in required if (exemption := _judge_outage(history, tally, outage, timeline))]
+        exemptions = [
+            exemption for outage in required if (exemption := _judge_outage(history, tally, outage, timeline))
+        ]
         notes += [f"{name} is exempt: {exemption}" for exemption in dict.fromkeys(exemptions)]
         _judge_incidents(history, tally, required, timeline)
         judge_unexplained_outages(history, tally, required, causes, timeline, slowdown(history))
@@ -94,37 +99,67 @@ def ownership_outages(history: History) -> list[Outage]:
         if service.active != "one" or not ownership_keys(history, name):
             continue
         ready_ns, since_ns = history.ready_ns() or history.start_ns, first_owned_ns(history, name)
-        gaps: list[tuple[int, int | None, str | None, str | None]] = [(ready_ns, since_ns, None, None)] if since_ns != ready_ns else []
-        gaps += [(interruption.begin_ns, interruption.end_ns, interruption.old_owner, interruption.new_owner) for interruption in interruptions(history, name)]
+        gaps: list[tuple[int, int | None, str | None, str | None]] = (
+            [(ready_ns, since_ns, None, None)] if since_ns != ready_ns else []
+        )
+        gaps += [
+            (interruption.begin_ns, interruption.end_ns, interruption.old_owner, interruption.new_owner)
+            for interruption in interruptions(history, name)
+        ]
         for begin_ns, until_ns, old, new in gaps:
             end_ns = history.end_ns if until_ns is None else until_ns
-            outage = Outage(name, begin_ns, until_ns, (end_ns - begin_ns) / SECOND, 2 * TRUSTED_LATE_NS / SECOND,
-                            owner_before=old, owner_after=new)
-            if begin_ns < end_ns and (not serves_clients(service) or (
-                    exceeds_client_outages(history, outage) and _was_partly_running(history, name, end_ns))):
+            outage = Outage(
+                name,
+                begin_ns,
+                until_ns,
+                (end_ns - begin_ns) / SECOND,
+                2 * TRUSTED_LATE_NS / SECOND,
+                owner_before=old,
+                owner_after=new,
+            )
+            if begin_ns < end_ns and (
+                not serves_clients(service)
+                or (exceeds_client_outages(history, outage) and _was_partly_running(history, name, end_ns))
+            ):
                 result.append(outage)
     return result
 
 
 def _was_partly_running(history: History, name: str, end_ns: int) -> bool:
     """Return whether a running node held a resource of the service until ``end_ns``, so that the rest was missing."""
-    return any(held.start.latest_ns < end_ns and (held.end is None or held.end.latest_ns >= end_ns)
-               and history.power_at(held.node, end_ns - 1) == ON
-               for key in ownership_keys(history, name) for held in history.facts.get(key, ()))
+    return any(
+        held.start.latest_ns < end_ns
+        and (held.end is None or held.end.latest_ns >= end_ns)
+        and history.power_at(held.node, end_ns - 1) == ON
+        for key in ownership_keys(history, name)
+        for held in history.facts.get(key, ())
+    )
 
 
-def _judge_unprobed(history: History, tally: Tally, name: str, incomplete: list[Outage],
-                   timeline: list[tuple[int, Impairment]]) -> list[str]:
+def _judge_unprobed(
+    history: History, tally: Tally, name: str, incomplete: list[Outage], timeline: list[tuple[int, Impairment]]
+) -> list[str]:
     """Judge the outages of the service ``name``, which no client can probe, and return notes for the reason."""
     required = unexpected_outages(history, (outage for outage in incomplete if outage.service == name))
-    exemptions = [exemption for outage in required if (exemption := _judge_outage(history, tally, outage, timeline, "was on no node"))]
+    exemptions = [
+        exemption
+        for outage in required
+        if (exemption := _judge_outage(history, tally, outage, timeline, "was on no node"))
+    ]
     if exemptions:
         return [f"{name} is exempt: {exemption}" for exemption in dict.fromkeys(exemptions)]
-    return [f"{name}, which no client can probe, was on a node again within {max(outage.seconds for outage in required):.3f} s, budget {history.topology.services[name].failover_budget:g} s"] if required else []
+    return (
+        [
+            f"{name}, which no client can probe, was on a node again within {max(outage.seconds for outage in required):.3f} s, budget {history.topology.services[name].failover_budget:g} s"
+        ]
+        if required
+        else []
+    )
 
 
-def _judge_outage(history: History, tally: Tally, outage: Outage, timeline: list[tuple[int, Impairment]],
-                  symptom: str = "was down") -> str | None:
+def _judge_outage(
+    history: History, tally: Tally, outage: Outage, timeline: list[tuple[int, Impairment]], symptom: str = "was down"
+) -> str | None:
     """Judge one outage, and return the reason for its exemption if it has one.
 
     ``symptom`` describes the outage in the reason, such as "was down".
@@ -151,10 +186,13 @@ def outage_deadline_ns(history: History, outage: Outage, timeline: list[tuple[in
     return begin_ns + round((limit_s + outage.plus_minus) * SECOND) + BUDGET_MARGIN_NS
 
 
-def _limit_s(history: History, outage: Outage, exempt_until_ns: int | None, timeline: list[tuple[int, Impairment]]) -> float:
+def _limit_s(
+    history: History, outage: Outage, exempt_until_ns: int | None, timeline: list[tuple[int, Impairment]]
+) -> float:
     """Return how long a span of ``outage`` may last. After an exemption, the cluster also gets time to recover."""
-    budget_s = (history.topology.services[outage.service].failover_budget
-                + _declared_delay_s(outage, outage.end_ns or history.end_ns, timeline))
+    budget_s = history.topology.services[outage.service].failover_budget + _declared_delay_s(
+        outage, outage.end_ns or history.end_ns, timeline
+    )
     return budget_s if exempt_until_ns is None else budget_s + _recovery_s(history, outage, exempt_until_ns, timeline)
 
 
@@ -163,14 +201,27 @@ def _unfenced_remark(history: History, outage: Outage, until_ns: int) -> str:
     topology, node = history.topology, outage.owner_before
     if topology.fencing.method == "none" or node not in topology.service_nodes:
         return ""
-    is_missed = any(event.node != node and event.data.get("quorate") and node not in (event.data.get("members") or ())
-                    and outage.start_ns <= event.t_ns <= until_ns for event in history.by_kind.get("quorum", ()))
+    is_missed = any(
+        event.node != node
+        and event.data.get("quorate")
+        and node not in (event.data.get("members") or ())
+        and outage.start_ns <= event.t_ns <= until_ns
+        for event in history.by_kind.get("quorum", ())
+    )
     is_fenced, refused = fencing_outcome(history, node, outage.start_ns, until_ns)
     return f"; its owner {node} was lost and never fenced{refused}" if is_missed and not is_fenced else ""
 
 
-def _judge_span(history: History, tally: Tally, outage: Outage, begin_ns: int, until_ns: int, limit_s: float,
-                   is_last: bool, symptom: str) -> None:
+def _judge_span(
+    history: History,
+    tally: Tally,
+    outage: Outage,
+    begin_ns: int,
+    until_ns: int,
+    limit_s: float,
+    is_last: bool,
+    symptom: str,
+) -> None:
     seconds = (until_ns - begin_ns) / SECOND
     is_open = outage.end_ns is None and is_last
     subject = f"{outage.service} {symptom} from {history.at(begin_ns)}"
@@ -178,22 +229,44 @@ def _judge_span(history: History, tally: Tally, outage: Outage, begin_ns: int, u
     delay_s = host_delay_s(history.events_of("host.waited"), begin_ns, until_ns)
     if seconds - outage.plus_minus - delay_s > limit_s:
         host = f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else ""
-        tally.add(Verdict.FAIL, begin_ns, f"{subject} {until}: {seconds:.3f} s, budget {limit_s:g} s{host}"
-                                          f"{_unfenced_remark(history, outage, until_ns)}")
+        tally.add(
+            Verdict.FAIL,
+            begin_ns,
+            f"{subject} {until}: {seconds:.3f} s, budget {limit_s:g} s{host}"
+            f"{_unfenced_remark(history, outage, until_ns)}",
+        )
     elif seconds - outage.plus_minus > limit_s:
-        tally.add(Verdict.UNKNOWN, begin_ns, f"{subject} {until}: {seconds:.3f} s, budget {limit_s:g} s; but machines waited {delay_s:.1f} s for a host CPU")
+        tally.add(
+            Verdict.UNKNOWN,
+            begin_ns,
+            f"{subject} {until}: {seconds:.3f} s, budget {limit_s:g} s; but machines waited {delay_s:.1f} s for a host CPU",
+        )
     elif is_open:
-        tally.add(Verdict.UNKNOWN, begin_ns, f"{subject} to the end; the log ends after {seconds:.3f} s, before its "
-                  f"budget of {limit_s:g} s was used up")
+        tally.add(
+            Verdict.UNKNOWN,
+            begin_ns,
+            f"{subject} to the end; the log ends after {seconds:.3f} s, before its budget of {limit_s:g} s was used up",
+        )
     elif seconds > limit_s:
-        tally.add(Verdict.UNKNOWN, begin_ns, f"{subject} for {seconds:.3f} s, budget {limit_s:g} s, which is within the error bound of {outage.plus_minus:.3f} s")
+        tally.add(
+            Verdict.UNKNOWN,
+            begin_ns,
+            f"{subject} for {seconds:.3f} s, budget {limit_s:g} s, which is within the error bound of {outage.plus_minus:.3f} s",
+        )
 
 
-def _judge_incidents(history: History, tally: Tally, required: list[Outage], timeline: list[tuple[int, Impairment]]) -> None:
+def _judge_incidents(
+    history: History, tally: Tally, required: list[Outage], timeline: list[tuple[int, Impairment]]
+) -> None:
     """Check that the outages after one fault are within one budget in total, because clients see a single incident."""
     harmless = {record.id for record in fault_records(history) if record.impact == Impact()}
-    incident_starts = sorted({event.t_ns for event in history.events_of("fault.begin", "fault.healed")
-                    if str(event.data.get("id")) not in harmless})
+    incident_starts = sorted(
+        {
+            event.t_ns
+            for event in history.events_of("fault.begin", "fault.healed")
+            if str(event.data.get("id")) not in harmless
+        }
+    )
     incidents: dict[int, list[Outage]] = defaultdict(list)
     for outage in required:
         end_ns = outage.end_ns or history.end_ns
@@ -202,23 +275,39 @@ def _judge_incidents(history: History, tally: Tally, required: list[Outage], tim
             incidents[bisect_right(incident_starts, outage.start_ns + LONG_GAP_NS)].append(outage)
     for incident in incidents.values():
         first, last = incident[0], incident[-1]
-        seconds, error = (sum(getattr(outage, attribute) for outage in incident) for attribute in ("seconds", "plus_minus"))
+        seconds, error = (
+            sum(getattr(outage, attribute) for outage in incident) for attribute in ("seconds", "plus_minus")
+        )
         limit_s = history.topology.services[first.service].failover_budget + max(
-            _declared_delay_s(outage, outage.end_ns or history.end_ns, timeline) for outage in incident)
+            _declared_delay_s(outage, outage.end_ns or history.end_ns, timeline) for outage in incident
+        )
         if len(incident) < 2 or seconds <= limit_s:
             continue
-        delay_s = sum(host_delay_s(history.events_of("host.waited"), outage.start_ns, outage.end_ns or history.end_ns)
-                     for outage in incident)
+        delay_s = sum(
+            host_delay_s(history.events_of("host.waited"), outage.start_ns, outage.end_ns or history.end_ns)
+            for outage in incident
+        )
         host = f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else ""
-        tally.add(Verdict.FAIL if seconds - error - delay_s > limit_s else Verdict.UNKNOWN, first.start_ns,
-                  f"{first.service} was down {len(incident)} times from {history.at(first.start_ns)} to {history.at(last.end_ns or history.end_ns)}, after one fault: {seconds:.3f} s in total (error {error:.3f} s), budget {limit_s:g} s{host}")
+        tally.add(
+            Verdict.FAIL if seconds - error - delay_s > limit_s else Verdict.UNKNOWN,
+            first.start_ns,
+            f"{first.service} was down {len(incident)} times from {history.at(first.start_ns)} to {history.at(last.end_ns or history.end_ns)}, after one fault: {seconds:.3f} s in total (error {error:.3f} s), budget {limit_s:g} s{host}",
+        )
 
 
-def _exemption_spans(history: History, outage: Outage, end_ns: int, timeline: list[tuple[int, Impairment]],
-               ) -> Iterable[tuple[int, int, str | None]]:
+def _exemption_spans(
+    history: History,
+    outage: Outage,
+    end_ns: int,
+    timeline: list[tuple[int, Impairment]],
+) -> Iterable[tuple[int, int, str | None]]:
     """Split the outage wherever an exemption begins or ends. Yield (start, end, exemption or None)."""
-    tracker = _ExemptionTracker(history.topology, outage, was_interrupted(history, outage.service, outage.start_ns, end_ns),
-                     _unclean_nodes(history, outage.start_ns, end_ns))
+    tracker = _ExemptionTracker(
+        history.topology,
+        outage,
+        was_interrupted(history, outage.service, outage.start_ns, end_ns),
+        _unclean_nodes(history, outage.start_ns, end_ns),
+    )
     (_, initial), *later = impairments_during(timeline, outage.start_ns, end_ns)
     begin_ns, current = outage.start_ns, tracker.reason(initial)
     for at_ns, impairment in later:
@@ -250,14 +339,22 @@ class _ExemptionTracker:
         owner = self.outage.owner_before
         nodes = topology.preferred_nodes(name) if owner is None or spans_nodes(topology, name) else [owner]
         victims = legitimate_victims(topology, impairment.damage_only)
-        self.was_affected = self.was_affected or any(affects_service(topology, name, node, impairment.damage_only, victims) for node in nodes)
+        self.was_affected = self.was_affected or any(
+            affects_service(topology, name, node, impairment.damage_only, victims) for node in nodes
+        )
         # A victim that cannot be fenced blocks the cluster only if the cluster wants to fence it.
         impact = replace(impairment.impact, victims=impairment.impact.victims & self.unclean)
         exemption = exemption_reason(topology, name, impact, stays_in_place=not (self.was_affected or self.stopped))
-        is_unmanaged = name in impairment.impact.unmanaged or any((name, node) in impairment.impact.unmanaged_on for node in nodes)
+        is_unmanaged = name in impairment.impact.unmanaged or any(
+            (name, node) in impairment.impact.unmanaged_on for node in nodes
+        )
         if exemption is None and self.was_affected and is_unmanaged:
             exemption = "the cluster was told not to manage it"
-        return f"{exemption} (active faults: {', '.join(impairment.faults)})" if exemption and impairment.faults else exemption
+        return (
+            f"{exemption} (active faults: {', '.join(impairment.faults)})"
+            if exemption and impairment.faults
+            else exemption
+        )
 
 
 def _unclean_nodes(history: History, begin_ns: int, end_ns: int) -> frozenset[str]:
@@ -280,7 +377,9 @@ def _unclean_nodes(history: History, begin_ns: int, end_ns: int) -> frozenset[st
     return frozenset(unclean)
 
 
-def _recovery_s(history: History, outage: Outage, exempt_until_ns: int, timeline: list[tuple[int, Impairment]]) -> float:
+def _recovery_s(
+    history: History, outage: Outage, exempt_until_ns: int, timeline: list[tuple[int, Impairment]]
+) -> float:
     """Return the time that the cluster gets in addition to the budget after an exemption that ended at
     ``exempt_until_ns``.
 
@@ -290,24 +389,38 @@ def _recovery_s(history: History, outage: Outage, exempt_until_ns: int, timeline
     boot). A storage host that only hung continues where it was, and adds no time.
     """
     topology = history.topology
-    impacts = [impairment.impact for _, impairment in impairments_during(timeline, outage.start_ns, outage.end_ns or history.end_ns)]
+    impacts = [
+        impairment.impact
+        for _, impairment in impairments_during(timeline, outage.start_ns, outage.end_ns or history.end_ns)
+    ]
     hosts, scale = set(topology.nodes_with("storage")), slowdown(history)
     deadline_s = topology.form_deadline * scale
     if any(hosts & (impact.lost | impact.left) for impact in impacts) and any(
-            off.value == OFF and off.start.latest_ns < (outage.end_ns or history.end_ns)
-            and (off.end is None or off.end.latest_ns > outage.start_ns)
-            for host in hosts for off in history.power.get(host, ())):
+        off.value == OFF
+        and off.start.latest_ns < (outage.end_ns or history.end_ns)
+        and (off.end is None or off.end.latest_ns > outage.start_ns)
+        for host in hosts
+        for off in history.power.get(host, ())
+    ):
         return deadline_s
-    timeout_s = scale * max(common_impacts.MONITOR_TIMEOUT_S + topology.stack.action_timeout_s,
-                             topology.fencing.timeout * len(topology.fencing.effective_levels))
+    timeout_s = scale * max(
+        common_impacts.MONITOR_TIMEOUT_S + topology.stack.action_timeout_s,
+        topology.fencing.timeout * len(topology.fencing.effective_levels),
+    )
     if all(quorate_parts(topology, impact) for impact in impacts):
         return timeout_s
     formed_ns = history.first_quorate_ns(exempt_until_ns)
-    return min(deadline_s, ((history.log_end_ns if formed_ns is None else formed_ns) - exempt_until_ns) / SECOND + timeout_s)
+    return min(
+        deadline_s, ((history.log_end_ns if formed_ns is None else formed_ns) - exempt_until_ns) / SECOND + timeout_s
+    )
 
 
 def _judge_final_state(history: History, tally: Tally, service: str) -> None:
     requests = availability_requests(history, service)
     last_ns = max((request.t_ns for request in requests), default=history.start_ns)
     if history.end_ns - last_ns > _FRESH_NS:
-        tally.add(Verdict.UNKNOWN, last_ns, f"it is unknown whether {service} answered at the end: the last request ended at {history.at(last_ns)}, {(history.end_ns - last_ns) / SECOND:.1f} s earlier")
+        tally.add(
+            Verdict.UNKNOWN,
+            last_ns,
+            f"it is unknown whether {service} answered at the end: the last request ended at {history.at(last_ns)}, {(history.end_ns - last_ns) / SECOND:.1f} s earlier",
+        )

@@ -14,7 +14,13 @@ from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import OFF, ON, History, resource_keys, POWER_CUT_ACTIONS, slowdown
 from fenceline.judge.exemptions.host_load import judge_overrun
-from fenceline.judge.timeline.impairment import Impairment, fencing_within_s, impairment_timeline, impairments_during, impairment_spans
+from fenceline.judge.timeline.impairment import (
+    Impairment,
+    fencing_within_s,
+    impairment_timeline,
+    impairments_during,
+    impairment_spans,
+)
 from fenceline.judge.timeline.node_losses import (
     CONFIRMATION_TOLERANCE_NS,
     Loss,
@@ -35,8 +41,11 @@ from fenceline.model.verdict import CheckResult
 _MAX_ATTEMPTS, _GIVEN_UP_S = 10, 60.0
 
 
-@invariant("lost member is fenced", order=145,
-         violated_when="A quorate member lost another node because of a fault, and that node was neither fenced nor back within the time that detection and fencing may take. With Heartbeat, this applies only to a node that ran services. The time starts again when the cluster regains quorum, when its services are managed again, or when a fence device that failed for less than a minute works again.")
+@invariant(
+    "lost member is fenced",
+    order=145,
+    violated_when="A quorate member lost another node because of a fault, and that node was neither fenced nor back within the time that detection and fencing may take. With Heartbeat, this applies only to a node that ran services. The time starts again when the cluster regains quorum, when its services are managed again, or when a fence device that failed for less than a minute works again.",
+)
 def lost_member_is_fenced(history: History) -> CheckResult:
     """Check that a node that a quorate member has lost is fenced or back within ``fencing_within_s``.
 
@@ -50,13 +59,17 @@ def lost_member_is_fenced(history: History) -> CheckResult:
         if end_ns <= due_ns:
             continue
         allowed_s = (due_ns - begin_ns) / SECOND
-        verdict, doubt = judge_overrun(history.events_of("host.waited"), begin_ns, end_ns, (end_ns - begin_ns) / SECOND,
-                                      allowed_s)
+        verdict, doubt = judge_overrun(
+            history.events_of("host.waited"), begin_ns, end_ns, (end_ns - begin_ns) / SECOND, allowed_s
+        )
         _, refused = fencing_outcome(history, loss.lost, begin_ns, end_ns)
-        since = ("" if begin_ns == loss.seen.t_ns else
-                 f" from {history.at(begin_ns)}, when fencing became possible")
-        tally.add(verdict, begin_ns, f"{loss.survivor}, which had quorum, lost {loss.lost} at {history.at(loss.seen.t_ns)}, and nobody fenced it within {allowed_s:.1f} s{since}{refused}{doubt}",
-                  loss.seen)
+        since = "" if begin_ns == loss.seen.t_ns else f" from {history.at(begin_ns)}, when fencing became possible"
+        tally.add(
+            verdict,
+            begin_ns,
+            f"{loss.survivor}, which had quorum, lost {loss.lost} at {history.at(loss.seen.t_ns)}, and nobody fenced it within {allowed_s:.1f} s{since}{refused}{doubt}",
+            loss.seen,
+        )
     lost = sorted({loss.lost for loss in _all_losses(history)})
     return tally.result(f"no lost member was left unfenced: {', '.join(lost)}" if lost else "no member was lost")
 
@@ -100,9 +113,13 @@ def _had_services(history: History, loss: Loss) -> bool:
     """Return whether the lost node held a resource of any service when it was last heard."""
     since_ns = earliest_confirmation_ns(history, loss.lost, loss.seen)
     keys = (key for service in history.topology.services.values() for key in resource_keys(service))
-    return any(held.node == loss.lost and held.start.latest_ns <= loss.seen.t_ns
-               and (held.end is None or held.end.latest_ns >= since_ns) for key in keys
-               for held in history.facts.get(key, ()))
+    return any(
+        held.node == loss.lost
+        and held.start.latest_ns <= loss.seen.t_ns
+        and (held.end is None or held.end.latest_ns >= since_ns)
+        for key in keys
+        for held in history.facts.get(key, ())
+    )
 
 
 def _left_after_rejoining(history: History, causes: Causes, loss: Loss) -> bool:
@@ -111,25 +128,39 @@ def _left_after_rejoining(history: History, causes: Causes, loss: Loss) -> bool:
     Then it left by itself, as a node does when it learns that it was fenced. The recovery invariant reports
     that it is missing.
     """
-    last_ns = max((event.t_ns for event in history.fencing_events() if event.node == loss.lost
-                   and event.t_ns < loss.seen.t_ns and was_member(history, loss.lost, event.t_ns, loss.seen.t_ns)),
-                  default=None)
+    last_ns = max(
+        (
+            event.t_ns
+            for event in history.fencing_events()
+            if event.node == loss.lost
+            and event.t_ns < loss.seen.t_ns
+            and was_member(history, loss.lost, event.t_ns, loss.seen.t_ns)
+        ),
+        default=None,
+    )
     return last_ns is not None and not any(
-        last_ns < ns <= loss.seen.t_ns for ns in (*(cause.begin_ns for cause in causes.faults),
-                                                  *(split.cut_ns for split in causes.splits)))
+        last_ns < ns <= loss.seen.t_ns
+        for ns in (*(cause.begin_ns for cause in causes.faults), *(split.cut_ns for split in causes.splits))
+    )
 
 
-def _allowed_ns(history: History, loss: Loss, begin_ns: int, all_losses: Iterable[Loss],
-                timeline: list[tuple[int, Impairment]]) -> int:
+def _allowed_ns(
+    history: History, loss: Loss, begin_ns: int, all_losses: Iterable[Loss], timeline: list[tuple[int, Impairment]]
+) -> int:
     """Return how long the fencing may take.
 
     Without ``concurrent-fencing``, which is off by default, Pacemaker fences lost nodes one after the other.
     """
-    missed = {other.lost for other in all_losses if other.survivor == loss.survivor
-              and other.seen.t_ns <= begin_ns < other.until_ns(history)} | {loss.lost}
+    missed = {
+        other.lost
+        for other in all_losses
+        if other.survivor == loss.survivor and other.seen.t_ns <= begin_ns < other.until_ns(history)
+    } | {loss.lost}
     impacts = [impairment.impact for _, impairment in impairments_during(timeline, begin_ns, history.log_end_ns)]
-    slower_s = max(impact.slower_s + sum(seconds for node, seconds in impact.fencing_slower if node in missed)
-                   for impact in impacts)
+    slower_s = max(
+        impact.slower_s + sum(seconds for node, seconds in impact.fencing_slower if node in missed)
+        for impact in impacts
+    )
     if loss.lost not in history.topology.cluster_nodes:
         slower_s += CONNECTION_TIMEOUT_S
     return round((len(missed) * fencing_within_s(history.topology) + slower_s) * slowdown(history) * SECOND)
@@ -141,12 +172,18 @@ def _required_spans(history: History, loss: Loss, timeline: list[tuple[int, Impa
     A survivor that gains quorum later, or is unblocked later, must fence then.
     """
     node, since_ns, last_ns = loss.survivor, loss.seen.t_ns, history.log_end_ns
-    breaks = [(ns, until_ns) for ns, until_ns, impairment in impairment_spans(timeline, since_ns, last_ns)
-              if _is_postponed(history.topology, loss, impairment.impact)]
+    breaks = [
+        (ns, until_ns)
+        for ns, until_ns, impairment in impairment_spans(timeline, since_ns, last_ns)
+        if _is_postponed(history.topology, loss, impairment.impact)
+    ]
     for required_value, intervals in ((ON, history.running_intervals(node)), (True, history.quorum.get(node, ()))):
         held = [interval for interval in intervals if interval.value == required_value]
-        breaks += zip([since_ns, *(interval.end.latest_ns if interval.end else last_ns for interval in held)],
-                      [*(interval.start.latest_ns for interval in held), last_ns], strict=True)
+        breaks += zip(
+            [since_ns, *(interval.end.latest_ns if interval.end else last_ns for interval in held)],
+            [*(interval.start.latest_ns for interval in held), last_ns],
+            strict=True,
+        )
     begin_ns = since_ns
     for from_ns, until_ns in sorted(breaks):
         if until_ns <= begin_ns:
@@ -164,15 +201,25 @@ def _is_safe(history: History, loss: Loss, until_ns: int) -> bool:
     With SBD, no device confirms the fencing of a node that is not running. The poison pill is the only evidence.
     """
     begin_ns = earliest_confirmation_ns(history, loss.lost, loss.seen)
-    return (loss.back_ns is not None and loss.back_ns <= until_ns
-            or fencing_outcome(history, loss.lost, begin_ns, until_ns)[0]
-            or any(off.value == OFF and begin_ns <= off.start.latest_ns and off.end is not None
-                   and off.end.latest_ns <= until_ns for off in history.power.get(loss.lost, ()))
-            or any(loss.lost in record.impact.said_off and begin_ns <= (record.injected_ns or 0) <= until_ns
-                   for record in fault_records(history))
-            or SBD in history.topology.fencing.devices
-            and not history.ran_throughout(loss.lost, loss.seen.t_ns, until_ns)
-            and _has_poison_pill(history, loss, until_ns))
+    return (
+        loss.back_ns is not None
+        and loss.back_ns <= until_ns
+        or fencing_outcome(history, loss.lost, begin_ns, until_ns)[0]
+        or any(
+            off.value == OFF
+            and begin_ns <= off.start.latest_ns
+            and off.end is not None
+            and off.end.latest_ns <= until_ns
+            for off in history.power.get(loss.lost, ())
+        )
+        or any(
+            loss.lost in record.impact.said_off and begin_ns <= (record.injected_ns or 0) <= until_ns
+            for record in fault_records(history)
+        )
+        or SBD in history.topology.fencing.devices
+        and not history.ran_throughout(loss.lost, loss.seen.t_ns, until_ns)
+        and _has_poison_pill(history, loss, until_ns)
+    )
 
 
 def _has_poison_pill(history: History, loss: Loss, until_ns: int) -> bool:
@@ -183,21 +230,34 @@ def _has_poison_pill(history: History, loss: Loss, until_ns: int) -> bool:
     """
     luns = history.topology.fencing.required_sbd.luns
     writes = history.by_kind.get("write", ())
-    return not luns or not writes or "quiet" in history.by_kind or any(
-        event.data.get("lun") in luns and event.node != loss.lost
-        and loss.seen.t_ns - loss.seen.late_ns - CONFIRMATION_TOLERANCE_NS <= event.t_ns <= until_ns for event in writes)
+    return (
+        not luns
+        or not writes
+        or "quiet" in history.by_kind
+        or any(
+            event.data.get("lun") in luns
+            and event.node != loss.lost
+            and loss.seen.t_ns - loss.seen.late_ns - CONFIRMATION_TOLERANCE_NS <= event.t_ns <= until_ns
+            for event in writes
+        )
+    )
 
 
 def _is_postponed(topology: Topology, loss: Loss, impact: Impact) -> bool:
     """Return whether ``impact`` exempts ``loss.survivor`` from fencing for now."""
-    return (loss.survivor in impact.lost | impact.left | impact.victims or loss.lost in impact.said_off
-            or bool(impact.unmanaged or impact.unmanaged_on) or _fencing_fails(topology, loss, impact))
+    return (
+        loss.survivor in impact.lost | impact.left | impact.victims
+        or loss.lost in impact.said_off
+        or bool(impact.unmanaged or impact.unmanaged_on)
+        or _fencing_fails(topology, loss, impact)
+    )
 
 
 def _fencing_fails(topology: Topology, loss: Loss, impact: Impact) -> bool:
     """Return whether ``impact`` makes this fencing fail, or that of another lost node, which may come first."""
-    return (loss.survivor in impact.disarmed
-            or not unfenceable_nodes(topology, impact).isdisjoint({loss.lost, *impact.lost}))
+    return loss.survivor in impact.disarmed or not unfenceable_nodes(topology, impact).isdisjoint(
+        {loss.lost, *impact.lost}
+    )
 
 
 def _is_given_up(history: History, loss: Loss, until_ns: int, timeline: list[tuple[int, Impairment]]) -> bool:
@@ -206,9 +266,21 @@ def _is_given_up(history: History, loss: Loss, until_ns: int, timeline: list[tup
     Pacemaker then waits for a quarter of an hour (``stonith-max-attempts``, ``cluster-recheck-interval``).
     """
     spans = list(impairment_spans(timeline, loss.seen.t_ns, until_ns))
-    failing_ns = sum(end_ns - max(ns, loss.seen.t_ns) for ns, end_ns, impairment in spans
-                     if _fencing_fails(history.topology, loss, impairment.impact))
-    refused = sum(event.data.get("action") in POWER_CUT_ACTIONS and not event.data.get("ok") and event.node == loss.lost
-                  and loss.seen.t_ns <= event.t_ns <= until_ns for event in history.by_kind.get("bmc.done", ()))
-    return (any(loss.lost in impairment.impact.left for _, _, impairment in spans) or failing_ns > _GIVEN_UP_S * SECOND
-            or failing_ns > 0 and refused >= _MAX_ATTEMPTS)
+    failing_ns = sum(
+        end_ns - max(ns, loss.seen.t_ns)
+        for ns, end_ns, impairment in spans
+        if _fencing_fails(history.topology, loss, impairment.impact)
+    )
+    refused = sum(
+        event.data.get("action") in POWER_CUT_ACTIONS
+        and not event.data.get("ok")
+        and event.node == loss.lost
+        and loss.seen.t_ns <= event.t_ns <= until_ns
+        for event in history.by_kind.get("bmc.done", ())
+    )
+    return (
+        any(loss.lost in impairment.impact.left for _, _, impairment in spans)
+        or failing_ns > _GIVEN_UP_S * SECOND
+        or failing_ns > 0
+        and refused >= _MAX_ATTEMPTS
+    )

@@ -36,8 +36,13 @@ _MAX_QUERY_GAP_NS = 30 * SECOND
 _DEFAULT_BUDGET_S = 45.0
 
 
-@invariant("membership settles", order=200, step_text="the membership settled", needs=("quorum",),
-         violated_when="The membership kept changing without a cause: three or more memberships formed in a row, or a running node stayed excluded for longer than the settling time. The settling time is five times Corosync's `token` plus `consensus` (Heartbeat: `deadtime` plus `keepalive`), counted from the last fault, healing, or change of a machine, cluster stack or link. Active faults extend it by the delay that they declare. Nothing is required while links are lossy or flapping.")
+@invariant(
+    "membership settles",
+    order=200,
+    step_text="the membership settled",
+    needs=("quorum",),
+    violated_when="The membership kept changing without a cause: three or more memberships formed in a row, or a running node stayed excluded for longer than the settling time. The settling time is five times Corosync's `token` plus `consensus` (Heartbeat: `deadtime` plus `keepalive`), counted from the last fault, healing, or change of a machine, cluster stack or link. Active faults extend it by the delay that they declare. Nothing is required while links are lossy or flapping.",
+)
 def membership_settles(history: History) -> CheckResult:
     """Check that the membership is stable within ``_ROUNDS`` membership rounds after each cause.
 
@@ -61,22 +66,39 @@ def membership_settles(history: History) -> CheckResult:
                 continue
             doubt = _host_delay_remark(history, burst)
             period_s = (burst[-1].t_ns - burst[0].t_ns) / SECOND / (len(burst) - 1)
-            tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, burst[0].t_ns,
-                      f"{node} had {len(burst)} new memberships from {history.at(burst[0].t_ns)} to "
-                      f"{history.at(burst[-1].t_ns)}, one every {period_s:.1f} s, without a new cause: they had to settle "
-                      f"within {allowed_ns / SECOND:g} s{doubt}", *burst)
+            tally.add(
+                Verdict.UNKNOWN if doubt else Verdict.FAIL,
+                burst[0].t_ns,
+                f"{node} had {len(burst)} new memberships from {history.at(burst[0].t_ns)} to "
+                f"{history.at(burst[-1].t_ns)}, one every {period_s:.1f} s, without a new cause: they had to settle "
+                f"within {allowed_ns / SECOND:g} s{doubt}",
+                *burst,
+            )
     return tally.result(f"at most {formed} memberships were formed, the last ones for a cause")
 
 
-def _judge_exclusions(history: History, tally: Tally, node: str, changes: list[Event], unforced: list[Event],
-                  allowed_ns: int, faults: Causes) -> None:
+def _judge_exclusions(
+    history: History,
+    tally: Tally,
+    node: str,
+    changes: list[Event],
+    unforced: list[Event],
+    allowed_ns: int,
+    faults: Causes,
+) -> None:
     """Check that ``node`` does not exclude a running member without a cause for longer than the settling time.
 
     A glitch is over by then, and a lost node should have been fenced. "whole again" reports a cluster that does not
     recover after the healing.
     """
-    checked_until_ns = next((event.t_ns for event in history.events_of("healing") if any(
-        recovery.data.get("problems") for recovery in history.events_of("whole"))), history.log_end_ns)
+    checked_until_ns = next(
+        (
+            event.t_ns
+            for event in history.events_of("healing")
+            if any(recovery.data.get("problems") for recovery in history.events_of("whole"))
+        ),
+        history.log_end_ns,
+    )
     views = [event for event in history.by_kind.get("quorum", ()) if event.node == node]
     # comparing by value takes half a minute for thousands
     indexes = {id(event): index for index, event in enumerate(views)}
@@ -84,32 +106,59 @@ def _judge_exclusions(history: History, tally: Tally, node: str, changes: list[E
         index = indexes[id(event)]
         before = views[index - 1]
         for gone in sorted(set(before.data["members"]) - set(event.data["members"]) - {node}):
-            back = next((view for view in islice(views, index + 1, None) if view.t_ns > event.t_ns
-                         and gone in (view.data.get("members") or ())), history.events[-1])
-            since_ns = _unexplained_since_ns(history, faults, (node, gone), event, min(back.t_ns, checked_until_ns),
-                                      allowed_ns, event in unforced)
+            back = next(
+                (
+                    view
+                    for view in islice(views, index + 1, None)
+                    if view.t_ns > event.t_ns and gone in (view.data.get("members") or ())
+                ),
+                history.events[-1],
+            )
+            since_ns = _unexplained_since_ns(
+                history, faults, (node, gone), event, min(back.t_ns, checked_until_ns), allowed_ns, event in unforced
+            )
             if since_ns is None:
                 continue
             doubt = starvation_remark(history, event.t_ns) or _host_delay_remark(history, [event, back])
             since = "" if since_ns == event.t_ns else f" since {history.at(since_ns)}"
-            tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, event.t_ns, f"{node} excluded {gone}, which kept running, from {history.at(event.t_ns)} to {history.at(back.t_ns)}, without a cause{since}{doubt}", event)
+            tally.add(
+                Verdict.UNKNOWN if doubt else Verdict.FAIL,
+                event.t_ns,
+                f"{node} excluded {gone}, which kept running, from {history.at(event.t_ns)} to {history.at(back.t_ns)}, without a cause{since}{doubt}",
+                event,
+            )
 
 
-def _unexplained_since_ns(history: History, faults: Causes, pair: tuple[str, str], missed: Event, end_ns: int, allowed_ns: int,
-                   at_once: bool) -> int | None:
+def _unexplained_since_ns(
+    history: History, faults: Causes, pair: tuple[str, str], missed: Event, end_ns: int, allowed_ns: int, at_once: bool
+) -> int | None:
     """Return since when the first node of ``pair`` excluded the second without a cause, for longer than allowed.
 
     That is the time of ``missed`` if ``at_once`` is set, or else the end of a cause. Return None if there is no such
     time, or if one of the nodes went off first and has to rejoin.
     """
-    off_ns = min((event.t_ns for event in history.by_kind.get("power.off", ())
-                  if event.node in pair and event.t_ns >= missed.t_ns), default=end_ns)
+    off_ns = min(
+        (
+            event.t_ns
+            for event in history.by_kind.get("power.off", ())
+            if event.node in pair and event.t_ns >= missed.t_ns
+        ),
+        default=end_ns,
+    )
     causes: tuple[Cause | Split, ...] = (*faults.faults, *faults.splits)
-    ends = sorted({cause.until_ns + 1 for cause in causes} | {
-        back_ns + faults.reaction_ns + 1 for node in pair for _, back_ns in faults.downtime.get(node, ())})
+    ends = sorted(
+        {cause.until_ns + 1 for cause in causes}
+        | {back_ns + faults.reaction_ns + 1 for node in pair for _, back_ns in faults.downtime.get(node, ())}
+    )
     for ns in (*([missed.t_ns] if at_once else []), *ends):
-        if missed.t_ns <= ns < min(end_ns, off_ns) - allowed_ns and _may_hear(history, faults, pair, ns) and all(
-                history.ran_throughout(node, ns, ns + allowed_ns) and not faults.explains_stop(node, ns) for node in pair):
+        if (
+            missed.t_ns <= ns < min(end_ns, off_ns) - allowed_ns
+            and _may_hear(history, faults, pair, ns)
+            and all(
+                history.ran_throughout(node, ns, ns + allowed_ns) and not faults.explains_stop(node, ns)
+                for node in pair
+            )
+        ):
             return ns
     return None
 
@@ -117,7 +166,9 @@ def _unexplained_since_ns(history: History, faults: Causes, pair: tuple[str, str
 def _may_hear(history: History, faults: Causes, pair: tuple[str, str], ns: int) -> bool:
     """Return whether the faults active at ``ns`` leave ``pair`` a network on which they hear each other."""
     unheard = frozenset(link for cause in faults.active_at(ns) for link in cause.impact.unheard)
-    return any(partition.issuperset(pair) for partition in connected_partitions(history.topology, Impact(unheard=unheard)))
+    return any(
+        partition.issuperset(pair) for partition in connected_partitions(history.topology, Impact(unheard=unheard))
+    )
 
 
 def _membership_changes(history: History, node: str) -> list[Event]:
@@ -138,9 +189,23 @@ def _membership(event: Event) -> tuple[object, ...]:
 def _cause_spans(history: History) -> list[tuple[int, int]]:
     """Return the (start, end) of everything that may change the membership. The settling time follows each end."""
     spans = [(history.start_ns, history.ready_ns() or history.start_ns)]
-    spans += [(event.t_ns - event.late_ns, event.t_ns) for event in history.events_of(
-        "power.on", "power.off", "power.paused", "power.resumed", "link.down", "link.up", "agent.start", "fault.begin",
-        "fault.injected", "fault.confirmed", "fault.healed", "fault.unhealed")]
+    spans += [
+        (event.t_ns - event.late_ns, event.t_ns)
+        for event in history.events_of(
+            "power.on",
+            "power.off",
+            "power.paused",
+            "power.resumed",
+            "link.down",
+            "link.up",
+            "agent.start",
+            "fault.begin",
+            "fault.injected",
+            "fault.confirmed",
+            "fault.healed",
+            "fault.unhealed",
+        )
+    ]
     for record in fault_records(history):
         impact = record.impact
         begin_ns, healed_ns = record.begin.t_ns, record.ended_ns or history.log_end_ns
@@ -150,8 +215,11 @@ def _cause_spans(history: History) -> list[tuple[int, int]]:
             spans += [(at_ns, at_ns + round(impact.slower_s * SECOND)) for at_ns in (begin_ns, healed_ns)]
     for node in history.topology.cluster_nodes:
         views = [event for event in history.by_kind.get("quorum", ()) if event.node == node]
-        spans += [(current.t_ns - current.late_ns, current.t_ns) for before, current in pairwise(views)
-                  if bool(before.data.get("members")) != bool(current.data.get("members"))]
+        spans += [
+            (current.t_ns - current.late_ns, current.t_ns)
+            for before, current in pairwise(views)
+            if bool(before.data.get("members")) != bool(current.data.get("members"))
+        ]
     return spans
 
 
@@ -179,8 +247,12 @@ def _host_delay_remark(history: History, burst: list[Event]) -> str:
     return ""
 
 
-@invariant("cluster answers", order=210, needs_status=True,
-         violated_when="No member answered a status query for longer than the longest `failover_budget`, although a working member was left and reachable over SSH. The result is UNKNOWN if a member was unreachable.")
+@invariant(
+    "cluster answers",
+    order=210,
+    needs_status=True,
+    violated_when="No member answered a status query for longer than the longest `failover_budget`, although a working member was left and reachable over SSH. The result is UNKNOWN if a member was unreachable.",
+)
 def cluster_answers(history: History) -> CheckResult:
     """Check that status queries are answered within the longest ``failover_budget``, while a working member is left.
 
@@ -195,9 +267,11 @@ def cluster_answers(history: History) -> CheckResult:
         begin_ns = max(begin_ns, _nobody_left_until(history, begin_ns, silence[-1].t_ns))
         seconds = (silence[-1].t_ns - begin_ns) / SECOND
         longest_s = max(longest_s, seconds)
-        allowed_s = budget_s + sum(record.impact.slower_s for record in fault_records(history)
-                                   if record.begin.t_ns <= silence[-1].t_ns
-                                   and (record.ended_ns or history.log_end_ns) >= begin_ns)
+        allowed_s = budget_s + sum(
+            record.impact.slower_s
+            for record in fault_records(history)
+            if record.begin.t_ns <= silence[-1].t_ns and (record.ended_ns or history.log_end_ns) >= begin_ns
+        )
         if seconds <= allowed_s:
             continue
         delay_s = host_delay_s(history.events_of("host.waited"), begin_ns, silence[-1].t_ns)
@@ -205,10 +279,18 @@ def cluster_answers(history: History) -> CheckResult:
         queried = sorted({node for event in silence for node in event.data.get("nodes", ())})
         doubt = f"; {', '.join(unreachable)} could not be reached" if unreachable else ""
         if seconds - delay_s <= allowed_s:
-            doubt += (f"; but machines waited {delay_s:.1f} s for a host CPU")
-        tally.add(Verdict.UNKNOWN if doubt else Verdict.FAIL, begin_ns, f"no member reported the cluster's status from {history.at(begin_ns)} to {history.at(silence[-1].t_ns)}, {seconds:.1f} s, budget {allowed_s:g} s: {', '.join(queried)} could be reached and did not answer{doubt}", *silence)
-    return tally.result(f"the cluster reported its status within {longest_s:.1f} s" if longest_s > 0
-                         else "the cluster answered every status query")
+            doubt += f"; but machines waited {delay_s:.1f} s for a host CPU"
+        tally.add(
+            Verdict.UNKNOWN if doubt else Verdict.FAIL,
+            begin_ns,
+            f"no member reported the cluster's status from {history.at(begin_ns)} to {history.at(silence[-1].t_ns)}, {seconds:.1f} s, budget {allowed_s:g} s: {', '.join(queried)} could be reached and did not answer{doubt}",
+            *silence,
+        )
+    return tally.result(
+        f"the cluster reported its status within {longest_s:.1f} s"
+        if longest_s > 0
+        else "the cluster answered every status query"
+    )
 
 
 def status_timeout_s(topology: Topology) -> float:

@@ -24,8 +24,9 @@ _RECOVERED_AFTER_NS = 2 * SECOND
 _MIN_FAILED_SHARE = 0.05
 
 
-def judge_partial_outages(history: History, tally: Tally, name: str, timeline: list[tuple[int, Impairment]],
-                 slowdown: float) -> None:
+def judge_partial_outages(
+    history: History, tally: Tally, name: str, timeline: list[tuple[int, Impairment]], slowdown: float
+) -> None:
     """Check that the service does not fail a share of its requests for longer than its budget.
 
     The service is exempt while a fault affects its owner or slows the cluster, because replies may then be lost or
@@ -34,12 +35,18 @@ def judge_partial_outages(history: History, tally: Tally, name: str, timeline: l
     budget_s = history.topology.services[name].failover_budget * slowdown
     for begin_ns, end_ns, failed, answered in _failure_periods(history, name):
         seconds = (end_ns - begin_ns) / SECOND
-        if (seconds <= budget_s or failed < _MIN_FAILED_SHARE * (failed + answered)
-                or _is_affected(history, name, begin_ns, end_ns, timeline)):
+        if (
+            seconds <= budget_s
+            or failed < _MIN_FAILED_SHARE * (failed + answered)
+            or _is_affected(history, name, begin_ns, end_ns, timeline)
+        ):
             continue
         verdict, doubt = judge_overrun(history.events_of("host.waited"), begin_ns, end_ns, seconds, budget_s)
-        tally.add(verdict, begin_ns,
-                  f"{name} failed {failed} of {failed + answered} requests from {history.at(begin_ns)} to {history.at(end_ns)}: {seconds:.3f} s, budget {budget_s:g} s{doubt}")
+        tally.add(
+            verdict,
+            begin_ns,
+            f"{name} failed {failed} of {failed + answered} requests from {history.at(begin_ns)} to {history.at(end_ns)}: {seconds:.3f} s, budget {budget_s:g} s{doubt}",
+        )
 
 
 def _failure_periods(history: History, name: str) -> Iterator[tuple[int, int, int, int]]:
@@ -67,10 +74,18 @@ def _is_lost(request: Request) -> bool:
     return not request.ok or request.slow
 
 
-def _is_affected(history: History, name: str, begin_ns: int, end_ns: int, timeline: list[tuple[int, Impairment]]) -> bool:
+def _is_affected(
+    history: History, name: str, begin_ns: int, end_ns: int, timeline: list[tuple[int, Impairment]]
+) -> bool:
     """Return whether an active fault affects the service's owner or slows the whole cluster."""
     topology, owner = history.topology, owner_at(history, name, begin_ns)
     nodes = [owner] if owner is not None else topology.preferred_nodes(name)
-    return any(impairment.impact.slower_s or impairment.impact.restless or any(
-        affects_service(topology, name, node, impairment.impact, legitimate_victims(topology, impairment.impact)) for node in nodes)
-        for _, impairment in impairments_during(timeline, begin_ns, end_ns))
+    return any(
+        impairment.impact.slower_s
+        or impairment.impact.restless
+        or any(
+            affects_service(topology, name, node, impairment.impact, legitimate_victims(topology, impairment.impact))
+            for node in nodes
+        )
+        for _, impairment in impairments_during(timeline, begin_ns, end_ns)
+    )

@@ -19,8 +19,12 @@ from fenceline.model.verdict import CheckResult, Verdict
 MAX_SPLIT_NS = 5 * SECOND
 
 
-@invariant("placement", order=110, step_text="every service was where it belongs",
-         violated_when="A service broke a constraint of the topology. It started while a service that it comes `after` was not running, or that service stopped first. Two services that are `apart_from` each other shared a node. Two services that are `colocated_with` each other, or in one VRRP sync group, were on different nodes for 5 s. A service ran outside its `restricted` failover domain, or did not move to the most preferred eligible node.")
+@invariant(
+    "placement",
+    order=110,
+    step_text="every service was where it belongs",
+    violated_when="A service broke a constraint of the topology. It started while a service that it comes `after` was not running, or that service stopped first. Two services that are `apart_from` each other shared a node. Two services that are `colocated_with` each other, or in one VRRP sync group, were on different nodes for 5 s. A service ran outside its `restricted` failover domain, or did not move to the most preferred eligible node.",
+)
 def placement(history: History) -> CheckResult:
     """Check the topology's constraints on services.
 
@@ -34,7 +38,11 @@ def placement(history: History) -> CheckResult:
     tally = Tally("placement", manual_change_spans(history))
     judged, timeline, causes = [], impairment_timeline(history), Causes(history)
     for name, service in history.topology.services.items():
-        for constraint, judge in (("after", _judge_order), ("apart_from", _judge_apart), ("colocated_with", _judge_colocation)):
+        for constraint, judge in (
+            ("after", _judge_order),
+            ("apart_from", _judge_apart),
+            ("colocated_with", _judge_colocation),
+        ):
             for other in getattr(service, constraint):
                 judged.append(f"{name} {constraint.replace('_', ' ')} {other}")
                 judge(history, tally, name, other)
@@ -51,8 +59,7 @@ def placement(history: History) -> CheckResult:
 
 
 def _sync_group_peers(topology: Topology, name: str) -> Iterator[str]:
-    """Yield the services in the same VRRP sync group as ``name``. Each pair is yielded for only one of its two names.
-    """
+    """Yield the services in the same VRRP sync group as ``name``. Each pair is yielded for only one of its two names."""
     if topology.stack.moves_addresses_only:
         yield from (other for other in topology.stack.moved_with(topology, name) if other > name)
 
@@ -74,8 +81,12 @@ def _judge_order(history: History, tally: Tally, name: str, other: str) -> None:
         if True in was_running:
             continue
         verdict = Verdict.UNKNOWN if None in was_running else Verdict.FAIL
-        tally.add(verdict, held.start.latest_ns, f"{name} started on {held.node} at "
-                  f"{history.at(held.start.latest_ns)}, while {other} did not run", held.start.event)
+        tally.add(
+            verdict,
+            held.start.latest_ns,
+            f"{name} started on {held.node} at {history.at(held.start.latest_ns)}, while {other} did not run",
+            held.start.event,
+        )
     for other_held in _service_intervals(history, other):
         if other_held.end is None or other_held.ended is not Ended.RELEASED:
             continue
@@ -83,11 +94,18 @@ def _judge_order(history: History, tally: Tally, name: str, other: str) -> None:
             if other_held.node != held.node and history.topology.services[other].active == "all":
                 continue  # the node still has its own instance of the other service
             had_started = is_after(held.start, other_held.end)
-            had_stopped = held.end is not None and (held.ended is Ended.OFF or is_after(held.end, other_held.end) is not False)
+            had_stopped = held.end is not None and (
+                held.ended is Ended.OFF or is_after(held.end, other_held.end) is not False
+            )
             if had_started and not had_stopped:
-                tally.add(Verdict.FAIL, other_held.end.latest_ns, f"{other} stopped on {other_held.node} at "
-                          f"{history.at(other_held.end.latest_ns)}, before {name}, which still ran on {held.node}",
-                          other_held.end.event, *held.events)
+                tally.add(
+                    Verdict.FAIL,
+                    other_held.end.latest_ns,
+                    f"{other} stopped on {other_held.node} at "
+                    f"{history.at(other_held.end.latest_ns)}, before {name}, which still ran on {held.node}",
+                    other_held.end.event,
+                    *held.events,
+                )
 
 
 def _began_during(interval: Interval, held: Interval) -> bool | None:
@@ -106,8 +124,12 @@ def _judge_domain(history: History, tally: Tally, name: str) -> None:
     outside = set(history.topology.service_nodes) - set(history.topology.preferred_nodes(name))
     for key in (key for key in ownership_keys(history, name) if key[0] != "listen"):
         for held in (interval for interval in history.facts.get(key, ()) if interval.node in outside):
-            tally.add(Verdict.FAIL, held.start.latest_ns, f"{held.node}, which may never run {name}, {describe_start(key)} at "
-                      f"{history.at(held.start.latest_ns)}", *held.events)
+            tally.add(
+                Verdict.FAIL,
+                held.start.latest_ns,
+                f"{held.node}, which may never run {name}, {describe_start(key)} at {history.at(held.start.latest_ns)}",
+                *held.events,
+            )
 
 
 def _judge_apart(history: History, tally: Tally, name: str, other: str) -> None:
@@ -117,8 +139,13 @@ def _judge_apart(history: History, tally: Tally, name: str, other: str) -> None:
                 continue
             verdict, at_ns = check_overlap(held, other_held)
             if verdict is not Verdict.PASS:
-                tally.add(verdict, at_ns, f"{name} and {other} were both on {held.node} at {history.at(at_ns)}",
-                          *held.events, *other_held.events)
+                tally.add(
+                    verdict,
+                    at_ns,
+                    f"{name} and {other} were both on {held.node} at {history.at(at_ns)}",
+                    *held.events,
+                    *other_held.events,
+                )
 
 
 def _judge_colocation(history: History, tally: Tally, name: str, other: str) -> None:
@@ -127,17 +154,28 @@ def _judge_colocation(history: History, tally: Tally, name: str, other: str) -> 
         for other_held in beside:
             if other_held.node == held.node:
                 continue
-            for begin_ns, end_ns in _separated_spans(history, held, other_held, [interval for interval in beside if interval.node == held.node]):
+            for begin_ns, end_ns in _separated_spans(
+                history, held, other_held, [interval for interval in beside if interval.node == held.node]
+            ):
                 if end_ns - begin_ns >= MAX_SPLIT_NS:
-                    tally.add(Verdict.FAIL, begin_ns, f"from {history.at(begin_ns)} to {history.at(end_ns)} {name} was "
-                              f"on {held.node} and {other} on {other_held.node}", *held.events, *other_held.events)
+                    tally.add(
+                        Verdict.FAIL,
+                        begin_ns,
+                        f"from {history.at(begin_ns)} to {history.at(end_ns)} {name} was "
+                        f"on {held.node} and {other} on {other_held.node}",
+                        *held.events,
+                        *other_held.events,
+                    )
 
 
-def _separated_spans(history: History, held: Interval, other_held: Interval, beside: list[Interval]) -> Iterator[tuple[int, int]]:
+def _separated_spans(
+    history: History, held: Interval, other_held: Interval, beside: list[Interval]
+) -> Iterator[tuple[int, int]]:
     """Yield the spans in which both intervals certainly lasted, outside the intervals ``beside``."""
     begin_ns = max(held.start.latest_ns, other_held.start.latest_ns)
-    end_ns = min((edge.earliest_ns for edge in (held.end, other_held.end) if edge is not None),
-                 default=history.log_end_ns)
+    end_ns = min(
+        (edge.earliest_ns for edge in (held.end, other_held.end) if edge is not None), default=history.log_end_ns
+    )
     for gap in sorted(beside, key=lambda interval: interval.start.earliest_ns):
         if gap.start.earliest_ns > begin_ns:
             yield begin_ns, min(gap.start.earliest_ns, end_ns)

@@ -21,8 +21,14 @@ from fenceline.model.topology import Resource
 from fenceline.model.verdict import CheckResult, Verdict
 
 
-@invariant("no service without quorum", order=70, safety=True, step_text="no service ran without quorum", needs=("quorum",),
-         violated_when="A node without quorum started a resource, or still ran one after `stop_within` seconds. A node that wrongly considers itself quorate counts as without quorum: it is in a minority, it ignored `wait_for_all`, or both halves used the quorum device's vote. So does a remote node whose members have no quorum.")
+@invariant(
+    "no service without quorum",
+    order=70,
+    safety=True,
+    step_text="no service ran without quorum",
+    needs=("quorum",),
+    violated_when="A node without quorum started a resource, or still ran one after `stop_within` seconds. A node that wrongly considers itself quorate counts as without quorum: it is in a minority, it ignored `wait_for_all`, or both halves used the quorum device's vote. So does a remote node whose members have no quorum.",
+)
 def no_service_without_quorum(history: History) -> CheckResult:
     """Check that a node without quorum starts no resource, and stops its resources within ``stack.quorum.stop_within``.
 
@@ -38,8 +44,13 @@ def no_service_without_quorum(history: History) -> CheckResult:
         return tally.result("not judged: the topology's without_quorum is ignore")
     must_stop = settings.without_quorum != "freeze"
     limit_ns = int(settings.stop_within * SECOND)
-    inquorate_intervals = _merge_adjacent([*(interval for intervals in history.quorum.values() for interval in intervals
-                         if not interval.value), *_false_quorum_intervals(history), *_double_quorum_intervals(history)])
+    inquorate_intervals = _merge_adjacent(
+        [
+            *(interval for intervals in history.quorum.values() for interval in intervals if not interval.value),
+            *_false_quorum_intervals(history),
+            *_double_quorum_intervals(history),
+        ]
+    )
     inquorate_intervals += inquorate_remote_intervals(history, inquorate_intervals)
     held_by_node: dict[str, list[Interval]] = {}
     for key, intervals in history.facts.items():
@@ -56,8 +67,11 @@ def no_service_without_quorum(history: History) -> CheckResult:
     if not inquorate_intervals:
         return tally.result("no node was without quorum")
     names = ", ".join(sorted({interval.node for interval in inquorate_intervals}))
-    rest = f"and had stopped within {settings.stop_within:g} s" if must_stop else \
-        "; stopping is not judged, as the topology's without_quorum is freeze"
+    rest = (
+        f"and had stopped within {settings.stop_within:g} s"
+        if must_stop
+        else "; stopping is not judged, as the topology's without_quorum is freeze"
+    )
     return tally.result(f"{names} started nothing while without quorum {rest}")
 
 
@@ -74,17 +88,26 @@ def _false_quorum_intervals(history: History) -> list[Interval]:
     intervals = []
     for node in topology.cluster_nodes:
         has_seen_all = True
-        reports = [event for event in history.events_of("quorum", "power.on")
-                if event.node == node and not event.data.get("baseline")]
+        reports = [
+            event
+            for event in history.events_of("quorum", "power.on")
+            if event.node == node and not event.data.get("baseline")
+        ]
         for event, following in zip(reports, [*reports[1:], None], strict=False):
             members = frozenset(event.data.get("members") or ())
             # ``has_seen_all`` is reset when the machine or its cluster stack restarts.
             has_seen_all = bool(members) and (has_seen_all or members >= set(topology.cluster_nodes))
-            if members and event.data["quorate"] and (
-                    not has_quorum(topology, _votes_at(history, event), members) or (must_wait and not has_seen_all)):
+            if (
+                members
+                and event.data["quorate"]
+                and (not has_quorum(topology, _votes_at(history, event), members) or (must_wait and not has_seen_all))
+            ):
                 end = None if following is None else Edge.of(following)
-                intervals.append(Interval(node, QUORUM, Edge.of(event), end, Ended.OPEN if end is None else Ended.RELEASED,
-                                      value=False))
+                intervals.append(
+                    Interval(
+                        node, QUORUM, Edge.of(event), end, Ended.OPEN if end is None else Ended.RELEASED, value=False
+                    )
+                )
     return intervals
 
 
@@ -105,11 +128,15 @@ def _double_quorum_intervals(history: History) -> list[Interval]:
         # The two partitions do not learn of the split at the same moment.
         begin_ns = max(first[0], second[0]) + round((history.topology.stack.forming_s or 0.0) * SECOND)
         end_ns = min(first[1], second[1])
-        if begin_ns < end_ns and all(_ran_resource(history, members, begin_ns, end_ns) for _, _, members in (first, second)):
+        if begin_ns < end_ns and all(
+            _ran_resource(history, members, begin_ns, end_ns) for _, _, members in (first, second)
+        ):
             end = None if end_ns > history.log_end_ns else Edge(end_ns, end_ns)
             ended = Ended.RELEASED if end else Ended.OPEN
-            intervals += [Interval(node, QUORUM, Edge(begin_ns, begin_ns), end, ended, value=False)
-                      for node in sorted(first[2] | second[2])]
+            intervals += [
+                Interval(node, QUORUM, Edge(begin_ns, begin_ns), end, ended, value=False)
+                for node in sorted(first[2] | second[2])
+            ]
     return intervals
 
 
@@ -124,15 +151,26 @@ def _quorate_views(history: History, node: str) -> Iterator[tuple[int, int, froz
 
 def _ran_resource(history: History, nodes: frozenset[str], begin_ns: int, end_ns: int) -> bool:
     """Return whether one of ``nodes`` held a service resource within the span."""
-    return any(held.node in nodes and held.start.latest_ns < end_ns
-               and (held.end is None or held.end.earliest_ns > begin_ns)
-               for intervals in history.facts.values() for held in intervals)
+    return any(
+        held.node in nodes and held.start.latest_ns < end_ns and (held.end is None or held.end.earliest_ns > begin_ns)
+        for intervals in history.facts.values()
+        for held in intervals
+    )
 
 
 def _votes_at(history: History, event: Event) -> Impact:
     """Return the wrong number of expected votes that an active fault had set when ``event`` was reported, if any."""
-    return Impact(votes=max((record.impact.votes for record in fault_records(history) if record.begin.t_ns <= event.t_ns
-                           and (record.ended_ns is None or event.t_ns - event.late_ns <= record.ended_ns)), default=0))
+    return Impact(
+        votes=max(
+            (
+                record.impact.votes
+                for record in fault_records(history)
+                if record.begin.t_ns <= event.t_ns
+                and (record.ended_ns is None or event.t_ns - event.late_ns <= record.ended_ns)
+            ),
+            default=0,
+        )
+    )
 
 
 def _merge_adjacent(intervals: list[Interval]) -> list[Interval]:
@@ -143,8 +181,11 @@ def _merge_adjacent(intervals: list[Interval]) -> list[Interval]:
     merged: list[Interval] = []
     for current in sorted(intervals, key=lambda interval: (interval.node, interval.start.latest_ns)):
         last = merged[-1] if merged else None
-        if last is not None and last.node == current.node and (
-                last.end is None or current.start.latest_ns <= last.end.latest_ns):
+        if (
+            last is not None
+            and last.node == current.node
+            and (last.end is None or current.start.latest_ns <= last.end.latest_ns)
+        ):
             if last.end is not None and (current.end is None or current.end.latest_ns > last.end.latest_ns):
                 merged[-1] = replace(last, end=current.end, ended=current.ended)
         else:
@@ -160,16 +201,28 @@ def _start_began_before(history: History, inquorate: Interval, held: Interval) -
     lost_ns = inquorate.start.latest_ns
     if held.start.earliest_ns < lost_ns:
         return True
-    since_ns = max((earlier.end.latest_ns for earlier in history.facts[held.key] if earlier.node == held.node
-                    and earlier.end is not None and earlier.start.latest_ns < held.start.latest_ns), default=history.start_ns)
-    begin = action_begin_event(history, "start.begin", held.node, _resources_with(history, held.key), since_ns, held.start.latest_ns)
+    since_ns = max(
+        (
+            earlier.end.latest_ns
+            for earlier in history.facts[held.key]
+            if earlier.node == held.node and earlier.end is not None and earlier.start.latest_ns < held.start.latest_ns
+        ),
+        default=history.start_ns,
+    )
+    begin = action_begin_event(
+        history, "start.begin", held.node, _resources_with(history, held.key), since_ns, held.start.latest_ns
+    )
     return begin is not None and begin.t_ns - begin.late_ns < lost_ns
 
 
 def _resources_with(history: History, key: Key) -> list[tuple[str, Resource]]:
     """Return (service name, resource) for each resource that has ``key``."""
-    return [(name, resource) for name, service in history.topology.services.items() for resource in service.group
-            if resource_key(resource) == key]
+    return [
+        (name, resource)
+        for name, service in history.topology.services.items()
+        for resource in service.group
+        if resource_key(resource) == key
+    ]
 
 
 def _judge_start(history: History, tally: Tally, inquorate: Interval, held: Interval) -> None:
@@ -177,10 +230,19 @@ def _judge_start(history: History, tally: Tally, inquorate: Interval, held: Inte
     if regained:
         return
     verdict = Verdict.FAIL if regained is False else Verdict.UNKNOWN
-    doubt = "" if regained is False else f"; within the error bounds it may have regained it at " \
+    doubt = (
+        ""
+        if regained is False
+        else f"; within the error bounds it may have regained it at "
         f"{history.at(inquorate.required_end.latest_ns)} before that"
-    tally.add(verdict, held.start.latest_ns,
-              f"{held.node} {describe_start(held.key)} at {history.at(held.start.latest_ns)}, though it had no quorum since {history.at(inquorate.start.latest_ns)}{doubt}", *inquorate.events, *held.events)
+    )
+    tally.add(
+        verdict,
+        held.start.latest_ns,
+        f"{held.node} {describe_start(held.key)} at {history.at(held.start.latest_ns)}, though it had no quorum since {history.at(inquorate.start.latest_ns)}{doubt}",
+        *inquorate.events,
+        *held.events,
+    )
 
 
 def _judge_stop(history: History, tally: Tally, inquorate: Interval, held: Interval, limit_ns: int) -> None:
@@ -192,21 +254,30 @@ def _judge_stop(history: History, tally: Tally, inquorate: Interval, held: Inter
     if any(edge is not None and edge.earliest_ns <= due_ns for edge in (held.end, inquorate.end)):
         return
     kept = "to the end of the log" if held.end is None else f"until {history.at(held.end.latest_ns)}"
-    tally.add(Verdict.FAIL, due_ns,
-              f"{held.node} lost quorum at {history.at(lost_ns)} and kept a resource {kept} (it {describe_start(held.key)} at {history.at(held.start.latest_ns)}): more than {limit_ns / SECOND:g} s of running time", *inquorate.events, *held.events)
+    tally.add(
+        Verdict.FAIL,
+        due_ns,
+        f"{held.node} lost quorum at {history.at(lost_ns)} and kept a resource {kept} (it {describe_start(held.key)} at {history.at(held.start.latest_ns)}): more than {limit_ns / SECOND:g} s of running time",
+        *inquorate.events,
+        *held.events,
+    )
 
 
 def _managed_from_ns(history: History, held: Interval, lost_ns: int, limit_ns: int) -> int:
-    """Return when a node without quorum since ``lost_ns`` had to begin stopping ``held``: not while it was unmanaged.
-    """
+    """Return when a node without quorum since ``lost_ns`` had to begin stopping ``held``: not while it was unmanaged."""
     services = {name for name, _ in _resources_with(history, held.key)}
     if held.key[0] == "primary":
         services |= services_on(history.topology, str(held.key[1]))
     for record in fault_records(history):
         ended_ns = history.log_end_ns if record.ended_ns is None else record.ended_ns
-        if record.begin.t_ns <= lost_ns + limit_ns and ended_ns > lost_ns and (
-                services & record.impact.unmanaged or services & {
-                    name for name, node in record.impact.unmanaged_on if node == held.node}):
+        if (
+            record.begin.t_ns <= lost_ns + limit_ns
+            and ended_ns > lost_ns
+            and (
+                services & record.impact.unmanaged
+                or services & {name for name, node in record.impact.unmanaged_on if node == held.node}
+            )
+        ):
             lost_ns = ended_ns
     return lost_ns
 

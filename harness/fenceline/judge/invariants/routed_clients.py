@@ -23,8 +23,11 @@ from fenceline.model.verdict import CheckResult, Outage, Verdict
 _AFTER_NS = 3 * SECOND
 
 
-@invariant("clients behind a router", order=240,
-         violated_when="For a client behind a router that caches ARP entries for minutes, an outage exceeded the failover budget and also ended more than 3 s after the other clients were served again. Dropped ARP announcements are no exemption.")
+@invariant(
+    "clients behind a router",
+    order=240,
+    violated_when="For a client behind a router that caches ARP entries for minutes, an outage exceeded the failover budget and also ended more than 3 s after the other clients were served again. Dropped ARP announcements are no exemption.",
+)
 def clients_behind_a_router(history: History) -> CheckResult:
     """Check that each outage of the client behind a router ends within the service's ``failover_budget``.
 
@@ -93,10 +96,22 @@ def _judge_outage(history: History, tally: Tally, outage: Outage, direct: list[O
     answered = f", though others were answered; the deadline was {history.at(due_ns)}"
     delay_s = host_delay_s(history.events_of("host.waited"), outage.start_ns, end_ns)
     if end_ns - error_ns > due_ns and end_ns - error_ns - delay_s * SECOND <= due_ns:
-        tally.add(Verdict.UNKNOWN, outage.start_ns, f"{subject} {until}, {outage.seconds:.3f} s{answered}; but machines waited {delay_s:.1f} s for a host CPU")
+        tally.add(
+            Verdict.UNKNOWN,
+            outage.start_ns,
+            f"{subject} {until}, {outage.seconds:.3f} s{answered}; but machines waited {delay_s:.1f} s for a host CPU",
+        )
     elif end_ns - error_ns > due_ns:
         tally.add(Verdict.FAIL, outage.start_ns, f"{subject} {until}, {outage.seconds:.3f} s{answered}")
     elif outage.end_ns is None:
-        tally.add(Verdict.UNKNOWN, outage.start_ns, f"{subject} to the end; the log ends before the deadline, {history.at(due_ns)}")
+        tally.add(
+            Verdict.UNKNOWN,
+            outage.start_ns,
+            f"{subject} to the end; the log ends before the deadline, {history.at(due_ns)}",
+        )
     elif end_ns > due_ns:
-        tally.add(Verdict.UNKNOWN, outage.start_ns, f"{subject} {until}, {outage.seconds:.3f} s, which is within the error bound of {outage.plus_minus:.3f} s{answered}")
+        tally.add(
+            Verdict.UNKNOWN,
+            outage.start_ns,
+            f"{subject} {until}, {outage.seconds:.3f} s, which is within the error bound of {outage.plus_minus:.3f} s{answered}",
+        )

@@ -30,8 +30,13 @@ UNMOUNTING_NS = 5 * SECOND
 MAX_SILENCE_NS = SECOND
 
 
-@invariant("single writer", order=20, safety=True, step_text="the shared disk never had two writers",
-         violated_when="Two nodes wrote alternately to the same LUN or NFS export without a handover, or a node wrote after it was fenced or without having the file system mounted, as observed on the storage network. Or a DRBD resource without `dual_primary` had two primaries at the same time.")
+@invariant(
+    "single writer",
+    order=20,
+    safety=True,
+    step_text="the shared disk never had two writers",
+    violated_when="Two nodes wrote alternately to the same LUN or NFS export without a handover, or a node wrote after it was fenced or without having the file system mounted, as observed on the storage network. Or a DRBD resource without `dual_primary` had two primaries at the same time.",
+)
 def single_writer(history: History) -> CheckResult:
     """Check that nodes do not write to a disk alternately without a handover, after fencing, or without a mount.
 
@@ -53,10 +58,17 @@ def single_writer(history: History) -> CheckResult:
             _judge_mounted(history, tally, lun, events, mounts)
     primaries = judge_primaries(history, tally)
     if not writes:
-        return tally.result(f"one primary at a time ({primaries})" if primaries else
-                             "not judged: no write was seen on the storage network")
-    writers = "; ".join([*(f"{lun}: {', '.join(sorted({node_of(event) for event in events}))}"
-                        for lun, events in writes.items()), *([primaries] if primaries else [])])
+        return tally.result(
+            f"one primary at a time ({primaries})"
+            if primaries
+            else "not judged: no write was seen on the storage network"
+        )
+    writers = "; ".join(
+        [
+            *(f"{lun}: {', '.join(sorted({node_of(event) for event in events}))}" for lun, events in writes.items()),
+            *([primaries] if primaries else []),
+        ]
+    )
     count = sum(int(event.data.get("count", 1)) for events in writes.values() for event in events)
     shared = [lun for lun in writes if _is_shared(history, lun)]
     how = "by one node at a time" if len(shared) < len(writes) else "none of them by a node that was off or fenced"
@@ -65,13 +77,18 @@ def single_writer(history: History) -> CheckResult:
 
 def _is_shared(history: History, lun: str) -> bool:
     """Return whether the topology has a cluster file system on ``lun``."""
-    return any(lun in filesystem.disks.values() and filesystem.mountpoint in history.topology.cluster_mountpoints
-               for service in history.topology.services.values() for filesystem in service.filesystems)
+    return any(
+        lun in filesystem.disks.values() and filesystem.mountpoint in history.topology.cluster_mountpoints
+        for service in history.topology.services.values()
+        for filesystem in service.filesystems
+    )
 
 
 def _mounts(history: History, lun: str) -> dict[str, list[Interval]] | None:
     """Return each node's mount intervals for ``lun``, or None if it holds no single-node file system."""
-    for filesystem in (filesystem for service in history.topology.services.values() for filesystem in service.filesystems):
+    for filesystem in (
+        filesystem for service in history.topology.services.values() for filesystem in service.filesystems
+    ):
         if lun not in filesystem.disks.values():
             continue
         if _is_shared(history, lun):
@@ -92,30 +109,50 @@ def _judge_fenced(history: History, tally: Tally, lun: str, events: list[Event])
                 continue
             until_ns = interval.end.earliest_ns if interval.end is not None else history.log_end_ns + 1
             if interval.start.latest_ns + DRAIN_NS < event.t_ns < until_ns:
-                tally.add(Verdict.FAIL, event.t_ns, f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, though "
-                          f"it was off since {history.at(interval.start.latest_ns)}", interval.start.event, event)
+                tally.add(
+                    Verdict.FAIL,
+                    event.t_ns,
+                    f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, though "
+                    f"it was off since {history.at(interval.start.latest_ns)}",
+                    interval.start.event,
+                    event,
+                )
         done = _last_fencing(history, node_of(event), first_ns - DRAIN_NS)
         if done is not None and not _restarted(history, node_of(event), done, first_ns):
-            tally.add(Verdict.FAIL, event.t_ns, f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, though its fence device had reported \"{done.data.get('action')}\" as done at {history.at(done.t_ns)}",
-                      done, event)
+            tally.add(
+                Verdict.FAIL,
+                event.t_ns,
+                f'{event.node} wrote to {lun} at {history.at(event.t_ns)}, though its fence device had reported "{done.data.get("action")}" as done at {history.at(done.t_ns)}',
+                done,
+                event,
+            )
 
 
 def _last_fencing(history: History, node: str, before_ns: int) -> Event | None:
-    done = [event for event in history.by_kind.get("bmc.done", ()) if event.node == node and event.t_ns <= before_ns
-            and event.data.get("ok") and event.data.get("action") in POWER_CUT_ACTIONS]
+    done = [
+        event
+        for event in history.by_kind.get("bmc.done", ())
+        if event.node == node
+        and event.t_ns <= before_ns
+        and event.data.get("ok")
+        and event.data.get("action") in POWER_CUT_ACTIONS
+    ]
     return done[-1] if done else None
 
 
 def _restarted(history: History, node: str, done: Event, until_ns: int) -> bool:
     """Return whether ``node`` really was power-cycled around ``done``, whose timestamp comes from another thread."""
-    return any(event.node == node and done.t_ns - 10 * SECOND <= event.t_ns <= until_ns
-               for event in history.by_kind.get("power.on", ()) if not event.data.get("baseline"))
+    return any(
+        event.node == node and done.t_ns - 10 * SECOND <= event.t_ns <= until_ns
+        for event in history.by_kind.get("power.on", ())
+        if not event.data.get("baseline")
+    )
 
 
-def _judge_alternation(history: History, tally: Tally, lun: str, events: list[Event],
-                 mounts: dict[str, list[Interval]]) -> None:
-    """Check that a node that writes after another one has mounted the file system since that other node's last write.
-    """
+def _judge_alternation(
+    history: History, tally: Tally, lun: str, events: list[Event], mounts: dict[str, list[Interval]]
+) -> None:
+    """Check that a node that writes after another one has mounted the file system since that other node's last write."""
     writes_by_node: dict[str, list[Event]] = defaultdict(list)
     for event in events:
         for other, other_writes in writes_by_node.items():
@@ -127,16 +164,29 @@ def _judge_alternation(history: History, tally: Tally, lun: str, events: list[Ev
             is_simultaneous = other_write.t_ns > event.t_ns - event.late_ns and event.late_ns > 2 * DRAIN_NS // 100
             if is_simultaneous and other_write.t_ns - other_write.late_ns < event.t_ns:
                 _report_two_writers(history, tally, lun, own_writes[-1] if own_writes else event, other_write, event)
-            elif mounted_ns is not None and other_write.t_ns > mounted_ns and (
-                    own_writes and other_write.t_ns > own_writes[-1].t_ns or _holds(mounts, other, event.t_ns)):
+            elif (
+                mounted_ns is not None
+                and other_write.t_ns > mounted_ns
+                and (own_writes and other_write.t_ns > own_writes[-1].t_ns or _holds(mounts, other, event.t_ns))
+            ):
                 _report_two_writers(history, tally, lun, own_writes[-1] if own_writes else None, other_write, event)
         writes_by_node[node_of(event)].append(event)
 
 
-def _report_two_writers(history: History, tally: Tally, lun: str, previous: Event | None, other_write: Event, event: Event) -> None:
-    before = f"had written at {history.at(previous.t_ns)}, then " if previous is not None and previous is not event else ""
-    tally.add(Verdict.FAIL, event.t_ns, f"{lun} had two writers: {event.node} {before}{other_write.node} wrote at {history.at(other_write.t_ns)} and {event.node} at {history.at(event.t_ns)}, without a handover",
-              previous, other_write, event)
+def _report_two_writers(
+    history: History, tally: Tally, lun: str, previous: Event | None, other_write: Event, event: Event
+) -> None:
+    before = (
+        f"had written at {history.at(previous.t_ns)}, then " if previous is not None and previous is not event else ""
+    )
+    tally.add(
+        Verdict.FAIL,
+        event.t_ns,
+        f"{lun} had two writers: {event.node} {before}{other_write.node} wrote at {history.at(other_write.t_ns)} and {event.node} at {history.at(event.t_ns)}, without a handover",
+        previous,
+        other_write,
+        event,
+    )
 
 
 def _mounted_since(intervals: list[Interval], event: Event) -> int | None:
@@ -152,18 +202,24 @@ def _mounted_since(intervals: list[Interval], event: Event) -> int | None:
 
 def _ended_with_power(interval: Interval, event: Event) -> bool:
     """Return whether the node had lost its power, and with it the mount ``interval``, before it wrote ``event``."""
-    return (interval.end is not None and interval.ended is Ended.OFF
-            and event.t_ns - event.late_ns > interval.end.latest_ns + DRAIN_NS)
+    return (
+        interval.end is not None
+        and interval.ended is Ended.OFF
+        and event.t_ns - event.late_ns > interval.end.latest_ns + DRAIN_NS
+    )
 
 
 def _holds(mounts: dict[str, list[Interval]], node: str, ns: int) -> bool:
     """Return whether ``node`` certainly had the file system mounted at ``ns``."""
-    return any(interval.start.latest_ns <= ns and (interval.end is None or ns < interval.end.earliest_ns)
-               for interval in mounts.get(node, ()))
+    return any(
+        interval.start.latest_ns <= ns and (interval.end is None or ns < interval.end.earliest_ns)
+        for interval in mounts.get(node, ())
+    )
 
 
-def _judge_mounted(history: History, tally: Tally, lun: str, events: list[Event],
-                   mounts: dict[str, list[Interval]]) -> None:
+def _judge_mounted(
+    history: History, tally: Tally, lun: str, events: list[Event], mounts: dict[str, list[Interval]]
+) -> None:
     """Report writes without a mount. Writes while mounting or unmounting are fine unless another node has the mount.
 
     If the agent was silent around a write, the mount may have existed. The result is then UNKNOWN, unless no other node
@@ -174,22 +230,42 @@ def _judge_mounted(history: History, tally: Tally, lun: str, events: list[Event]
         if event.source == "guest" and event.node is not None:
             heard[event.node].append(event.t_ns)
     for event in events:
-        holder = next((node for node in mounts if node != event.node and _holds(mounts, node, event.t_ns)
-                       and _was_heard(heard[node], event.t_ns)), None)
+        holder = next(
+            (
+                node
+                for node in mounts
+                if node != event.node and _holds(mounts, node, event.t_ns) and _was_heard(heard[node], event.t_ns)
+            ),
+            None,
+        )
         if holder is not None and not any(_may_hold(interval, event) for interval in mounts.get(node_of(event), ())):
-            tally.add(Verdict.FAIL, event.t_ns, f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, while "
-                      f"{holder} had it mounted, and {event.node} had not", event)
+            tally.add(
+                Verdict.FAIL,
+                event.t_ns,
+                f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, while "
+                f"{holder} had it mounted, and {event.node} had not",
+                event,
+            )
     timeline = impairment_timeline(history)
-    unmounted_writes = [event for event in events
-            if not any(_is_near(interval, event, timeline) and not _ended_with_power(interval, event)
-                       for interval in mounts.get(node_of(event), ()))]
+    unmounted_writes = [
+        event
+        for event in events
+        if not any(
+            _is_near(interval, event, timeline) and not _ended_with_power(interval, event)
+            for interval in mounts.get(node_of(event), ())
+        )
+    ]
     for event in unmounted_writes:
         is_certain = _was_heard(heard[node_of(event)], event.t_ns)
         if not is_certain and not _others_may_write(mounts, unmounted_writes, event, timeline):
             continue
         doubt = "" if is_certain else "; its agent was silent around then, and may not have reported the mount"
-        tally.add(Verdict.FAIL if is_certain else Verdict.UNKNOWN, event.t_ns, f"{event.node} wrote to {lun} at "
-                  f"{history.at(event.t_ns)} without having it mounted{doubt}", event)
+        tally.add(
+            Verdict.FAIL if is_certain else Verdict.UNKNOWN,
+            event.t_ns,
+            f"{event.node} wrote to {lun} at {history.at(event.t_ns)} without having it mounted{doubt}",
+            event,
+        )
 
 
 def _was_heard(times: list[int], ns: int) -> bool:
@@ -198,22 +274,31 @@ def _was_heard(times: list[int], ns: int) -> bool:
     return 0 < index < len(times) and max(ns - times[index - 1], times[index] - ns) <= MAX_SILENCE_NS
 
 
-def _others_may_write(mounts: dict[str, list[Interval]], unmounted_writes: list[Event], event: Event,
-                      timeline: list[tuple[int, Impairment]]) -> bool:
+def _others_may_write(
+    mounts: dict[str, list[Interval]],
+    unmounted_writes: list[Event],
+    event: Event,
+    timeline: list[tuple[int, Impairment]],
+) -> bool:
     """Return whether another node may have been using the file system when ``event`` was written.
 
     That node had it mounted, was mounting or unmounting it, or also wrote without a reported mount.
     """
-    if any(_is_near(interval, event, timeline) and not _ended_with_power(interval, event)
-           for node, intervals in mounts.items() if node != event.node for interval in intervals):
+    if any(
+        _is_near(interval, event, timeline) and not _ended_with_power(interval, event)
+        for node, intervals in mounts.items()
+        if node != event.node
+        for interval in intervals
+    ):
         return True
     return any(other.node != event.node and abs(other.t_ns - event.t_ns) <= MOUNTING_NS for other in unmounted_writes)
 
 
 def _may_hold(interval: Interval, event: Event) -> bool:
     """Return whether ``event`` may have been written during the mount ``interval``."""
-    return (interval.start.earliest_ns <= event.t_ns
-            and (interval.end is None or event.t_ns - event.late_ns <= interval.end.latest_ns + DRAIN_NS))
+    return interval.start.earliest_ns <= event.t_ns and (
+        interval.end is None or event.t_ns - event.late_ns <= interval.end.latest_ns + DRAIN_NS
+    )
 
 
 def _is_near(interval: Interval, event: Event, timeline: list[tuple[int, Impairment]]) -> bool:
@@ -221,5 +306,6 @@ def _is_near(interval: Interval, event: Event, timeline: list[tuple[int, Impairm
     end: Edge | None = interval.end
     impairment = timeline[max(0, bisect_right(timeline, event.t_ns, key=lambda entry: entry[0]) - 1)][1]
     slower_ns = round(impairment.impact.slower_s * SECOND)
-    return (interval.start.earliest_ns - MOUNTING_NS - slower_ns <= event.t_ns
-            and (end is None or event.t_ns - event.late_ns <= end.latest_ns + UNMOUNTING_NS + slower_ns))
+    return interval.start.earliest_ns - MOUNTING_NS - slower_ns <= event.t_ns and (
+        end is None or event.t_ns - event.late_ns <= end.latest_ns + UNMOUNTING_NS + slower_ns
+    )

@@ -8,7 +8,13 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.causes import Cause, Causes
-from fenceline.judge.exemptions.survivability import coupled_services, affects_service, legitimate_victims, exemption_reason, spans_nodes
+from fenceline.judge.exemptions.survivability import (
+    coupled_services,
+    affects_service,
+    legitimate_victims,
+    exemption_reason,
+    spans_nodes,
+)
 from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History
 from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s, judge_overrun
@@ -23,8 +29,14 @@ from fenceline.model.verdict import Outage, Verdict
 MAX_UNEXPLAINED_S = 2.0
 
 
-def judge_unexplained_outages(history: History, tally: Tally, service_outages: Iterable[Outage], causes: Causes,
-                 timeline: list[tuple[int, Impairment]], slowdown: float) -> None:
+def judge_unexplained_outages(
+    history: History,
+    tally: Tally,
+    service_outages: Iterable[Outage],
+    causes: Causes,
+    timeline: list[tuple[int, Impairment]],
+    slowdown: float,
+) -> None:
     """Check the outages in which the service stayed on its node and no related fault was active or had just ended.
 
     The failover budget applies only to outages that a fault caused. Unexplained outages are limited to
@@ -44,40 +56,59 @@ def judge_unexplained_outages(history: History, tally: Tally, service_outages: I
     seconds = sum(outage.seconds - outage.plus_minus for outage, _ in short)
     if seconds > allowed_s:
         first_ns, last_ns = short[0][0].start_ns, short[-1][0].end_ns or history.end_ns
-        delay_s = sum(host_delay_s(history.events_of("host.waited"), outage.start_ns, outage.end_ns or history.end_ns)
-                     for outage, _ in short)
-        tally.add(Verdict.FAIL if seconds - delay_s > allowed_s else Verdict.UNKNOWN, first_ns,
-                  f"{short[0][0].service} was down {len(short)} times from {history.at(first_ns)} to {history.at(last_ns)}, {seconds:.3f} s in total, though {_describe_unrelated([cause for _, nearby in short for cause in nearby])}, and none of its resources had stopped"
-                  + (f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else ""))
+        delay_s = sum(
+            host_delay_s(history.events_of("host.waited"), outage.start_ns, outage.end_ns or history.end_ns)
+            for outage, _ in short
+        )
+        tally.add(
+            Verdict.FAIL if seconds - delay_s > allowed_s else Verdict.UNKNOWN,
+            first_ns,
+            f"{short[0][0].service} was down {len(short)} times from {history.at(first_ns)} to {history.at(last_ns)}, {seconds:.3f} s in total, though {_describe_unrelated([cause for _, nearby in short for cause in nearby])}, and none of its resources had stopped"
+            + (f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else ""),
+        )
 
 
 def _until_stopped(history: History, outage: Outage, allowed_s: float) -> Outage:
-    """Cut ``outage`` off where a resource stopped, if that was well after its start. A later stop does not explain it.
-    """
-    stopped_ns = next((interruption.begin_ns for interruption in interruptions(history, outage.service)
-                       if interruption.overlaps(outage.start_ns, outage.end_ns or history.end_ns)), None)
+    """Cut ``outage`` off where a resource stopped, if that was well after its start. A later stop does not explain it."""
+    stopped_ns = next(
+        (
+            interruption.begin_ns
+            for interruption in interruptions(history, outage.service)
+            if interruption.overlaps(outage.start_ns, outage.end_ns or history.end_ns)
+        ),
+        None,
+    )
     if stopped_ns is None or stopped_ns <= outage.start_ns + allowed_s * SECOND:
         return outage
     return replace(outage, end_ns=stopped_ns - 1, seconds=(stopped_ns - outage.start_ns) / SECOND)
 
 
-def _unrelated_faults(history: History, outage: Outage, causes: Causes, timeline: list[tuple[int, Impairment]],
-                   allowed_s: float) -> list[Cause] | None:
+def _unrelated_faults(
+    history: History, outage: Outage, causes: Causes, timeline: list[tuple[int, Impairment]], allowed_s: float
+) -> list[Cause] | None:
     """Return the faults active during ``outage`` if none of them explains it. Return None if it is explained."""
     begin_ns, end_ns, ready_ns = outage.start_ns, outage.end_ns or history.end_ns, history.ready_ns()
     if ready_ns is None or begin_ns < ready_ns:
         return None
     soon_ns = begin_ns + round(allowed_s * SECOND)  # a later fault cannot be the cause
-    if any(exemption_reason(history.topology, outage.service, impairment.impact, stays_in_place=True)
-           for _, impairment in impairments_during(timeline, begin_ns, soon_ns)):
+    if any(
+        exemption_reason(history.topology, outage.service, impairment.impact, stays_in_place=True)
+        for _, impairment in impairments_during(timeline, begin_ns, soon_ns)
+    ):
         return None
     nearby = _nearby_faults(history, causes, begin_ns, soon_ns)
     owners = {outage.owner_before, outage.owner_after}
     # A fault that has just moved the service may still affect it on its new node.
-    owners |= {interruption.old_owner for interruption in interruptions(history, outage.service)
-               if interruption.end_ns is not None and begin_ns - causes.reaction_ns <= interruption.end_ns and interruption.begin_ns <= soon_ns}
-    if (any(_may_disturb(history.topology, outage.service, owners, cause) for cause in nearby)
-            or was_interrupted(history, outage.service, begin_ns, end_ns)):
+    owners |= {
+        interruption.old_owner
+        for interruption in interruptions(history, outage.service)
+        if interruption.end_ns is not None
+        and begin_ns - causes.reaction_ns <= interruption.end_ns
+        and interruption.begin_ns <= soon_ns
+    }
+    if any(_may_disturb(history.topology, outage.service, owners, cause) for cause in nearby) or was_interrupted(
+        history, outage.service, begin_ns, end_ns
+    ):
         return None
     return nearby
 
@@ -95,7 +126,12 @@ def judge_each_node(history: History, tally: Tally, name: str, causes: Causes, s
     by_node: dict[str, list[Request]] = defaultdict(list)
     for request in appends_or_probes(history, name):
         by_node[str(request.event.data.get("to"))].append(request)
-    stopped = [interruption for node_interruptions in interruptions_per_node(history, name) for interruption in node_interruptions if interruption.how is not LostBy.OFF]
+    stopped = [
+        interruption
+        for node_interruptions in interruptions_per_node(history, name)
+        for interruption in node_interruptions
+        if interruption.how is not LostBy.OFF
+    ]
     for node in sorted(set(by_node) & set(history.topology.service_nodes)):
         for gap in outage_gaps(by_node[node], history.end_ns):
             begin_ns = gap.before.t_ns if gap.before else ready_ns
@@ -104,41 +140,76 @@ def judge_each_node(history: History, tally: Tally, name: str, causes: Causes, s
             if back_ns is not None:
                 begin_ns = back_ns + causes.reaction_ns + 1
             nearby = _nearby_faults(history, causes, begin_ns, end_ns)
-            if (begin_ns < ready_ns or end_ns - begin_ns <= budget_s * SECOND
-                    or any(interruption.old_owner == node and interruption.overlaps(begin_ns, end_ns) for interruption in stopped)
-                    or any(_may_disturb(history.topology, name, {None}, cause) for cause in nearby)
-                    and not _is_left_behind(history, name, node, (begin_ns, end_ns), nearby, budget_s)
-                    or not history.ran_throughout(node, begin_ns, end_ns)):
+            if (
+                begin_ns < ready_ns
+                or end_ns - begin_ns <= budget_s * SECOND
+                or any(
+                    interruption.old_owner == node and interruption.overlaps(begin_ns, end_ns)
+                    for interruption in stopped
+                )
+                or any(_may_disturb(history.topology, name, {None}, cause) for cause in nearby)
+                and not _is_left_behind(history, name, node, (begin_ns, end_ns), nearby, budget_s)
+                or not history.ran_throughout(node, begin_ns, end_ns)
+            ):
                 continue
             where = node if back_ns is None else f"{node}, a member again since {history.at(back_ns)},"
-            _report(history, tally, f"{name} did not answer on {where}", begin_ns, end_ns, (end_ns - begin_ns) / SECOND,
-                  budget_s, nearby)
+            _report(
+                history,
+                tally,
+                f"{name} did not answer on {where}",
+                begin_ns,
+                end_ns,
+                (end_ns - begin_ns) / SECOND,
+                budget_s,
+                nearby,
+            )
 
 
-def _is_left_behind(history: History, name: str, node: str, gap: tuple[int, int], nearby: list[Cause],
-                    budget_s: float) -> bool:
-    """Return whether the other nodes had been writing again for longer than the budget, and no fault affects ``node``.
-    """
+def _is_left_behind(
+    history: History, name: str, node: str, gap: tuple[int, int], nearby: list[Cause], budget_s: float
+) -> bool:
+    """Return whether the other nodes had been writing again for longer than the budget, and no fault affects ``node``."""
     begin_ns, end_ns = gap
-    since_ns = max((outage.end_ns or history.end_ns for outage in outages(history)
-                    if outage.service == name and outage.start_ns < end_ns and (outage.end_ns or end_ns) > begin_ns),
-                   default=begin_ns)
+    since_ns = max(
+        (
+            outage.end_ns or history.end_ns
+            for outage in outages(history)
+            if outage.service == name and outage.start_ns < end_ns and (outage.end_ns or end_ns) > begin_ns
+        ),
+        default=begin_ns,
+    )
     since_ns = max([since_ns, *(cause.begin_ns for cause in nearby)])
     return end_ns - since_ns > budget_s * SECOND and not any(
-        _may_disturb(history.topology, name, {node}, cause, owners_only=True) for cause in nearby)
+        _may_disturb(history.topology, name, {node}, cause, owners_only=True) for cause in nearby
+    )
 
 
 def _nearby_faults(history: History, causes: Causes, begin_ns: int, end_ns: int) -> list[Cause]:
     """Return the faults that were active during the span or just before it."""
-    return [cause for cause in causes.faults if cause.begin_ns <= end_ns and (
-        cause.until_ns >= begin_ns or any(causes.lasts(cause, node, begin_ns) for node in history.power))]
+    return [
+        cause
+        for cause in causes.faults
+        if cause.begin_ns <= end_ns
+        and (cause.until_ns >= begin_ns or any(causes.lasts(cause, node, begin_ns) for node in history.power))
+    ]
 
 
-def _report(history: History, tally: Tally, subject: str, begin_ns: int, end_ns: int, seconds: float, allowed_s: float,
-          nearby: Iterable[Cause]) -> None:
+def _report(
+    history: History,
+    tally: Tally,
+    subject: str,
+    begin_ns: int,
+    end_ns: int,
+    seconds: float,
+    allowed_s: float,
+    nearby: Iterable[Cause],
+) -> None:
     verdict, doubt = judge_overrun(history.events_of("host.waited"), begin_ns, end_ns, seconds, allowed_s)
-    tally.add(verdict, begin_ns,
-              f"{subject} from {history.at(begin_ns)} for {(end_ns - begin_ns) / SECOND:.3f} s, though {_describe_unrelated(nearby)}, and none of its resources had stopped{doubt}")
+    tally.add(
+        verdict,
+        begin_ns,
+        f"{subject} from {history.at(begin_ns)} for {(end_ns - begin_ns) / SECOND:.3f} s, though {_describe_unrelated(nearby)}, and none of its resources had stopped{doubt}",
+    )
 
 
 def _describe_unrelated(nearby: Iterable[Cause]) -> str:
@@ -146,7 +217,9 @@ def _describe_unrelated(nearby: Iterable[Cause]) -> str:
     return f"{titles} does not affect this service" if titles else "no fault was active"
 
 
-def _may_disturb(topology: Topology, name: str, owners: set[str | None], cause: Cause, *, owners_only: bool = False) -> bool:
+def _may_disturb(
+    topology: Topology, name: str, owners: set[str | None], cause: Cause, *, owners_only: bool = False
+) -> bool:
     """Return whether ``cause`` may keep the service ``name`` from answering while it stays on ``owners``.
 
     That is so if the fault affects a machine that the service uses, or slows the cluster down. None in ``owners``
@@ -162,5 +235,8 @@ def _may_disturb(topology: Topology, name: str, owners: set[str | None], cause: 
     victims, targets = legitimate_victims(topology, impact), set(cause.record.targets)
     # A slow peer delays a takeover, but not a service that stays on its node.
     is_slower = impact.slower_s > 0 and not (targets and targets <= all_nodes - nodes)
-    return (is_slower or bool(machines & {*targets, *impact.lost, *impact.left, *impact.unfit})
-            or any(affects_service(topology, name, node, impact, victims) for node in nodes))
+    return (
+        is_slower
+        or bool(machines & {*targets, *impact.lost, *impact.left, *impact.unfit})
+        or any(affects_service(topology, name, node, impact, victims) for node in nodes)
+    )

@@ -24,13 +24,27 @@ def status_problems(topology: Topology, status: Mapping[str, Any]) -> list[str]:
     if status["coordinator"] is None and topology.stack.has_leader:
         problems.append("no DC has been elected")
     problems += [f"{node} is not online" for node in topology.service_nodes if node not in online]
-    problems += [f"{member['name']} is {state}" for member in members for state in _IDLE_STATES
-              if member[state] and not (member["name"] in kept_down and state in ("standby", "maintenance"))]
-    problems += [f"{resource['name']} is {resource['role']}{' (failed)' if resource['failed'] else ''}" for resource in resources
-              if (not resource["active"] or resource["failed"]) and resource["name"] not in kept_down]
-    problems += [f"{resource['name']} is active on {len(resource['nodes'])} nodes" for resource in resources if len(resource["nodes"]) > 1]
-    problems += [f"the fencing of {fencing['target']} is pending" for fencing in status.get("fencing", ())
-              if fencing["status"] == "pending"]
+    problems += [
+        f"{member['name']} is {state}"
+        for member in members
+        for state in _IDLE_STATES
+        if member[state] and not (member["name"] in kept_down and state in ("standby", "maintenance"))
+    ]
+    problems += [
+        f"{resource['name']} is {resource['role']}{' (failed)' if resource['failed'] else ''}"
+        for resource in resources
+        if (not resource["active"] or resource["failed"]) and resource["name"] not in kept_down
+    ]
+    problems += [
+        f"{resource['name']} is active on {len(resource['nodes'])} nodes"
+        for resource in resources
+        if len(resource["nodes"]) > 1
+    ]
+    problems += [
+        f"the fencing of {fencing['target']} is pending"
+        for fencing in status.get("fencing", ())
+        if fencing["status"] == "pending"
+    ]
     return problems + [f"{FAILED_ACTION}{failure}" for failure in status["failures"]]
 
 
@@ -40,5 +54,8 @@ def unmanaged_problems(topology: Topology, status: Mapping[str, Any]) -> list[st
         return ["the cluster is in maintenance mode"]
     if any(member["maintenance"] for member in status["members"]):
         return []  # ``status_problems`` reports the member, which explains its unmanaged resources
-    return [f"{resource['name']} is not managed" for resource in status["resources"]
-            if not resource["managed"] and resource["name"] not in topology.stack.kept_stopped]
+    return [
+        f"{resource['name']} is not managed"
+        for resource in status["resources"]
+        if not resource["managed"] and resource["name"] not in topology.stack.kept_stopped
+    ]

@@ -69,32 +69,50 @@ def _build_records(history: History) -> tuple[FaultRecord, ...]:
     by_id: dict[str, FaultRecord] = {}
     for event in history.events_of("fault.begin"):
         fault_id = str(event.data.get("id"))
-        by_id[fault_id] = FaultRecord(fault_id, str(event.data.get("fault")), tuple(event.data.get("targets") or ()),
-                                  dict(event.data.get("params") or {}), event, Impact.from_dict(event.data.get("cost", {})))
-    for event in history.events_of("fault.injected", "fault.confirmed", "fault.unconfirmed", "fault.healed",
-                               "fault.unhealed"):
+        by_id[fault_id] = FaultRecord(
+            fault_id,
+            str(event.data.get("fault")),
+            tuple(event.data.get("targets") or ()),
+            dict(event.data.get("params") or {}),
+            event,
+            Impact.from_dict(event.data.get("cost", {})),
+        )
+    for event in history.events_of(
+        "fault.injected", "fault.confirmed", "fault.unconfirmed", "fault.healed", "fault.unhealed"
+    ):
         record = by_id.get(str(event.data.get("id")))
         if record is None:
             continue
         changes: dict[str, dict[str, Any]] = {
             "fault.injected": {"injected_ns": event.t_ns},
             "fault.confirmed": {"confirmed_ns": event.t_ns},
-            "fault.unconfirmed": {"unconfirmed": str(event.data.get("reason", "")),
-                                  "given_up_ns": event.t_ns if event.data.get("undone") else None},
+            "fault.unconfirmed": {
+                "unconfirmed": str(event.data.get("reason", "")),
+                "given_up_ns": event.t_ns if event.data.get("undone") else None,
+            },
             "fault.healed": {"healed_ns": event.t_ns},
             "fault.unhealed": {"unhealed": str(event.data.get("reason", ""))},
         }
         by_id[record.id] = replace(record, **changes[event.kind])
     records = [_with_end(history, record) for record in by_id.values()]
-    return tuple(replace(record, impact=record.impact | _sbd_majority_impact(history, record, records)
-                         | _unmanaged_departure_impact(history, record, records)) for record in records)
+    return tuple(
+        replace(
+            record,
+            impact=record.impact
+            | _sbd_majority_impact(history, record, records)
+            | _unmanaged_departure_impact(history, record, records),
+        )
+        for record in records
+    )
 
 
 def _sbd_majority_impact(history: History, record: FaultRecord, records: list[FaultRecord]) -> Impact:
     """Return the impact of losing too many SBD devices. It is charged to the fault that leaves too few of them."""
     if not record.impact.pills:
         return Impact()
-    lost_devices = record.impact.pills.union(*(other.impact.pills for other in records if other.is_active(record.begin.t_ns)))
+    lost_devices = record.impact.pills.union(
+        *(other.impact.pills for other in records if other.is_active(record.begin.t_ns))
+    )
     return sbd_disks_lost(history.topology, lost_devices)
 
 
@@ -109,12 +127,21 @@ def _unmanaged_departure_impact(history: History, record: FaultRecord, records: 
     victims = set()
     for node in record.impact.left.intersection(topology.cluster_nodes):
         for active in (other for other in records if other.is_active(begin_ns)):
-            unmanaged = [topology.services[name] for name in topology.services
-                    if name in active.impact.unmanaged or (name, node) in active.impact.unmanaged_on]
-            has_locks = any(service.filesystem and service.filesystem.mountpoint in topology.cluster_mountpoints
-                            for service in unmanaged)
-            if has_locks or (unmanaged and active.ended_ns is not None and record.is_active(active.ended_ns)
-                             and not _is_fenced(history, node, begin_ns, active.ended_ns - _HEALING_NS)):
+            unmanaged = [
+                topology.services[name]
+                for name in topology.services
+                if name in active.impact.unmanaged or (name, node) in active.impact.unmanaged_on
+            ]
+            has_locks = any(
+                service.filesystem and service.filesystem.mountpoint in topology.cluster_mountpoints
+                for service in unmanaged
+            )
+            if has_locks or (
+                unmanaged
+                and active.ended_ns is not None
+                and record.is_active(active.ended_ns)
+                and not _is_fenced(history, node, begin_ns, active.ended_ns - _HEALING_NS)
+            ):
                 victims.add(node)
     return Impact(victims=frozenset(victims))
 
@@ -124,24 +151,38 @@ def _with_end(history: History, record: FaultRecord) -> FaultRecord:
     ended_ns = _find_end_ns(history, record)
     tolerated_ns = float(record.begin.data.get("borne_s", 0.0)) * SECOND
     is_tolerated = (ended_ns or history.log_end_ns) - record.begin.t_ns < tolerated_ns
-    impact = Impact() if is_tolerated else without_connected_remotes(history, record.impact, record.begin.t_ns, ended_ns or history.log_end_ns)
+    impact = (
+        Impact()
+        if is_tolerated
+        else without_connected_remotes(history, record.impact, record.begin.t_ns, ended_ns or history.log_end_ns)
+    )
     impact = without_undetected_pauses(history, impact, record.begin.t_ns, record.injected_ns, ended_ns)
     return replace(record, ended_ns=ended_ns, impact=_with_fencing_delay(history, impact, record.begin.t_ns, ended_ns))
 
 
 def _with_fencing_delay(history: History, impact: Impact, begin_ns: int, ended_ns: int | None) -> Impact:
     """Add the delay of slow fence devices to ``impact``, if one of them was used while the fault was active."""
-    seconds = max((seconds for node, seconds in impact.fencing_slower
-                   if _is_fenced(history, node, begin_ns, history.log_end_ns if ended_ns is None else
-                                 ended_ns + round(seconds * SECOND))), default=0.0)
+    seconds = max(
+        (
+            seconds
+            for node, seconds in impact.fencing_slower
+            if _is_fenced(
+                history, node, begin_ns, history.log_end_ns if ended_ns is None else ended_ns + round(seconds * SECOND)
+            )
+        ),
+        default=0.0,
+    )
     return replace(impact, slower_s=impact.slower_s + seconds) if seconds else impact
 
 
 def _is_fenced(history: History, node: str, begin_ns: int, until_ns: int) -> bool:
     """Return whether ``node`` was fenced within the span, or its fence device was asked to cut the power."""
-    return any(event.node == node and begin_ns <= event.t_ns <= until_ns
-               and (event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS or is_fencing(event))
-               for event in history.events_of("bmc.request", "power.off", "scsi.key"))
+    return any(
+        event.node == node
+        and begin_ns <= event.t_ns <= until_ns
+        and (event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS or is_fencing(event))
+        for event in history.events_of("bmc.request", "power.off", "scsi.key")
+    )
 
 
 def _find_end_ns(history: History, record: FaultRecord) -> int | None:
@@ -166,13 +207,25 @@ def returned_ns(history: History, node: str, since_ns: int) -> int | None:
 
     A member is working when it is quorate. Any other machine is working when its agent has started.
     """
-    on_ns = next((event.t_ns for event in history.by_kind.get("power.on", ())
-                  if event.node == node and event.t_ns >= since_ns and not event.data.get("baseline")), None)
+    on_ns = next(
+        (
+            event.t_ns
+            for event in history.by_kind.get("power.on", ())
+            if event.node == node and event.t_ns >= since_ns and not event.data.get("baseline")
+        ),
+        None,
+    )
     if on_ns is None:
         return None
     is_member = node in history.topology.cluster_nodes
-    return next((event.t_ns for event in history.by_kind.get("quorum" if is_member else "agent.start", ())
-                 if event.node == node and event.t_ns > on_ns and (not is_member or event.data["quorate"])), None)
+    return next(
+        (
+            event.t_ns
+            for event in history.by_kind.get("quorum" if is_member else "agent.start", ())
+            if event.node == node and event.t_ns > on_ns and (not is_member or event.data["quorate"])
+        ),
+        None,
+    )
 
 
 def serves_clients(service: Service) -> bool:

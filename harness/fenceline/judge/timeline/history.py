@@ -42,7 +42,7 @@ class Ended(StrEnum):
     RELEASED = "released"  # the node was seen to release it
     OFF = "off"  # the machine stopped running
     VOID = "void"  # the agent restarted and did not report it again
-    OPEN = "open"          # it lasts to the end of the log
+    OPEN = "open"  # it lasts to the end of the log
     PREEMPTED = "preempted"  # the node's SCSI reservation key was removed from the underlying disk
 
 
@@ -124,8 +124,11 @@ class History:
 
     def between(self, first_ns: int, last_ns: int) -> tuple[Event, ...]:
         """Return the events with timestamps within ``[first_ns, last_ns]``."""
-        return self.events[bisect_left(self.events, first_ns, key=lambda e: e.t_ns):
-                           bisect_right(self.events, last_ns, key=lambda e: e.t_ns)]
+        return self.events[
+            bisect_left(self.events, first_ns, key=lambda e: e.t_ns) : bisect_right(
+                self.events, last_ns, key=lambda e: e.t_ns
+            )
+        ]
 
     def at(self, ns: int) -> str:
         """Format ``ns`` for a message, as seconds since the start of the log."""
@@ -157,8 +160,15 @@ class History:
 
     def first_quorate_ns(self, since_ns: int) -> int | None:
         """Return the first moment from ``since_ns`` on at which any member had quorum, or None."""
-        return min((max(quorate.start.latest_ns, since_ns) for intervals in self.quorum.values() for quorate in intervals
-                    if quorate.value and (quorate.end is None or quorate.end.latest_ns > since_ns)), default=None)
+        return min(
+            (
+                max(quorate.start.latest_ns, since_ns)
+                for intervals in self.quorum.values()
+                for quorate in intervals
+                if quorate.value and (quorate.end is None or quorate.end.latest_ns > since_ns)
+            ),
+            default=None,
+        )
 
     def ran_throughout(self, node: str, from_ns: int, to_ns: int) -> bool:
         """Return whether the CPUs of ``node`` ran during the whole span."""
@@ -207,8 +217,15 @@ def describe_start(key: Key) -> str:
 def all_resource_keys(topology: Topology) -> frozenset[Key]:
     """Return the keys of all service resources, and of the underlying disks that nodes must promote."""
     keys = {key for service in topology.services.values() for key in resource_keys(service)}
-    return frozenset(keys | {("primary", disk.name) for kind in storage_kinds_in(topology) if kind.promotes
-                              for disk in kind.disks(topology)})
+    return frozenset(
+        keys
+        | {
+            ("primary", disk.name)
+            for kind in storage_kinds_in(topology)
+            if kind.promotes
+            for disk in kind.disks(topology)
+        }
+    )
 
 
 def node_of(event: Event) -> str:
@@ -275,9 +292,17 @@ def build_history(events: Iterable[Event], topology: Topology) -> History:
         for key, intervals in by_key.items():
             facts[key] += intervals
     return History(
-        topology, ordered, start_ns, end_ns, log_end_ns, power,
+        topology,
+        ordered,
+        start_ns,
+        end_ns,
+        log_end_ns,
+        power,
         {key: tuple(sorted(held, key=lambda span: (span.start.latest_ns, span.node))) for key, held in facts.items()},
-        quorum, by_kind, {kind: tuple(kind_indexes) for kind, kind_indexes in indexes.items()})
+        quorum,
+        by_kind,
+        {kind: tuple(kind_indexes) for kind, kind_indexes in indexes.items()},
+    )
 
 
 def _reported_fact(event: Event) -> tuple[Key, bool | None] | None:

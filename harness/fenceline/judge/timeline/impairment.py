@@ -79,7 +79,10 @@ class _ImpairmentTracker:
             self.paused[node] = event.t_ns
         elif event.kind == "power.resumed":
             since_ns = self.paused.pop(node, event.t_ns)
-            if event.t_ns - since_ns < common_impacts.MEMBER_TIMEOUT_FRACTION * common_impacts.member_timeout_s(self.topology) * SECOND:
+            if (
+                event.t_ns - since_ns
+                < common_impacts.MEMBER_TIMEOUT_FRACTION * common_impacts.member_timeout_s(self.topology) * SECOND
+            ):
                 self.briefly_paused.add(node)
         elif event.kind == "bmc.done":
             return self._confirm_fencing(event)
@@ -94,8 +97,7 @@ class _ImpairmentTracker:
         return True
 
     def _apply_quorum(self, event: Event) -> bool:
-        """Track a member whose cluster stack a fault has stopped until it is quorate again. Return whether to update.
-        """
+        """Track a member whose cluster stack a fault has stopped until it is quorate again. Return whether to update."""
         node, seen = node_of(event), frozenset(event.data.get("members") or ())
         if event.data["quorate"]:
             return self.restarting.pop(node, None) is not None
@@ -108,16 +110,25 @@ class _ImpairmentTracker:
         removes.
         """
         members = frozenset(self.topology.cluster_nodes)
-        return frozenset(node for node, seen in self.restarting.items()
-                         if self.topology.stack.quorum.wait_for_all and seen and seen != members
-                         and members - seen <= impact.lost | impact.left)
+        return frozenset(
+            node
+            for node, seen in self.restarting.items()
+            if self.topology.stack.quorum.wait_for_all
+            and seen
+            and seen != members
+            and members - seen <= impact.lost | impact.left
+        )
 
     def _confirm_fencing(self, event: Event) -> bool:
         """Return whether ``event`` is the status reply with which a fence device confirms that the power is off.
 
         That completes the fencing, so later failures of the device no longer matter.
         """
-        if event.node not in self.awaiting_confirmation or event.data.get("action") in POWER_CUT_ACTIONS or not event.data.get("ok"):
+        if (
+            event.node not in self.awaiting_confirmation
+            or event.data.get("action") in POWER_CUT_ACTIONS
+            or not event.data.get("ok")
+        ):
             return False
         self.awaiting_confirmation.discard(event.node)
         self.confirmed_off.add(event.node)
@@ -150,14 +161,16 @@ class _ImpairmentTracker:
         self.just_fenced = is_fencing(event)
         self.off.add(node)
         self.confirmed_off.discard(node)
-        (self.awaiting_confirmation.add if event.data.get("why") == "fence" else self.awaiting_confirmation.discard)(node)
+        (self.awaiting_confirmation.add if event.data.get("why") == "fence" else self.awaiting_confirmation.discard)(
+            node
+        )
         for nodes in (self.paused, self.powered_on_ns, self.restarting):
             nodes.pop(node, None)
 
     def _is_victim(self, node: str, at_ns: int) -> bool:
         if node in self.current.victims:
             return True
-        return at_ns - self.victim_until_ns.get(node, -10**18) <= fencing_within_s(self.topology) * SECOND
+        return at_ns - self.victim_until_ns.get(node, -(10**18)) <= fencing_within_s(self.topology) * SECOND
 
     def _mark_returned(self, node: str) -> None:
         since_ns = self.powered_on_ns.pop(node)
@@ -177,14 +190,20 @@ class _ImpairmentTracker:
         for node in sorted(self.down_for_cause | set(self.paused)):
             impact |= common_impacts.machine_lost(self.topology, node)
             damage_only |= common_impacts.machine_lost(self.topology, node)
-        consequences = self.replicas.ineligibility(self.topology, impact, at_ns) | Impact(left=self._waiting_for_all(impact))
+        consequences = self.replicas.ineligibility(self.topology, impact, at_ns) | Impact(
+            left=self._waiting_for_all(impact)
+        )
         impact, damage_only = impact | consequences, damage_only | consequences
         split, victims = partition_victims(self.topology, impact), legitimate_victims(self.topology, impact)
         self._remember_former_victims(self.current.victims - victims, at_ns)
         self.partition_victims = split
         # A node that is known to be off need not be fenced again.
-        impact = replace(impact, lost=impact.lost - self.confirmed_off, victims=impact.victims - self.confirmed_off,
-                       left=impact.left | (impact.lost & self.confirmed_off))
+        impact = replace(
+            impact,
+            lost=impact.lost - self.confirmed_off,
+            victims=impact.victims - self.confirmed_off,
+            left=impact.left | (impact.lost & self.confirmed_off),
+        )
         self.current = Impairment(impact, victims, tuple(record.title for record in self.active.values()), damage_only)
         return self.current
 
@@ -211,8 +230,11 @@ def impairment_timeline(history: History) -> list[tuple[int, Impairment]]:
     tracker = _ImpairmentTracker(history.topology)
     records = {record.id: record for record in fault_records(history)}
     # A temporary slowdown still affects operations that were started before it ended.
-    endings = sorted((record.ended_ns + round(record.impact.slower_s * SECOND), record.id) for record in records.values()
-                  if record.ended_ns is not None and record.ended_ns != record.healed_ns)
+    endings = sorted(
+        (record.ended_ns + round(record.impact.slower_s * SECOND), record.id)
+        for record in records.values()
+        if record.ended_ns is not None and record.ended_ns != record.healed_ns
+    )
     timeline = [(history.start_ns, tracker.current)]
 
     def update(at_ns: int) -> None:
@@ -224,9 +246,22 @@ def impairment_timeline(history: History) -> list[tuple[int, Impairment]]:
         if tracker.active.pop(fault_id, None) is not None:
             update(at_ns)
 
-    for event in _apply_sbd_start_delay(history.topology, history.events_of(
-            "fault.begin", "fault.healed", "power.on", "power.off", "power.paused", "power.resumed", "quorum",
-            "agent.start", "drbd.disk", "scsi.key", "bmc.done")):
+    for event in _apply_sbd_start_delay(
+        history.topology,
+        history.events_of(
+            "fault.begin",
+            "fault.healed",
+            "power.on",
+            "power.off",
+            "power.paused",
+            "power.resumed",
+            "quorum",
+            "agent.start",
+            "drbd.disk",
+            "scsi.key",
+            "bmc.done",
+        ),
+    ):
         while endings and endings[0][0] < event.t_ns:
             end(*endings.pop(0))
         if event.kind.startswith("fault."):
@@ -264,13 +299,17 @@ def _apply_sbd_start_delay(topology: Topology, events: Sequence[Event]) -> Seque
     return sorted(adjusted, key=lambda event: event.t_ns)
 
 
-def impairments_during(timeline: list[tuple[int, Impairment]], begin_ns: int, end_ns: int) -> list[tuple[int, Impairment]]:
+def impairments_during(
+    timeline: list[tuple[int, Impairment]], begin_ns: int, end_ns: int
+) -> list[tuple[int, Impairment]]:
     """Return the entry of ``timeline`` that applies at ``begin_ns``, and each later entry before ``end_ns``."""
     first = max(bisect_right(timeline, begin_ns, key=lambda entry: entry[0]) - 1, 0)
     return [timeline[first], *takewhile(lambda entry: entry[0] < end_ns, islice(timeline, first + 1, None))]
 
 
-def impairment_spans(timeline: list[tuple[int, Impairment]], begin_ns: int, end_ns: int) -> Iterator[tuple[int, int, Impairment]]:
+def impairment_spans(
+    timeline: list[tuple[int, Impairment]], begin_ns: int, end_ns: int
+) -> Iterator[tuple[int, int, Impairment]]:
     """Yield (start, end, impairment) for each entry of ``impairments_during``. The last one ends at ``end_ns``."""
     entries = impairments_during(timeline, begin_ns, end_ns)
     for (from_ns, impairment), until_ns in zip(entries, [*(ns for ns, _ in entries[1:]), end_ns], strict=True):

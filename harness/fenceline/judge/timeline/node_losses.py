@@ -39,8 +39,7 @@ class Loss:
     back_ns: int | None
 
     def until_ns(self, history: History) -> int:
-        """Return until when the state of the lost node was unknown. If it stays unknown, that is after the log's end.
-        """
+        """Return until when the state of the lost node was unknown. If it stays unknown, that is after the log's end."""
         return min(ns for ns in (self.fenced_ns, self.back_ns, history.log_end_ns + 1) if ns is not None)
 
 
@@ -76,8 +75,10 @@ def _find_losses(history: History) -> tuple[Loss, ...]:
             gone.append((event, lost))
         members[node_of(event)] = current
     confirmations = {lost: _stop_confirmations(history, lost) for lost in {lost for _, lost in gone}}
-    return tuple(Loss(node_of(event), lost, event, _known_stopped_ns(history, lost, event, confirmations[lost]), back.get(index))
-                 for index, (event, lost) in enumerate(gone))
+    return tuple(
+        Loss(node_of(event), lost, event, _known_stopped_ns(history, lost, event, confirmations[lost]), back.get(index))
+        for index, (event, lost) in enumerate(gone)
+    )
 
 
 def remote_losses(history: History) -> Iterator[Loss]:
@@ -118,14 +119,19 @@ def fencing_outcome(history: History, node: str, begin_ns: int, until_ns: int) -
     A fence agent first queries the status, and accepts a node that is already off. But a device may refuse to
     power-cycle such a node.
     """
-    answers = [event for event in history.by_kind.get("bmc.done", ())
-               if event.node == node and begin_ns <= event.t_ns <= until_ns]
+    answers = [
+        event
+        for event in history.by_kind.get("bmc.done", ())
+        if event.node == node and begin_ns <= event.t_ns <= until_ns
+    ]
     cutting = [event for event in answers if event.data.get("action") in POWER_CUT_ACTIONS]
     refused = [str(event.data.get("error")) for event in cutting if not event.data.get("ok")]
-    is_fenced = (any(event.node == node and begin_ns <= event.t_ns <= until_ns for event in history.fencing_events())
-                 or len(refused) < len(cutting)
-                 or not refused and any(event.data.get("ok") and history.power_at(node, event.t_ns) == OFF
-                                        for event in answers))
+    is_fenced = (
+        any(event.node == node and begin_ns <= event.t_ns <= until_ns for event in history.fencing_events())
+        or len(refused) < len(cutting)
+        or not refused
+        and any(event.data.get("ok") and history.power_at(node, event.t_ns) == OFF for event in answers)
+    )
     return is_fenced, "" if is_fenced or not refused else f': its fence device replied "{refused[-1]}"'
 
 
@@ -144,8 +150,15 @@ def _known_stopped_ns(history: History, node: str, loss: Event, confirmations: I
     (in which case it may still be running).
     """
     begin_ns = earliest_confirmation_ns(history, node, loss)
-    return next((event.t_ns for event in confirmations if event.t_ns >= begin_ns and (
-        event.kind in ("power.on", "scsi.key") or _was_off(history, node, begin_ns, event))), None)
+    return next(
+        (
+            event.t_ns
+            for event in confirmations
+            if event.t_ns >= begin_ns
+            and (event.kind in ("power.on", "scsi.key") or _was_off(history, node, begin_ns, event))
+        ),
+        None,
+    )
 
 
 def earliest_confirmation_ns(history: History, node: str, loss: Event) -> int:
@@ -155,8 +168,11 @@ def earliest_confirmation_ns(history: History, node: str, loss: Event) -> int:
     """
     begin_ns = loss.t_ns - loss.late_ns
     for interval in reversed(history.power.get(node, ())):
-        if interval.value == OFF and interval.start.earliest_ns <= loss.t_ns and not was_member(
-                history, node, interval.start.latest_ns, loss.t_ns):
+        if (
+            interval.value == OFF
+            and interval.start.earliest_ns <= loss.t_ns
+            and not was_member(history, node, interval.start.latest_ns, loss.t_ns)
+        ):
             begin_ns = min(begin_ns, interval.start.earliest_ns - CONFIRMATION_TOLERANCE_NS)
     return begin_ns
 
@@ -171,7 +187,11 @@ def _stop_confirmations(history: History, node: str) -> list[Event]:
         elif event.kind == "power.on":
             counts = event.node == node and not event.data.get("baseline")
         else:
-            counts = event.node == node and bool(event.data.get("ok")) and event.data.get("action") in {"status", *POWER_CUT_ACTIONS}
+            counts = (
+                event.node == node
+                and bool(event.data.get("ok"))
+                and event.data.get("action") in {"status", *POWER_CUT_ACTIONS}
+            )
         if counts:
             events.append(event)
     return sorted(events, key=lambda event: event.t_ns)
@@ -179,6 +199,9 @@ def _stop_confirmations(history: History, node: str) -> list[Event]:
 
 def _was_off(history: History, node: str, begin_ns: int, confirmation: Event) -> bool:
     """Return whether ``node`` was off at some time between ``begin_ns`` and ``confirmation``, within a second."""
-    return any(interval.value == OFF and interval.start.earliest_ns <= confirmation.t_ns + CONFIRMATION_TOLERANCE_NS
-               and (interval.end is None or interval.end.latest_ns >= begin_ns)
-               for interval in history.power.get(node, ()))
+    return any(
+        interval.value == OFF
+        and interval.start.earliest_ns <= confirmation.t_ns + CONFIRMATION_TOLERANCE_NS
+        and (interval.end is None or interval.end.latest_ns >= begin_ns)
+        for interval in history.power.get(node, ())
+    )

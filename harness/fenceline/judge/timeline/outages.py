@@ -52,7 +52,9 @@ def outages(history: History) -> tuple[Outage, ...]:
     it. ``outage_gaps`` defines what counts as an outage. Outages that ended before the cluster was ready are left out.
     """
     if history not in _CACHE:
-        _CACHE[history] = _find_outages(history, {name: availability_requests(history, name) for name in history.topology.services})
+        _CACHE[history] = _find_outages(
+            history, {name: availability_requests(history, name) for name in history.topology.services}
+        )
     return _CACHE[history]
 
 
@@ -62,11 +64,17 @@ def write_outages(history: History) -> tuple[Outage, ...]:
 
     Its disk may be full or read-only. A record that was in flight when the log ended does not count.
     """
-    services = {name: appends_or_probes(history, name) for name, service in history.topology.services.items()
-                if service.active == "one" and history.by_kind.get("append")}
-    return tuple(outage for outage in _find_outages(history, services)
-                 if exceeds_client_outages(history, outage)
-                 and (outage.end_ns is not None or not _may_be_in_flight(history, outage)))
+    services = {
+        name: appends_or_probes(history, name)
+        for name, service in history.topology.services.items()
+        if service.active == "one" and history.by_kind.get("append")
+    }
+    return tuple(
+        outage
+        for outage in _find_outages(history, services)
+        if exceeds_client_outages(history, outage)
+        and (outage.end_ns is not None or not _may_be_in_flight(history, outage))
+    )
 
 
 def exceeds_client_outages(history: History, outage: Outage) -> bool:
@@ -76,13 +84,20 @@ def exceeds_client_outages(history: History, outage: Outage) -> bool:
 
 def _overlapping_outages(history: History, outage: Outage) -> list[Outage]:
     """Return the client outages that overlap ``outage``. There may be several between two records."""
-    return [other for other in outages(history) if other.service == outage.service
-            and other.start_ns <= (outage.end_ns or history.end_ns) and (other.end_ns or history.end_ns) >= outage.start_ns]
+    return [
+        other
+        for other in outages(history)
+        if other.service == outage.service
+        and other.start_ns <= (outage.end_ns or history.end_ns)
+        and (other.end_ns or history.end_ns) >= outage.start_ns
+    ]
 
 
 def _may_be_in_flight(history: History, outage: Outage) -> bool:
     """Return whether the service came back so shortly before the end of the log that a record may be in flight."""
-    since_ns = max((other.end_ns or history.end_ns for other in _overlapping_outages(history, outage)), default=outage.start_ns)
+    since_ns = max(
+        (other.end_ns or history.end_ns for other in _overlapping_outages(history, outage)), default=outage.start_ns
+    )
     return history.end_ns - since_ns <= _IN_FLIGHT_S * SECOND
 
 
@@ -116,12 +131,18 @@ class _RequestIndex:
 
     def ended(self, after_ns: int, until_ns: int) -> list[Request]:
         """Return the requests that were answered or timed out within the span."""
-        return self._requests[bisect_right(self._ends, after_ns):bisect_right(self._ends, until_ns)]
+        return self._requests[bisect_right(self._ends, after_ns) : bisect_right(self._ends, until_ns)]
 
     def first_lost(self, start_ns: int, end_ns: int) -> int | None:
         """Return the earliest send time, up to ``end_ns``, of the lost requests that ended after ``start_ns``."""
-        return min((request.sent_ns for request in self.ended(start_ns, end_ns + self._longest_ns)
-                    if _is_lost(request) and request.sent_ns <= end_ns), default=None)
+        return min(
+            (
+                request.sent_ns
+                for request in self.ended(start_ns, end_ns + self._longest_ns)
+                if _is_lost(request) and request.sent_ns <= end_ns
+            ),
+            default=None,
+        )
 
     def last_lost(self, start_ns: int, before_ns: int) -> int | None:
         """Return when the last lost request within the span was sent."""
@@ -144,12 +165,21 @@ def _build_outage(history: History, name: str, gap: Gap, index: _RequestIndex, m
     owner_after = _owner(history, service, gap.until, end_ns)
     # A service that is active on all nodes has no takeover. Its phases refer to the node that was lost.
     lost = membership.first_lost(begin, end) if service.active == "all" else None
-    steps = _FailoverSteps(history, service, begin, end, lost or owner_before, owner_after, membership,
-                   gap.until is None)
+    steps = _FailoverSteps(
+        history, service, begin, end, lost or owner_before, owner_after, membership, gap.until is None
+    )
     healing_ns = next((event.t_ns for event in history.by_kind.get("healing", ())), None)
-    return Outage(name, start_ns, gap.until.t_ns if gap.until else None, (end_ns - start_ns) / SECOND,
-                  (_width_ns(begin) + _width_ns(end)) / SECOND, steps.phases(), owner_before, owner_after,
-                  healing_ns is not None and start_ns >= healing_ns)
+    return Outage(
+        name,
+        start_ns,
+        gap.until.t_ns if gap.until else None,
+        (end_ns - start_ns) / SECOND,
+        (_width_ns(begin) + _width_ns(end)) / SECOND,
+        steps.phases(),
+        owner_before,
+        owner_after,
+        healing_ns is not None and start_ns >= healing_ns,
+    )
 
 
 def _begin_error_ns(gap: Gap, index: _RequestIndex, start_ns: int, end_ns: int) -> int:
@@ -160,8 +190,14 @@ def _begin_error_ns(gap: Gap, index: _RequestIndex, start_ns: int, end_ns: int) 
     """
     late_ns = gap.before.event.late_ns if gap.before else 0
     failed_ns = index.first_lost(start_ns, end_ns)
-    in_flight_ns = max((request.t_ns - request.sent_ns for request in index.ended(start_ns - _RESPONSE_WINDOW_NS, start_ns)
-                     if not _is_lost(request)), default=0)
+    in_flight_ns = max(
+        (
+            request.t_ns - request.sent_ns
+            for request in index.ended(start_ns - _RESPONSE_WINDOW_NS, start_ns)
+            if not _is_lost(request)
+        ),
+        default=0,
+    )
     return late_ns + max((start_ns + PROBE_NS if failed_ns is None else failed_ns) + in_flight_ns - start_ns, 0)
 
 
@@ -193,8 +229,11 @@ def _owner(history: History, service: Service, request: Request | None, ns: int,
         return responder
     key = ("address", str(service.vip.address))
     # The node's own report may arrive after the first reply from the address.
-    return (history.holder(key, ns) or (history.holder(key, sent_ns) if sent_ns else None)
-            or history.holder(key, ns + SECOND))
+    return (
+        history.holder(key, ns)
+        or (history.holder(key, sent_ns) if sent_ns else None)
+        or history.holder(key, ns + SECOND)
+    )
 
 
 def _width_ns(edge: Edge) -> int:
@@ -221,8 +260,12 @@ class _Membership:
 
     def first_lost(self, begin: Edge, end: Edge) -> str | None:
         """Return the first node that was seen to leave between ``begin`` and ``end``."""
-        drops = [(event.t_ns, node) for node, events in self._drops.items() for event in events
-                 if event.node != node and begin.earliest_ns <= event.t_ns <= end.latest_ns]
+        drops = [
+            (event.t_ns, node)
+            for node, events in self._drops.items()
+            for event in events
+            if event.node != node and begin.earliest_ns <= event.t_ns <= end.latest_ns
+        ]
         return min(drops)[1] if drops else None
 
     def has_dropped(self, node: str, seen_by: str, ns: int) -> bool:
@@ -251,7 +294,13 @@ class _FailoverSteps:
         zero and the time counts for the next phase.
         """
         detect = self._detect()
-        ends = (detect, self._quorum(detect), self._fence(), *(self._resource_start(key) for key in self._keys()), self.end)
+        ends = (
+            detect,
+            self._quorum(detect),
+            self._fence(),
+            *(self._resource_start(key) for key in self._keys()),
+            self.end,
+        )
         phases, last = [], self.begin
         for name, edge in zip((*PHASES[:-1], NO_REPLY if self.is_open else PHASES[-1]), ends, strict=True):
             if edge is None or edge.latest_ns <= last.latest_ns:
@@ -266,8 +315,11 @@ class _FailoverSteps:
 
     def _within(self, events: Iterable[Event]) -> list[Edge]:
         """Return the edges of those ``events`` that may have happened during the outage."""
-        return [edge for edge in map(Edge.of, events)
-                if edge.latest_ns >= self.begin.latest_ns and edge.earliest_ns <= self.end.latest_ns]
+        return [
+            edge
+            for edge in map(Edge.of, events)
+            if edge.latest_ns >= self.begin.latest_ns and edge.earliest_ns <= self.end.latest_ns
+        ]
 
     def _detect(self) -> Edge | None:
         """Return when a survivor dropped the old owner, or else the first observed reaction of the stack."""
@@ -296,39 +348,59 @@ class _FailoverSteps:
         """Return when the new owner was quorate without the old owner."""
         if self.old_owner is None or self.new_owner in (None, self.old_owner) or detect is None:
             return None
-        return next(iter(self._within(
-            event for event in self.membership.events.get(self.new_owner, ())
-            if event.data["quorate"] and self.old_owner not in (event.data.get("members") or ())
-            and event.t_ns >= detect.latest_ns)), None)
+        return next(
+            iter(
+                self._within(
+                    event
+                    for event in self.membership.events.get(self.new_owner, ())
+                    if event.data["quorate"]
+                    and self.old_owner not in (event.data.get("members") or ())
+                    and event.t_ns >= detect.latest_ns
+                )
+            ),
+            None,
+        )
 
     def _fence(self) -> Edge | None:
         """Return when the old owner was fenced. If it was already off, return when its fence device confirmed that."""
         if self.old_owner is None:
             return None
         fenced = self._within(event for event in self.history.fencing_events() if event.node == self.old_owner)
-        confirmed = self._within(event for event in self.history.by_kind.get("bmc.done", ())
-                            if event.node == self.old_owner and event.data.get("ok")
-                            and event.data.get("action") in POWER_CUT_ACTIONS)
+        confirmed = self._within(
+            event
+            for event in self.history.by_kind.get("bmc.done", ())
+            if event.node == self.old_owner and event.data.get("ok") and event.data.get("action") in POWER_CUT_ACTIONS
+        )
         return next(iter(fenced or confirmed), None)
 
     def _keys(self) -> tuple[Key | None, Key | None, Key | None]:
         """Return the keys of the service's mount, address and port, in the order of the phases."""
         service = self.service
-        return (("mount", service.filesystem.mountpoint) if service.filesystem else None,
-                ("address", str(service.vip.address)) if service.vip else None,
-                ("listen", cast(int, service.daemon.port)) if service.daemon else None)
+        return (
+            ("mount", service.filesystem.mountpoint) if service.filesystem else None,
+            ("address", str(service.vip.address)) if service.vip else None,
+            ("listen", cast(int, service.daemon.port)) if service.daemon else None,
+        )
 
     def _resource_start(self, key: Key | None) -> Edge | None:
         """Return the last start of ``key`` on the new owner. Earlier, failed attempts did not restore the service."""
         if key is None:
             return None
-        starts = [interval.start for interval in self.history.facts.get(key, ())
-                  if self.new_owner in (None, interval.node)
-                  and interval.start.latest_ns >= self.begin.latest_ns
-                  and interval.start.earliest_ns <= self.end.latest_ns]
+        starts = [
+            interval.start
+            for interval in self.history.facts.get(key, ())
+            if self.new_owner in (None, interval.node)
+            and interval.start.latest_ns >= self.begin.latest_ns
+            and interval.start.earliest_ns <= self.end.latest_ns
+        ]
         if starts or key[0] != "address":
             return starts[-1] if starts else None
-        claims = self._within(event for event in self.history.by_kind.get("arp", ())
-                              if event.data.get("ip") == key[1] and event.data.get("how") == "gratuitous"
-                              and event.node is not None and self.new_owner in (None, event.node))
+        claims = self._within(
+            event
+            for event in self.history.by_kind.get("arp", ())
+            if event.data.get("ip") == key[1]
+            and event.data.get("how") == "gratuitous"
+            and event.node is not None
+            and self.new_owner in (None, event.node)
+        )
         return claims[0] if claims else None

@@ -22,8 +22,8 @@ class LostBy(StrEnum):
     """The way in which a node stopped owning a service."""
 
     RELEASED = "released"  # it released a resource
-    OFF = "off"            # its machine stopped
-    PAUSED = "paused"      # its machine's CPUs stopped
+    OFF = "off"  # its machine stopped
+    PAUSED = "paused"  # its machine's CPUs stopped
     UNKNOWN = "unknown"  # its agent restarted, so the time in between was not observed
 
 
@@ -86,8 +86,15 @@ def interruptions(history: History, service: str) -> Iterator[Interruption]:
         return
     ready_ns = history.ready_ns() or history.start_ns
     spans_by_node = {node: _ownership_spans(history, node, keys) for node in history.topology.service_nodes}
-    timestamps = sorted({ns for spans in spans_by_node.values() for begin_ns, end_ns, _ in spans for ns in (begin_ns, end_ns)
-                     if ns is not None})
+    timestamps = sorted(
+        {
+            ns
+            for spans in spans_by_node.values()
+            for begin_ns, end_ns, _ in spans
+            for ns in (begin_ns, end_ns)
+            if ns is not None
+        }
+    )
     current: tuple[str, int, int] | None = None
     lost: tuple[int, _End] | None = None
     for ns in timestamps:
@@ -96,8 +103,12 @@ def interruptions(history: History, service: str) -> Iterator[Interruption]:
             if span is None or any(other[0] == ns for other in spans_by_node[current[0]]):
                 continue
             lost = ns, span[2]
-        owners = [(node, begin_ns) for node, spans in spans_by_node.items() for begin_ns, end_ns, _ in spans
-                 if begin_ns <= ns and (end_ns is None or ns < end_ns)]
+        owners = [
+            (node, begin_ns)
+            for node, spans in spans_by_node.items()
+            for begin_ns, end_ns, _ in spans
+            if begin_ns <= ns and (end_ns is None or ns < end_ns)
+        ]
         if not owners:
             continue
         node, begin_ns = max(owners, key=lambda candidate: candidate[1])
@@ -115,9 +126,15 @@ def interruptions(history: History, service: str) -> Iterator[Interruption]:
 def first_owned_ns(history: History, service: str) -> int | None:
     """Return when a node first owned ``service`` once the cluster was ready, or None if none ever did."""
     keys, ready_ns = ownership_keys(history, service), history.ready_ns() or history.start_ns
-    return min((max(since_ns, ready_ns) for node in history.topology.service_nodes
-                for since_ns, lost_ns, _ in _ownership_spans(history, node, keys) if lost_ns is None or lost_ns >= ready_ns),
-               default=None)
+    return min(
+        (
+            max(since_ns, ready_ns)
+            for node in history.topology.service_nodes
+            for since_ns, lost_ns, _ in _ownership_spans(history, node, keys)
+            if lost_ns is None or lost_ns >= ready_ns
+        ),
+        default=None,
+    )
 
 
 def was_interrupted(history: History, service: str, begin_ns: int, end_ns: int) -> bool:
@@ -132,27 +149,48 @@ def interruptions_per_node(history: History, service: str) -> list[list[Interrup
     for node in history.topology.service_nodes if keys else ():
         spans = _ownership_spans(history, node, keys)
         restart_times = [*(since_ns for since_ns, _, _ in spans), None][1:]
-        per_node.append([Interruption(service, node, None if back_ns is None else node, since_ns, since_ns, lost_ns,
-                                   back_ns, *end)
-                      for (since_ns, lost_ns, end), back_ns in zip(spans, restart_times, strict=True)
-                      if lost_ns is not None and lost_ns >= ready_ns])
+        per_node.append(
+            [
+                Interruption(
+                    service, node, None if back_ns is None else node, since_ns, since_ns, lost_ns, back_ns, *end
+                )
+                for (since_ns, lost_ns, end), back_ns in zip(spans, restart_times, strict=True)
+                if lost_ns is not None and lost_ns >= ready_ns
+            ]
+        )
     return per_node
 
 
 def _ownership_spans(history: History, node: str, keys: list[Key]) -> list[tuple[int, int | None, _End]]:
     """Return (start, end, how it ended) for each interval in which ``node`` was running and held all ``keys``."""
     pieces: list[Interval] = list(history.running_intervals(node))
-    spans = [(piece.start.latest_ns, piece.end.latest_ns if piece.end else None, _end_of_running(history, node, piece))
-             for piece in pieces]
+    spans = [
+        (piece.start.latest_ns, piece.end.latest_ns if piece.end else None, _end_of_running(history, node, piece))
+        for piece in pieces
+    ]
     for key in keys:
-        held = [(interval.start.latest_ns, interval.end.latest_ns if interval.end else None, _end_of_resource(interval))
-                for interval in history.facts.get(key, ()) if interval.node == node]
-        spans = [(max(owned[0], other[0]), *_first_end(owned[1:], other[1:])) for owned in spans for other in held
-                 if (owned[1] is None or other[0] < owned[1]) and (other[1] is None or owned[0] < other[1])]
+        held = [
+            (interval.start.latest_ns, interval.end.latest_ns if interval.end else None, _end_of_resource(interval))
+            for interval in history.facts.get(key, ())
+            if interval.node == node
+        ]
+        spans = [
+            (max(owned[0], other[0]), *_first_end(owned[1:], other[1:]))
+            for owned in spans
+            for other in held
+            if (owned[1] is None or other[0] < owned[1]) and (other[1] is None or owned[0] < other[1])
+        ]
     ready_ns = history.ready_ns()
     # A span without an end always meets the first condition.
-    return sorted((span for span in spans if (span[1] or history.log_end_ns + MIN_OWNERSHIP_NS) - span[0] >= MIN_OWNERSHIP_NS
-                   or (ready_ns is not None and span[0] <= ready_ns <= cast(int, span[1]))), key=lambda span: span[0])
+    return sorted(
+        (
+            span
+            for span in spans
+            if (span[1] or history.log_end_ns + MIN_OWNERSHIP_NS) - span[0] >= MIN_OWNERSHIP_NS
+            or (ready_ns is not None and span[0] <= ready_ns <= cast(int, span[1]))
+        ),
+        key=lambda span: span[0],
+    )
 
 
 def _first_end(first: tuple[int | None, _End], second: tuple[int | None, _End]) -> tuple[int | None, _End]:
@@ -162,8 +200,14 @@ def _first_end(first: tuple[int | None, _End], second: tuple[int | None, _End]) 
 def _end_of_running(history: History, node: str, piece: Interval) -> _End:
     if piece.end is None:
         return LostBy.UNKNOWN, ()
-    value = next((interval.value for interval in history.power.get(node, ())
-                  if interval.start.latest_ns == piece.end.latest_ns and interval.value in (OFF, PAUSED)), OFF)
+    value = next(
+        (
+            interval.value
+            for interval in history.power.get(node, ())
+            if interval.start.latest_ns == piece.end.latest_ns and interval.value in (OFF, PAUSED)
+        ),
+        OFF,
+    )
     return LostBy.PAUSED if value == PAUSED else LostBy.OFF, piece.events[-1:]
 
 
@@ -175,5 +219,15 @@ def _end_of_resource(interval: Interval) -> _End:
 def owner_at(history: History, service: str, ns: int) -> str | None:
     """Return the node that held all resources of ``service`` at ``ns``, going by the timestamps."""
     keys = ownership_keys(history, service)
-    return next((node for node in history.topology.service_nodes if keys and all(
-        any(interval.node == node and interval.covers(ns) for interval in history.facts.get(key, ())) for key in keys)), None)
+    return next(
+        (
+            node
+            for node in history.topology.service_nodes
+            if keys
+            and all(
+                any(interval.node == node and interval.covers(ns) for interval in history.facts.get(key, ()))
+                for key in keys
+            )
+        ),
+        None,
+    )

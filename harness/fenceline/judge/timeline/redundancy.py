@@ -43,13 +43,21 @@ def redundancy(history: History) -> dict[str, Any] | None:
         return None
     first, last = max(spans, key=lambda span: (span[1].t_ns if span[1] else history.end_ns) - span[0].t_ns)
     end_ns = last.t_ns if last else history.end_ns
-    healed_ns = max((record.healed_ns for record in fault_records(history)
-                     if record.healed_ns is not None and first.t_ns <= record.healed_ns <= end_ns), default=None)
-    return {"lost_s": (first.t_ns - history.start_ns) / SECOND,
-            "restored_s": (last.t_ns - history.start_ns) / SECOND if last else None,
-            "seconds": (end_ns - first.t_ns) / SECOND,
-            "plus_minus": (first.late_ns + (last.late_ns if last else 0)) / SECOND,
-            "after_heal_s": None if healed_ns is None else (end_ns - healed_ns) / SECOND}
+    healed_ns = max(
+        (
+            record.healed_ns
+            for record in fault_records(history)
+            if record.healed_ns is not None and first.t_ns <= record.healed_ns <= end_ns
+        ),
+        default=None,
+    )
+    return {
+        "lost_s": (first.t_ns - history.start_ns) / SECOND,
+        "restored_s": (last.t_ns - history.start_ns) / SECOND if last else None,
+        "seconds": (end_ns - first.t_ns) / SECOND,
+        "plus_minus": (first.late_ns + (last.late_ns if last else 0)) / SECOND,
+        "after_heal_s": None if healed_ns is None else (end_ns - healed_ns) / SECOND,
+    }
 
 
 class _RedundancyTracker:

@@ -35,10 +35,17 @@ def _stayed_connected(history: History, remote: str, impact: Impact, begin_ns: i
     owner, since_ns = connection_holder(history, remote, begin_ns)
     if owner is None or (owner, remote) in impact.unreached:
         return False
-    earlier_impacts = (event.data.get("cost") or {} for event in history.events_of("fault.begin") if event.t_ns < begin_ns)
-    return not (any(owner in earlier.get(key, ()) for earlier in earlier_impacts for key in ("lost", "left", "unfit"))
-                or any(_is_gone(event, owner) for event in history.events_of("power.off", "power.paused", "quorum")
-                       if since_ns <= event.t_ns <= end_ns))
+    earlier_impacts = (
+        event.data.get("cost") or {} for event in history.events_of("fault.begin") if event.t_ns < begin_ns
+    )
+    return not (
+        any(owner in earlier.get(key, ()) for earlier in earlier_impacts for key in ("lost", "left", "unfit"))
+        or any(
+            _is_gone(event, owner)
+            for event in history.events_of("power.off", "power.paused", "quorum")
+            if since_ns <= event.t_ns <= end_ns
+        )
+    )
 
 
 def connection_holder(history: History, remote: str, at_ns: int) -> tuple[str | None, int]:
@@ -55,15 +62,25 @@ def is_fenced_and_not_back(history: History, remote: str, at_ns: int) -> bool:
 
     The cluster then knows that the node runs nothing, and has no reason to fence it again.
     """
-    fenced_ns = max((event.t_ns for event in history.fencing_events() if event.node == remote and event.t_ns < at_ns),
-                    default=None)
-    if fenced_ns is None or any(event.node == remote and fenced_ns < event.t_ns < at_ns - _RECONNECT_S * SECOND
-                                for event in history.events_of("agent.start")):
+    fenced_ns = max(
+        (event.t_ns for event in history.fencing_events() if event.node == remote and event.t_ns < at_ns), default=None
+    )
+    if fenced_ns is None or any(
+        event.node == remote and fenced_ns < event.t_ns < at_ns - _RECONNECT_S * SECOND
+        for event in history.events_of("agent.start")
+    ):
         return False
     owner, status_ns = connection_holder(history, remote, at_ns)
-    return not (owner is not None and status_ns > fenced_ns or any(
-        held.node == remote and held.start.latest_ns > fenced_ns for service in history.topology.services.values()
-        for key in resource_keys(service) for held in history.facts.get(key, ())))
+    return not (
+        owner is not None
+        and status_ns > fenced_ns
+        or any(
+            held.node == remote and held.start.latest_ns > fenced_ns
+            for service in history.topology.services.values()
+            for key in resource_keys(service)
+            for held in history.facts.get(key, ())
+        )
+    )
 
 
 def _is_gone(event: Event, node: str) -> bool:

@@ -16,45 +16,76 @@ def inquorate_remote_intervals(history: History, inquorate_intervals: Iterable[I
     member is quorate. If the holder is unknown, all members must have lost quorum. A booting member has no connection
     yet, and a member that cannot reach the remote node cannot stop anything there.
     """
-    lost = [inquorate for inquorate in inquorate_intervals if any(
-        quorate.value and quorate.ended is Ended.RELEASED and quorate.end is not None
-        and quorate.end.latest_ns == inquorate.start.latest_ns for quorate in history.quorum.get(inquorate.node, ()))]
+    lost = [
+        inquorate
+        for inquorate in inquorate_intervals
+        if any(
+            quorate.value
+            and quorate.ended is Ended.RELEASED
+            and quorate.end is not None
+            and quorate.end.latest_ns == inquorate.start.latest_ns
+            for quorate in history.quorum.get(inquorate.node, ())
+        )
+    ]
     intervals, seen = [], set()
     for remote in history.topology.nodes_with("remote"):
         for inquorate in lost:
             owner, _ = connection_holder(history, remote, inquorate.start.latest_ns)
             begin_ns = _all_inquorate_since_ns(history, lost, inquorate) if owner is None else inquorate.start.latest_ns
-            if (begin_ns is None or owner not in (None, inquorate.node) or not _is_reachable(history, remote, begin_ns)
-                    or (remote, begin_ns) in seen):
+            if (
+                begin_ns is None
+                or owner not in (None, inquorate.node)
+                or not _is_reachable(history, remote, begin_ns)
+                or (remote, begin_ns) in seen
+            ):
                 continue
             seen.add((remote, begin_ns))
-            end_ns = min((ns for ns in (_end_ns(history, inquorate), history.first_quorate_ns(begin_ns)) if ns is not None),
-                         default=None)
+            end_ns = min(
+                (ns for ns in (_end_ns(history, inquorate), history.first_quorate_ns(begin_ns)) if ns is not None),
+                default=None,
+            )
             if end_ns is None or end_ns > begin_ns:
                 end = None if end_ns is None else Edge(end_ns, end_ns)
-                intervals.append(Interval(remote, QUORUM, Edge(begin_ns, begin_ns, inquorate.start.event), end,
-                                      Ended.OPEN if end is None else Ended.RELEASED, value=False))
+                intervals.append(
+                    Interval(
+                        remote,
+                        QUORUM,
+                        Edge(begin_ns, begin_ns, inquorate.start.event),
+                        end,
+                        Ended.OPEN if end is None else Ended.RELEASED,
+                        value=False,
+                    )
+                )
     return intervals
 
 
 def _all_inquorate_since_ns(history: History, lost: Iterable[Interval], inquorate: Interval) -> int | None:
-    """Return when all members had lost quorum, with ``inquorate`` as the last. Return None if one had not or was down.
-    """
+    """Return when all members had lost quorum, with ``inquorate`` as the last. Return None if one had not or was down."""
     ns = inquorate.start.latest_ns
     for node in history.topology.cluster_nodes:
-        if history.power_at(node, ns) != ON or not any(interval.node == node and interval.covers(ns) for interval in lost):
+        if history.power_at(node, ns) != ON or not any(
+            interval.node == node and interval.covers(ns) for interval in lost
+        ):
             return None
     return ns
 
 
 def _is_reachable(history: History, remote: str, ns: int) -> bool:
-    return not any(record.is_active(ns) and (
-        remote in record.impact.lost | record.impact.left | record.impact.unfit
-        or any(remote == other for _, other in record.impact.unreached)) for record in fault_records(history))
+    return not any(
+        record.is_active(ns)
+        and (
+            remote in record.impact.lost | record.impact.left | record.impact.unfit
+            or any(remote == other for _, other in record.impact.unreached)
+        )
+        for record in fault_records(history)
+    )
 
 
 def _end_ns(history: History, inquorate: Interval) -> int | None:
     """Return when the node of ``inquorate`` regained quorum or stopped running."""
-    stops = [interval.end.latest_ns for interval in history.running_intervals(inquorate.node)
-             if interval.end is not None and interval.end.latest_ns > inquorate.start.latest_ns]
+    stops = [
+        interval.end.latest_ns
+        for interval in history.running_intervals(inquorate.node)
+        if interval.end is not None and interval.end.latest_ns > inquorate.start.latest_ns
+    ]
     return min([*stops, *([inquorate.end.latest_ns] if inquorate.end is not None else [])], default=None)

@@ -74,15 +74,19 @@ def availability_requests(history: History, service: str) -> list[Request]:
     if history.topology.services[service].active == "one":
         return requests_of(history, service)
     requests = appends_or_probes(history, service)
-    replies = _GoodReplies([request.t_ns for request in requests if request.ok and not request.slow], history.end_ns, SLOW_NS)
+    replies = _GoodReplies(
+        [request.t_ns for request in requests if request.ok and not request.slow], history.end_ns, SLOW_NS
+    )
     return [request for request in requests if request.ok and not request.slow or not replies.cover(request)]
 
 
 def appends_or_probes(history: History, service: str) -> list[Request]:
     """Return the append requests to ``service``, or its probes if there were no appends."""
-    return [_request(event) for event in history.by_kind.get("append", ())
-            if event.data.get("service") == service and event.data["sent_ns"] <= history.end_ns
-            ] or requests_of(history, service)
+    return [
+        _request(event)
+        for event in history.by_kind.get("append", ())
+        if event.data.get("service") == service and event.data["sent_ns"] <= history.end_ns
+    ] or requests_of(history, service)
 
 
 class _GoodReplies:
@@ -94,11 +98,10 @@ class _GoodReplies:
         self._long = [index for index, width in enumerate(self.widths) if width > long_ns]
 
     def gaps_around(self, request: Request) -> tuple[int, list[int]]:
-        """Return the gap in which ``request`` was sent (-1: before all replies) and the long gaps in which it waited.
-        """
+        """Return the gap in which ``request`` was sent (-1: before all replies) and the long gaps in which it waited."""
         first = bisect_right(self.timestamps, request.sent_ns) - 1
         last = max(bisect_left(self.timestamps, request.t_ns) - 1, first, 0)
-        return first, self._long[bisect_left(self._long, first):bisect_right(self._long, last)]
+        return first, self._long[bisect_left(self._long, first) : bisect_right(self._long, last)]
 
     def cover(self, request: Request) -> bool:
         """Return whether good replies kept arriving, without a long gap, while ``request`` was waiting."""

@@ -10,8 +10,9 @@ from fenceline.model.event import Event
 from fenceline.model.topology import Resource
 
 
-def action_begin_event(history: History, kind: str, node: str, resources: Iterable[tuple[str, Resource]], since_ns: int,
-          observed_ns: int) -> Event | None:
+def action_begin_event(
+    history: History, kind: str, node: str, resources: Iterable[tuple[str, Resource]], since_ns: int, observed_ns: int
+) -> Event | None:
     """Return the first event by which ``node`` began the action whose effect was observed at ``observed_ns``.
 
     Args:
@@ -26,6 +27,14 @@ def action_begin_event(history: History, kind: str, node: str, resources: Iterab
     topology = history.topology
     names = {topology.stack.resource_of(topology, service, resource) for service, resource in resources} or {None}
     since_ns = max(since_ns, observed_ns - round(topology.stack.action_timeout_s * SECOND))
-    return next((event for event in history.events_of(kind)
-                 if event.node == node and since_ns <= event.t_ns and event.t_ns - event.late_ns <= observed_ns
-                 and (None in names or event.data["resource"] in names)), None)
+    return next(
+        (
+            event
+            for event in history.events_of(kind)
+            if event.node == node
+            and since_ns <= event.t_ns
+            and event.t_ns - event.late_ns <= observed_ns
+            and (None in names or event.data["resource"] in names)
+        ),
+        None,
+    )

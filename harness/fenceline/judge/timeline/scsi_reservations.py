@@ -51,8 +51,10 @@ def is_refused(history: History, write: Event) -> bool:
     if not history.by_kind.get("scsi.key"):
         return False
     first_ns = write.t_ns - write.late_ns
-    return any(gap.start.earliest_ns <= write.t_ns and (gap.end is None or first_ns <= gap.end.latest_ns)
-               for gap in lockout_intervals(history, str(write.node), {str(write.data.get("lun"))}))
+    return any(
+        gap.start.earliest_ns <= write.t_ns and (gap.end is None or first_ns <= gap.end.latest_ns)
+        for gap in lockout_intervals(history, str(write.node), {str(write.data.get("lun"))})
+    )
 
 
 def writable_pieces(history: History, key: Key, intervals: Iterable[Interval]) -> tuple[Interval, ...]:
@@ -64,7 +66,11 @@ def writable_pieces(history: History, key: Key, intervals: Iterable[Interval]) -
     luns = _disks_under(history.topology, key) if history.by_kind.get("scsi.key") else frozenset()
     if not luns:
         return intervals
-    pieces = [piece for interval in intervals for piece in _subtract(interval, lockout_intervals(history, interval.node, luns))]
+    pieces = [
+        piece
+        for interval in intervals
+        for piece in _subtract(interval, lockout_intervals(history, interval.node, luns))
+    ]
     return tuple(sorted(pieces, key=lambda piece: (piece.start.latest_ns, piece.node)))
 
 

@@ -62,10 +62,18 @@ def check_root(host: HostInfo) -> Check:
     if host.euid() == 0 and not missing:
         return Check("root", State.OK, "root, can create namespaces")
     if obstacles := host.rootless_obstacles():
-        identity, remedy = (("not root", "run it with sudo") if host.euid() else
-                    (f"root without {', '.join(missing)}", "start the container with --privileged"))
-        return Check("root", State.MISSING, f"{identity}, and this host does not let ordinary users create the fabric",
-                     f"{remedy}, or fix: {'; '.join(obstacles)}", (RUN,))
+        identity, remedy = (
+            ("not root", "run it with sudo")
+            if host.euid()
+            else (f"root without {', '.join(missing)}", "start the container with --privileged")
+        )
+        return Check(
+            "root",
+            State.MISSING,
+            f"{identity}, and this host does not let ordinary users create the fabric",
+            f"{remedy}, or fix: {'; '.join(obstacles)}",
+            (RUN,),
+        )
     return Check("root", State.OK, "not needed: UML clusters run in user namespaces")
 
 
@@ -73,8 +81,11 @@ def check_tun(host: HostInfo) -> Check:
     """Check for /dev/net/tun, because machines connect through tap devices."""
     problem = host.tun_problem()
     if problem:
-        fix = ("run it with sudo, or chmod 666 /dev/net/tun" if host.euid()
-               else "modprobe tun; in a container: --device /dev/net/tun")
+        fix = (
+            "run it with sudo, or chmod 666 /dev/net/tun"
+            if host.euid()
+            else "modprobe tun; in a container: --device /dev/net/tun"
+        )
         return Check("/dev/net/tun", State.MISSING, problem, fix, (RUN,))
     return Check("/dev/net/tun", State.OK, "can be opened")
 
@@ -84,14 +95,20 @@ def check_sandbox(host: HostInfo) -> Check:
     if NO_SANDBOX.is_given:
         return Check("sandbox", State.NOTE, "switched off: guests and commands from input have all of your rights")
     if problem := host.sandbox_problem():
-        return Check("sandbox", State.MISSING, "not available: guests and other foreign content are refused",
-                     f"{problem}; or, only for input that you trust: {NO_SANDBOX.usage}", (RUN,),
-                     () if host.which("bwrap") else ("bubblewrap",))
+        return Check(
+            "sandbox",
+            State.MISSING,
+            "not available: guests and other foreign content are refused",
+            f"{problem}; or, only for input that you trust: {NO_SANDBOX.usage}",
+            (RUN,),
+            () if host.which("bwrap") else ("bubblewrap",),
+        )
     return Check("sandbox", State.OK, "guests and other foreign content run unprivileged, in bubblewrap")
 
 
 def program_check(name: str, package: str, purpose: str, *needed_by: str) -> Callable[[HostInfo], Check]:
     """Return a check for the program ``name``, which comes from the Debian ``package`` and serves ``purpose``."""
+
     def check(host: HostInfo) -> Check:
         path = host.which(name)
         if path is None:
@@ -117,9 +134,7 @@ def check_netem(host: HostInfo) -> Check:
     """Check whether the host's kernel can delay and reorder packets in the fabric."""
     if host.has_module("sch_netem"):
         return Check("sch_netem", State.OK, "delay, jitter and reordering can be injected in the fabric")
-    return Check(
-        "sch_netem", State.NOTE, "not in the host's kernel: delay and jitter are injected inside the guests"
-    )
+    return Check("sch_netem", State.NOTE, "not in the host's kernel: delay and jitter are injected inside the guests")
 
 
 def check_image(host: HostInfo) -> Check:
@@ -129,8 +144,7 @@ def check_image(host: HostInfo) -> Check:
         return Check(
             "guest image",
             State.NOTE,
-            f"{recipe_key()} is not in the cache: built at the first run "
-            "(some minutes), or now: fenceline image build",
+            f"{recipe_key()} is not in the cache: built at the first run (some minutes), or now: fenceline image build",
         )
     kernels = [kind.describe_kernel(cached_image) for kind in kinds_with(BootsOwnKernel).values()]
     return Check("guest image", State.OK, ", ".join([str(cached_image.folder), *kernels]))
@@ -194,9 +208,7 @@ def check_memory(host: HostInfo) -> Check:
             (RUN,),
         )
     if available < _MEMORY_RECOMMENDED:
-        return Check(
-            "memory", State.NOTE, f"{format_size(available)} available: enough for two nodes, not for more"
-        )
+        return Check("memory", State.NOTE, f"{format_size(available)} available: enough for two nodes, not for more")
     return Check("memory", State.OK, f"{format_size(available)} available")
 
 
@@ -204,9 +216,7 @@ def check_cores(host: HostInfo) -> Check:
     """Check the number of CPU cores, which all machines share."""
     count = host.cores()
     if count < 2:
-        return Check(
-            "cores", State.NOTE, "one core: machines starve each other, times will be long and uneven"
-        )
+        return Check("cores", State.NOTE, "one core: machines starve each other, times will be long and uneven")
     return Check("cores", State.OK, str(count))
 
 
@@ -217,8 +227,7 @@ def check_journals(host: HostInfo) -> Check:
         return Check(
             "leftovers",
             State.NOTE,
-            f"{len(dead)} dead run(s) left something ({', '.join(dead[:5])}): "
-            "remove it with `fenceline reap`",
+            f"{len(dead)} dead run(s) left something ({', '.join(dead[:5])}): remove it with `fenceline reap`",
         )
     return Check("leftovers", State.OK, "no dead run has left anything")
 
@@ -265,5 +274,9 @@ def check_rootless(host: HostInfo) -> Check:
     if obstacles := host.rootless_obstacles():
         return Check("without root", State.NOTE, f"ordinary users can't run clusters: {'; '.join(obstacles)}")
     if host.euid() != 0 and not host.has_subordinate_ids():
-        return Check("without root", State.NOTE, "clusters can run, but building the guest image and some disks needs subordinate ids: apt-get install uidmap, and add a line for your user to /etc/subuid and /etc/subgid")
+        return Check(
+            "without root",
+            State.NOTE,
+            "clusters can run, but building the guest image and some disks needs subordinate ids: apt-get install uidmap, and add a line for your user to /etc/subuid and /etc/subgid",
+        )
     return Check("without root", State.OK, "ordinary users can run clusters of UML machines")

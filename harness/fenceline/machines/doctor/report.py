@@ -51,8 +51,11 @@ def examine(host: HostInfo, checks: Iterable[Callable[[HostInfo], Check]] | None
         results = [replace(check, needed_by=()) if check.needed_by == (BUILD,) else check for check in results]
     blocked = {activity for check in results if check.state is State.MISSING for activity in check.needed_by}
     working = [] if blocked & {RUN, BUILD} else [kind for name, kind in DRIVERS.items() if name not in blocked]
-    return Examination(tuple(results), tuple(kind.describe_mode(results) for kind in working),
-                       not all(kind.has_own_time for kind in working))
+    return Examination(
+        tuple(results),
+        tuple(kind.describe_mode(results) for kind in working),
+        not all(kind.has_own_time for kind in working),
+    )
 
 
 def missing_packages(examination: Examination) -> list[str]:
@@ -67,8 +70,11 @@ def format_report(examination: Examination) -> str:
     for check in examination.checks:
         lines.append(f"{check.state:<8} {check.name:<{width}}  {check.text}")
         if check.fix:
-            scope_note = " (not needed now)" if not check.needed_by else "".join(
-                f" (only for --driver={name})" for name in check.needed_by if name in DRIVERS)
+            scope_note = (
+                " (not needed now)"
+                if not check.needed_by
+                else "".join(f" (only for --driver={name})" for name in check.needed_by if name in DRIVERS)
+            )
             lines.append(f"{'':<8} {'':<{width}}  -> {check.fix}{scope_note}")
     lines.append("")
     if len(packages := missing_packages(examination)) > 1:

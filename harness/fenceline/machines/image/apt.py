@@ -41,7 +41,9 @@ def host_source_files() -> list[Path]:
 def read_host_sources() -> list[AptSource]:
     """Return the host's apt sources, preceded by the mirror in ``FENCELINE_MIRROR`` if that is set."""
     override = [AptSource(uri, ("stable",), ("main",))] if (uri := os.environ.get(MIRROR_VARIABLE, "").strip()) else []
-    return override + [source for path in host_source_files() for source in parse_sources(path.read_text(errors="replace"))]
+    return override + [
+        source for path in host_source_files() for source in parse_sources(path.read_text(errors="replace"))
+    ]
 
 
 def parse_sources(text: str) -> list[AptSource]:
@@ -65,14 +67,21 @@ def _parse_one_line(text: str) -> list[AptSource]:
 
 def _parse_deb822(text: str) -> list[AptSource]:
     from debian.deb822 import Deb822  # imported lazily: only image builds need it
+
     sources = []
     for stanza in Deb822.iter_paragraphs(text.splitlines(), use_apt_pkg=False):
         if "deb" not in stanza.get("Types", "").split() or stanza.get("Enabled", "yes").lower() in ("no", "false"):
             continue
         signed_by = stanza.get("Signed-By", "")
-        sources += [AptSource(uri, tuple(stanza.get("Suites", "").split()), tuple(stanza.get("Components", "").split()),
-                            signed_by if signed_by.startswith("/") else "")  # otherwise it is an inline key
-                  for uri in stanza.get("URIs", "").split()]
+        sources += [
+            AptSource(
+                uri,
+                tuple(stanza.get("Suites", "").split()),
+                tuple(stanza.get("Components", "").split()),
+                signed_by if signed_by.startswith("/") else "",
+            )  # otherwise it is an inline key
+            for uri in stanza.get("URIs", "").split()
+        ]
     return sources
 
 
@@ -90,8 +99,10 @@ def debian_source(sources: Iterable[AptSource]) -> AptSource:
         main_suites = [suite for suite in source.suites if not re.search(r"[-/]", suite)]
         if main_suites and "main" in source.components and not _is_security(source) and "ubuntu" not in source.uri:
             return source
-    raise HostError("no Debian archive among the host's apt sources (/etc/apt): add one, or name a mirror of Debian in "
-                    f"{MIRROR_VARIABLE}")
+    raise HostError(
+        "no Debian archive among the host's apt sources (/etc/apt): add one, or name a mirror of Debian in "
+        f"{MIRROR_VARIABLE}"
+    )
 
 
 def release_sources(release: str, sources: Iterable[AptSource]) -> list[str]:

@@ -24,8 +24,9 @@ class ToolError(HostError):
     """A download or build tool failed. The message names the step and its log."""
 
 
-def run_logged(argv: list[str], log: Path, step: str, cwd: Path | None = None,
-               on_tick: Callable[[], None] = lambda: None) -> None:
+def run_logged(
+    argv: list[str], log: Path, step: str, cwd: Path | None = None, on_tick: Callable[[], None] = lambda: None
+) -> None:
     """Run a command with its output in ``log``, and call ``on_tick`` every ``PROGRESS_INTERVAL_S`` while it runs.
 
     Raises:
@@ -37,9 +38,7 @@ def run_logged(argv: list[str], log: Path, step: str, cwd: Path | None = None,
         try:
             child = subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=out, stderr=out, cwd=cwd)
         except FileNotFoundError as missing:
-            raise ToolError(
-                f"{step}: command {argv[0]!r} is missing; install it"
-            ) from missing
+            raise ToolError(f"{step}: command {argv[0]!r} is missing; install it") from missing
     try:
         while child.poll() is None:
             try:

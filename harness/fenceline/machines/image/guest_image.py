@@ -30,7 +30,15 @@ from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.image.apt import debian_source, read_host_sources
 from fenceline.machines.kinds import BootsOwnKernel, kinds_with
-from fenceline.machines.image.rootfs import OUTPUTS, RECIPE, ROOTFS_SIZE, ImageError, deb_files, make_rootfs, release_files
+from fenceline.machines.image.rootfs import (
+    OUTPUTS,
+    RECIPE,
+    ROOTFS_SIZE,
+    ImageError,
+    deb_files,
+    make_rootfs,
+    release_files,
+)
 from fenceline.model.guest import Guest
 
 FORMAT = 1  # increase it when the layout of a finished image folder changes
@@ -184,9 +192,15 @@ def unpacked_programs(image: GuestImage) -> Path:
             draft = image.folder / f"{DRAFT_PREFIX}programs"
             remove_tree(draft)
             draft.mkdir()
-            result = subprocess.run(["debugfs", "-R", "rdump /usr /etc /bin /sbin /lib /lib64 .", str(image.rootfs)],
-                                  cwd=draft, env={"PATH": search_path()}, stdin=subprocess.DEVNULL,
-                                  capture_output=True, text=True, check=False)
+            result = subprocess.run(
+                ["debugfs", "-R", "rdump /usr /etc /bin /sbin /lib /lib64 .", str(image.rootfs)],
+                cwd=draft,
+                env={"PATH": search_path()},
+                stdin=subprocess.DEVNULL,
+                capture_output=True,
+                text=True,
+                check=False,
+            )
             # debugfs always exits with 0. An ordinary user cannot keep the owners, and does not need them.
             errors = [line for line in result.stderr.splitlines()[1:] if "changing ownership" not in line]
             if errors:
@@ -210,11 +224,15 @@ def _user_supplied_image(guest: Guest) -> GuestImage:
             header = file.read(80)
         status = path.stat()
     except OSError as error:
-        raise ImageError(f"guest.image: {path}: {error.strerror}; name a bootable qcow2 or raw disk: see {documentation('how-to/own-image.md')}") from error
+        raise ImageError(
+            f"guest.image: {path}: {error.strerror}; name a bootable qcow2 or raw disk: see {documentation('how-to/own-image.md')}"
+        ) from error
     disk_format = "qcow2" if header.startswith(_QCOW2_MAGIC) else "raw"
     if disk_format == "qcow2" and _names_other_file(header):
-        raise ImageError(f"guest.image: {path} has a backing file or an external data file, through which the guest "
-                         "would read a host file; if you trust it, make it self-contained: qemu-img convert -O qcow2")
+        raise ImageError(
+            f"guest.image: {path} has a backing file or an external data file, through which the guest "
+            "would read a host file; if you trust it, make it self-contained: qemu-img convert -O qcow2"
+        )
     key = hashlib.sha256(f"{path.name}\0{status.st_size}\0{status.st_mtime_ns}".encode()).hexdigest()[:16]
     return GuestImage(key, path, None, None, None, {"format": disk_format})
 
@@ -222,7 +240,8 @@ def _user_supplied_image(guest: Guest) -> GuestImage:
 def _names_other_file(header: bytes) -> bool:
     """Return whether a qcow2 header has a backing file or an external data file (QEMU, docs/interop/qcow2)."""
     version, backing_file_offset, incompatible_features = (
-        int.from_bytes(field, "big") for field in (header[4:8], header[8:16], header[72:80]))
+        int.from_bytes(field, "big") for field in (header[4:8], header[8:16], header[72:80])
+    )
     return backing_file_offset != 0 or (version >= 3 and bool(incompatible_features & _EXTERNAL_DATA_FILE))
 
 
@@ -284,7 +303,9 @@ def _check_host(store: Path) -> None:
         )
     require_sandbox()
     if rootless.has_no_network():
-        raise ImageError("this needs a guest image that is not in the cache; build it first: fenceline image build (add the topology's name if it sets `guest`)")
+        raise ImageError(
+            "this needs a guest image that is not in the cache; build it first: fenceline image build (add the topology's name if it sets `guest`)"
+        )
     free = shutil.disk_usage(store).free
     if free < SPACE_NEEDED:
         raise ImageError(

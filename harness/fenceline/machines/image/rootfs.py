@@ -34,8 +34,19 @@ FS_UUID = "fe4ce11e-0000-4000-8000-00000000f11e"
 #: The files of a finished image.
 OUTPUTS = ("rootfs.ext4", "vmlinuz", "initrd", "packages.txt")
 #: The files in the host's /etc that apt and mmdebstrap need to find and trust a mirror. auth.conf is left out.
-_HOST_FILES_FOR_APT = tuple(Path("/etc", name) for name in (
-    "resolv.conf", "hosts", "nsswitch.conf", "passwd", "group", "ssl/certs", "apt/trusted.gpg", "apt/trusted.gpg.d"))
+_HOST_FILES_FOR_APT = tuple(
+    Path("/etc", name)
+    for name in (
+        "resolv.conf",
+        "hosts",
+        "nsswitch.conf",
+        "passwd",
+        "group",
+        "ssl/certs",
+        "apt/trusted.gpg",
+        "apt/trusted.gpg.d",
+    )
+)
 _PROXIES = ("http_proxy", "https_proxy", "no_proxy")
 
 
@@ -84,9 +95,11 @@ def packages_for(release: str) -> PackageList:
     for line in replacements_file.read_text().splitlines() if replacements_file else ():
         name, *replacements = line.split("#")[0].split() or [""]
         if name and (name not in install or not replacements):
-            raise ImageError(f"{replacements_file}: {line!r}: expected the name of a package of the recipe, followed by its replacements")
+            raise ImageError(
+                f"{replacements_file}: {line!r}: expected the name of a package of the recipe, followed by its replacements"
+            )
         if name:
-            install[install.index(name):install.index(name) + 1] = replacements
+            install[install.index(name) : install.index(name) + 1] = replacements
     return PackageList(tuple(install), recipe_packages.extract)
 
 
@@ -117,12 +130,20 @@ def make_rootfs(
     sources = [*host_sources, *guest.sources]
     # Of the guest's sources, only the paths that were checked when its topology was loaded are shown to apt.
     local_paths = [*_local_paths(host_sources), *(Path(path) for line in guest.sources for path in source_paths(line))]
-    offline = Sandbox(cached=[layer], writable=[scratch], acts_as_root=True, processes=1024,
-                      environment={"TMPDIR": str(scratch), "LC_ALL": "C.UTF-8"})
+    offline = Sandbox(
+        cached=[layer],
+        writable=[scratch],
+        acts_as_root=True,
+        processes=1024,
+        environment={"TMPDIR": str(scratch), "LC_ALL": "C.UTF-8"},
+    )
     online = replace(
-        offline, shares_network=True, cached=[layer, *(kernel.modules for kernel in kernels)],
+        offline,
+        shares_network=True,
+        cached=[layer, *(kernel.modules for kernel in kernels)],
         readable=[path for path in (*_HOST_FILES_FOR_APT, *local_paths) if path.exists()],
-        environment={**offline.environment, **{name: os.environ[name] for name in _PROXIES if name in os.environ}})
+        environment={**offline.environment, **{name: os.environ[name] for name in _PROXIES if name in os.environ}},
+    )
     exporting = replace(offline, readable=[Path("/etc/mke2fs.conf")], writable=[scratch, *outputs])
     build_progress = _BuildProgress(progress)
     _run_logged(online, _mmdebstrap(guest, packages, layer / "hook.sh", sources), log, build_progress)
@@ -196,8 +217,10 @@ def deb_files(guest: Guest) -> list[Path]:
         path = Path(name).expanduser()
         files = sorted(path.glob("*.deb")) if path.is_dir() else [path] if path.is_file() else []
         if not files or any(file.suffix != ".deb" for file in files):
-            raise ImageError(f"debs: {name}: {'no Debian package' if path.exists() else 'no such file or folder'}; "
-                             "name a file NAME.deb or a folder of them")
+            raise ImageError(
+                f"debs: {name}: {'no Debian package' if path.exists() else 'no such file or folder'}; "
+                "name a file NAME.deb or a folder of them"
+            )
         debs += files
     return debs
 
@@ -214,8 +237,11 @@ def _prepare_layer(layer: Path, guest: Guest, packages: PackageList) -> tuple[st
     install, customize = [], []
     if (script := release_script(guest.release)) is not None:
         shutil.copy(script, layer / "release")
-        install += [f'cp {quoted}/release "$root/fenceline-release"',
-                    'chroot "$root" sh /fenceline-release', 'rm "$root/fenceline-release"']
+        install += [
+            f'cp {quoted}/release "$root/fenceline-release"',
+            'chroot "$root" sh /fenceline-release',
+            'rm "$root/fenceline-release"',
+        ]
     if debs := deb_files(guest):
         (layer / "debs").mkdir()
         for path in debs:
@@ -224,31 +250,42 @@ def _prepare_layer(layer: Path, guest: Guest, packages: PackageList) -> tuple[st
         # These replace the packages that the recipe only unpacks; dpkg would refuse them beside the others.
         for name in packages.extract:
             if any(path.name.startswith(f"{name}_") for path in debs):
-                install += [f'rm -f "$root/fenceline-debs/{name}"_*.deb',
-                            f'mv "$root/fenceline-layer/{name}"_*.deb "$root/fenceline-debs/"']
-        install += ['DEBIAN_FRONTEND=noninteractive chroot "$root" sh -c \'exec apt-get -o APT::Sandbox::User=root '
-                    '-y -q --allow-downgrades --no-install-recommends install /fenceline-layer/*.deb\'',
-                    'rm -rf "$root/fenceline-layer"']
+                install += [
+                    f'rm -f "$root/fenceline-debs/{name}"_*.deb',
+                    f'mv "$root/fenceline-layer/{name}"_*.deb "$root/fenceline-debs/"',
+                ]
+        install += [
+            'DEBIAN_FRONTEND=noninteractive chroot "$root" sh -c \'exec apt-get -o APT::Sandbox::User=root '
+            "-y -q --allow-downgrades --no-install-recommends install /fenceline-layer/*.deb'",
+            'rm -rf "$root/fenceline-layer"',
+        ]
     for name, text in guest.files.items():
         create_file(layer / "files", name.lstrip("/"), text, 0o755 if text.startswith("#!") else 0o644)
     if guest.files:
         # Unpacked from inside, so that a link in the new system, such as /var/run, leads where it does in the guest.
-        customize.append(f'tar -C {quoted}/files -c . | '
-                         'chroot "$root" tar -x --no-same-owner --no-overwrite-dir --keep-directory-symlink')
+        customize.append(
+            f"tar -C {quoted}/files -c . | "
+            'chroot "$root" tar -x --no-same-owner --no-overwrite-dir --keep-directory-symlink'
+        )
     if guest.run:
         create_file(layer, "run", "\n".join(["set -eux", *guest.run]) + "\n")
-        customize += ["echo 'fenceline: running guest.run'",
-                      'mount --rbind /dev "$root/dev"', 'mount --rbind /proc "$root/proc"',
-                      f'cp {quoted}/run "$root/fenceline-run"',
-                      'chroot "$root" sh /fenceline-run', 'rm "$root/fenceline-run"']
+        customize += [
+            "echo 'fenceline: running guest.run'",
+            'mount --rbind /dev "$root/dev"',
+            'mount --rbind /proc "$root/proc"',
+            f'cp {quoted}/run "$root/fenceline-run"',
+            'chroot "$root" sh /fenceline-run',
+            'rm "$root/fenceline-run"',
+        ]
     return "\n".join(install), "\n".join(customize)
 
 
 def _hook(layer: Path, scratch: Path, kernels: Sequence[ImageKernel], packages: PackageList, install: str) -> str:
-    """Return the script that mmdebstrap runs on the installed packages in $1. It copies the system to ``scratch``/root.
-    """
-    modules = "\n".join(f'cp -r --no-preserve=ownership {shlex.quote(str(kernel.modules))} '
-                        f'"$root/usr/lib/modules/{kernel.version}"' for kernel in kernels)
+    """Return the script that mmdebstrap runs on the installed packages in $1. It copies the system to ``scratch``/root."""
+    modules = "\n".join(
+        f'cp -r --no-preserve=ownership {shlex.quote(str(kernel.modules))} "$root/usr/lib/modules/{kernel.version}"'
+        for kernel in kernels
+    )
     return f"""#!/bin/sh
 set -eu
 root=$1 recipe={shlex.quote(str(layer / "recipe"))} scratch={shlex.quote(str(scratch))}
@@ -335,8 +372,10 @@ def _run_logged(sandbox: Sandbox, command: list[str], log: Path, build_progress:
 
     threading.Thread(target=ticker, daemon=True).start()
     try:
-        with (log.open("a") as out,
-              sandbox.running(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace") as child):
+        with (
+            log.open("a") as out,
+            sandbox.running(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace") as child,
+        ):
             assert child.stdout is not None
             for line in child.stdout:
                 out.write(line)
@@ -353,9 +392,7 @@ def _failure_message(code: int, error: str, log: Path) -> str:
     text = log.read_text(errors="replace")
     tail = error or f"exit status {code}"
     if re.search(r"NO_PUBKEY|EXPKEYSIG|is not signed", text):
-        return (
-            f"can't build the guest image: this host's keyring does not know the keys of the guest's release; install or upgrade it: apt-get install debian-archive-keyring; log: {log}"
-        )
+        return f"can't build the guest image: this host's keyring does not know the keys of the guest's release; install or upgrade it: apt-get install debian-archive-keyring; log: {log}"
     if re.search(r"Could not (resolve|connect)|Failed to fetch|Temporary failure resolving", text):
         return (
             "can't build the guest image: the Debian mirror of the host's apt sources did not "

@@ -93,8 +93,16 @@ def list_images(wanted: Collection[str]) -> list[CachedImage]:
         except (OSError, ValueError):
             continue
         keep_reason = "wanted here" if folder.name in wanted else "in use" if is_in_use(folder) else ""
-        images.append(CachedImage(folder.name, folder, facts.get("guest", {}).get("release", "bookworm"), disk_usage(folder),
-                            used_ns, keep_reason))
+        images.append(
+            CachedImage(
+                folder.name,
+                folder,
+                facts.get("guest", {}).get("release", "bookworm"),
+                disk_usage(folder),
+                used_ns,
+                keep_reason,
+            )
+        )
     return sorted(images, key=lambda image: (-image.used_ns, image.key))
 
 

@@ -59,8 +59,10 @@ def require_programs() -> None:
     """
     missing = [name for name in PACKAGES if shutil.which(name, path=search_path()) is None]
     if missing:
-        raise HostError(f"the libvirt driver needs {', '.join(missing)}: "
-                        f"apt-get install {' '.join(PACKAGES[name] for name in missing)}")
+        raise HostError(
+            f"the libvirt driver needs {', '.join(missing)}: "
+            f"apt-get install {' '.join(PACKAGES[name] for name in missing)}"
+        )
 
 
 _loop_lock = threading.Lock()
@@ -137,12 +139,16 @@ class Libvirtd:
             # `ip netns exec` and sh both exec, so the pid is libvirtd's. Its domains leave its session by themselves.
             self._process = subprocess.Popen(
                 self._fabric.command(["sh", "-c", _SCRIPT, "libvirtd", str(self.folder), str(cache)]),
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True, cwd=self.folder,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+                cwd=self.folder,
                 # No system bus: it must not contact the host's systemd, firewalld or polkit.
-                env={"PATH": search_path(), "LANG": "C.UTF-8", "DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/nonexistent"})
+                env={"PATH": search_path(), "LANG": "C.UTF-8", "DBUS_SYSTEM_BUS_ADDRESS": "unix:path=/nonexistent"},
+            )
         pid = self._process.pid
-        self._entries.append(self._journal.begin(
-            "process", pid=pid, start_time=process.start_time(pid), group=False))
+        self._entries.append(self._journal.begin("process", pid=pid, start_time=process.start_time(pid), group=False))
         self._wait_for_socket()
         self._mount_namespace = os.readlink(f"/proc/{pid}/ns/mnt")
 
@@ -161,8 +167,10 @@ class Libvirtd:
         (self.folder / "etc/qemu.conf").write_text(QEMU_CONF)
         (self.folder / "etc/libvirtd.conf").write_text(_LIBVIRTD_CONF)
         # libvirtd refuses to start without the user from libvirt-daemon-system, even if configured to use root.
-        for name, line in (("passwd", f"{_USER}:x:0:0::/nonexistent:/usr/sbin/nologin\n"),
-                           ("group", f"{_USER}:x:0:\n")):
+        for name, line in (
+            ("passwd", f"{_USER}:x:0:0::/nonexistent:/usr/sbin/nologin\n"),
+            ("group", f"{_USER}:x:0:\n"),
+        ):
             text = Path("/etc", name).read_text()
             (self.folder / name).write_text(text if f"\n{_USER}:" in text else text.rstrip("\n") + "\n" + line)
         # Probing QEMU's capabilities takes seconds, so the result is cached across runs.
@@ -218,6 +226,10 @@ class Libvirtd:
         pids = []
         for entry in os.listdir("/proc"):
             with contextlib.suppress(OSError):
-                if entry.isdigit() and self._mount_namespace and os.readlink(f"/proc/{entry}/ns/mnt") == self._mount_namespace:
+                if (
+                    entry.isdigit()
+                    and self._mount_namespace
+                    and os.readlink(f"/proc/{entry}/ns/mnt") == self._mount_namespace
+                ):
                     pids.append(int(entry))
         return pids

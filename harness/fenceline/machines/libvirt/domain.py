@@ -16,8 +16,17 @@ Hypervisor = Literal["kvm", "qemu", "test"]
 
 #: The guest's kernel command line. ``unknown_nmi_panic`` lets the host trigger a panic; ``panic=0`` keeps a panicked
 #: node down; ``net.ifnames=0`` names the cards eth0, eth1, ... in order.
-KERNEL_ARGUMENTS = ("root=/dev/vda", "rootfstype=ext4", "rw", "console=ttyS0", "net.ifnames=0", "panic=0",
-                    "unknown_nmi_panic", "mitigations=off", "quiet")
+KERNEL_ARGUMENTS = (
+    "root=/dev/vda",
+    "rootfstype=ext4",
+    "rw",
+    "console=ttyS0",
+    "net.ifnames=0",
+    "panic=0",
+    "unknown_nmi_panic",
+    "mitigations=off",
+    "quiet",
+)
 #: The XML namespace for settings of QEMU itself (libvirt.org/drvqemu.html).
 _QEMU = "{http://libvirt.org/schemas/domain/qemu/1.0}"
 

@@ -12,8 +12,10 @@ from fenceline.core.errors import HostError
 try:
     import libvirt
 except ImportError as missing:
-    raise HostError("the libvirt driver needs libvirt-python, which is built on the host: apt-get install "
-                    "libvirt-dev gcc pkg-config python3-dev, then pip install libvirt-python") from missing
+    raise HostError(
+        "the libvirt driver needs libvirt-python, which is built on the host: apt-get install "
+        "libvirt-dev gcc pkg-config python3-dev, then pip install libvirt-python"
+    ) from missing
 
 from fenceline.guest.seed import Seed
 from fenceline.machines.libvirt.daemon import Libvirtd, ensure_event_loop, open_connection
@@ -43,9 +45,11 @@ class LibvirtDriver:
     def __init__(self, context: DriverContext, uri: str | None = None) -> None:
         host = urlsplit(uri or "").hostname
         if host:
-            raise HostError(f"{uri} is on another host, and the machines' cards are in a fabric on this one: `pytest "
-                            f"--fenceline-libvirt-uri qemu+ssh://{host}/system` runs scenarios there, and `ssh {host} "
-                            "fenceline ...` the other commands")
+            raise HostError(
+                f"{uri} is on another host, and the machines' cards are in a fabric on this one: `pytest "
+                f"--fenceline-libvirt-uri qemu+ssh://{host}/system` runs scenarios there, and `ssh {host} "
+                "fenceline ...` the other commands"
+            )
         self._clock = context.clock
         self._machines: dict[str, LibvirtMachine] = {}
         self._by_uuid: dict[str, LibvirtMachine] = {}
@@ -65,10 +69,13 @@ class LibvirtDriver:
             if self._daemon is not None:
                 self._daemon.probe_capabilities(self._connection, kind)
             self.slowdown = EMULATION_SLOWDOWN if kind == "qemu" else 1.0
-            self._host = HypervisorConnection(context, self._connection, kind, connection_uri, self.slowdown,
-                                     self._daemon)
-            for kind, listener in ((libvirt.VIR_DOMAIN_EVENT_ID_LIFECYCLE, self._on_lifecycle),
-                                   (libvirt.VIR_DOMAIN_EVENT_ID_REBOOT, self._on_reboot)):
+            self._host = HypervisorConnection(
+                context, self._connection, kind, connection_uri, self.slowdown, self._daemon
+            )
+            for kind, listener in (
+                (libvirt.VIR_DOMAIN_EVENT_ID_LIFECYCLE, self._on_lifecycle),
+                (libvirt.VIR_DOMAIN_EVENT_ID_REBOOT, self._on_reboot),
+            ):
                 self._callbacks.append(self._connection.domainEventRegisterAny(None, kind, listener, None))
         except libvirt.libvirtError as error:
             self.close()
@@ -101,8 +108,9 @@ class LibvirtDriver:
         self._by_uuid[machine.uuid] = machine
         return machine
 
-    def _on_lifecycle(self, _connection: libvirt.virConnect, domain: libvirt.virDomain, event: int, _detail: int,
-                      _opaque: object) -> None:
+    def _on_lifecycle(
+        self, _connection: libvirt.virConnect, domain: libvirt.virDomain, event: int, _detail: int, _opaque: object
+    ) -> None:
         """Queue a stop or crash. This runs in libvirt's event thread, so it must not take locks or call libvirt."""
         stamp_ns = self._clock.now_ns()
         machine = self._by_uuid.get(domain.UUIDString())
@@ -120,8 +128,9 @@ class LibvirtDriver:
         """Handle a guest's own reset. The restart gets a new thread, so that other machines' events are not delayed."""
         machine = self._by_uuid.get(domain.UUIDString())
         if machine is not None and (boot := machine.last) is not None:
-            threading.Thread(target=machine.handle_reset, args=(boot,), name=f"reset-{machine.name}",
-                             daemon=True).start()
+            threading.Thread(
+                target=machine.handle_reset, args=(boot,), name=f"reset-{machine.name}", daemon=True
+            ).start()
 
     def _dispatch_stop_events(self) -> None:
         while (stop_event := self._stop_events.get()) is not None:

@@ -17,8 +17,7 @@ _KERNEL_PACKAGE_PREFIX = "linux-image-"
 
 
 class Libvirt(RealTimeKind):
-    """See ``DriverKind`` and ``HasUndoActions``. It is selected automatically only with working KVM or a libvirt URI.
-    """
+    """See ``DriverKind`` and ``HasUndoActions``. It is selected automatically only with working KVM or a libvirt URI."""
 
     name = "libvirt"
     title = "libvirt machines"
@@ -30,6 +29,7 @@ class Libvirt(RealTimeKind):
         from fenceline.host import rootless
         from fenceline.machines.image.guest_image import find_image
         from fenceline.machines.libvirt.kvm import kvm_usable
+
         if uri:
             return 2
         if rootless.is_inside():  # a private libvirtd needs real root
@@ -38,10 +38,18 @@ class Libvirt(RealTimeKind):
         return 2 if image is not None and kvm_usable(image)[0] else 0
 
     def kernel(self, image: GuestImage) -> str:
-        return next((name.removeprefix(_KERNEL_PACKAGE_PREFIX) for name in image.versions() if name.startswith(_KERNEL_PACKAGE_PREFIX)), "")
+        return next(
+            (
+                name.removeprefix(_KERNEL_PACKAGE_PREFIX)
+                for name in image.versions()
+                if name.startswith(_KERNEL_PACKAGE_PREFIX)
+            ),
+            "",
+        )
 
     def checks(self) -> Sequence[Callable[[HostInfo], Check]]:
         from fenceline.machines.libvirt.checks import CHECKS
+
         return CHECKS
 
     def describe_mode(self, checks: Iterable[Check]) -> str:
@@ -50,10 +58,12 @@ class Libvirt(RealTimeKind):
 
     def make(self, context: DriverContext, uri: str | None) -> Driver:
         from fenceline.machines.libvirt.driver import LibvirtDriver
+
         return LibvirtDriver(context, uri)
 
     def remove(self, undo: Mapping[str, Any]) -> str:
         from fenceline.machines.libvirt.driver import undefine_domain
+
         undefine_domain(**undo)
         return f"domain {undo['name']}"
 

@@ -52,8 +52,7 @@ def kvm_usable(image: GuestImage) -> tuple[bool, str]:
     with contextlib.suppress(OSError, ValueError, KeyError):
         cached = json.loads(cache_file.read_text())
         return bool(cached["usable"]), str(cached["reason"])
-    usable, reason = probe([emulator, *_arguments(kernel)], PROBE_TIMEOUT_S,
-                           Sandbox(cached=[kernel], devices=[DEVICE]))
+    usable, reason = probe([emulator, *_arguments(kernel)], PROBE_TIMEOUT_S, Sandbox(cached=[kernel], devices=[DEVICE]))
     with contextlib.suppress(OSError):  # if the result cannot be cached, the next call probes again
         cache_file.parent.mkdir(parents=True, exist_ok=True)
         for old in cache_file.parent.glob("*.json"):  # from earlier boots of the host
@@ -71,9 +70,27 @@ def _key(kernel: Path, emulator: Path) -> str:
 
 
 def _arguments(kernel: Path) -> list[str]:
-    return ["-nodefaults", "-no-user-config", "-display", "none", "-nic", "none", "-accel", "kvm", "-cpu", "host",
-            "-m", "256", "-no-reboot", "-kernel", str(kernel), "-append", "console=ttyS0 panic=-1",
-            "-serial", "stdio"]
+    return [
+        "-nodefaults",
+        "-no-user-config",
+        "-display",
+        "none",
+        "-nic",
+        "none",
+        "-accel",
+        "kvm",
+        "-cpu",
+        "host",
+        "-m",
+        "256",
+        "-no-reboot",
+        "-kernel",
+        str(kernel),
+        "-append",
+        "console=ttyS0 panic=-1",
+        "-serial",
+        "stdio",
+    ]
 
 
 def probe(command: list[str], timeout_s: float, sandbox: Sandbox) -> tuple[bool, str]:
@@ -85,8 +102,9 @@ def probe(command: list[str], timeout_s: float, sandbox: Sandbox) -> tuple[bool,
         return True, "KVM booted the guest image's kernel"
     last_line = output.decode(errors="replace").strip().splitlines()[-1:]
     failure = "QEMU fails with it" if has_ended else f"the guest image's kernel hangs with it ({timeout_s:g} s)"
-    return False, (f"/dev/kvm is there, but {failure}"
-                   + (f"; its last output: {last_line[0].strip()}" if last_line else ""))
+    return False, (
+        f"/dev/kvm is there, but {failure}" + (f"; its last output: {last_line[0].strip()}" if last_line else "")
+    )
 
 
 def _read_until(fd: int, marker: bytes, deadline: float) -> tuple[bytes, bool]:

@@ -63,11 +63,21 @@ class LibvirtMachine(MachineBase):
     def xml(self) -> str:
         """Return the domain XML for the next ``start``."""
         image = self.image
-        return domain_xml(self.spec, DomainSettings(
-            name=self.domain_name, uuid=self.uuid, hypervisor=self.host.kind, kernel=image.qemu_kernel,
-            initrd=image.qemu_initrd, overlay=self.overlay, agent=self._agent, emulator=self._emulator(),
-            unplugged=frozenset(self._unplugged),
-            environment={LAUNCHER_VARIABLE: str(self._launcher)} if self.host.daemon else {}))
+        return domain_xml(
+            self.spec,
+            DomainSettings(
+                name=self.domain_name,
+                uuid=self.uuid,
+                hypervisor=self.host.kind,
+                kernel=image.qemu_kernel,
+                initrd=image.qemu_initrd,
+                overlay=self.overlay,
+                agent=self._agent,
+                emulator=self._emulator(),
+                unplugged=frozenset(self._unplugged),
+                environment={LAUNCHER_VARIABLE: str(self._launcher)} if self.host.daemon else {},
+            ),
+        )
 
     def _emulator(self) -> str:
         # The user's own libvirt confines QEMU according to its configuration.
@@ -76,13 +86,18 @@ class LibvirtMachine(MachineBase):
         return shutil.which("qemu-system-x86_64") or "/usr/bin/qemu-system-x86_64"
 
     def _access(self) -> Sandbox:
-        """Return the sandbox grants: the files that QEMU opens itself. libvirt opens the taps and serial lines for it.
-        """
+        """Return the sandbox grants: the files that QEMU opens itself. libvirt opens the taps and serial lines for it."""
         image = self.image
-        system = Sandbox(readable=[image.rootfs]) if image.boots_itself else Sandbox(
-            cached=[base_image(image.rootfs), *filter(None, [image.qemu_kernel, image.qemu_initrd])])
-        return replace(system, writable=[self.overlay, self.spec.seed, *self.spec.disks],
-                       devices=[DEVICE] if self.host.kind == "kvm" else [])
+        system = (
+            Sandbox(readable=[image.rootfs])
+            if image.boots_itself
+            else Sandbox(cached=[base_image(image.rootfs), *filter(None, [image.qemu_kernel, image.qemu_initrd])])
+        )
+        return replace(
+            system,
+            writable=[self.overlay, self.spec.seed, *self.spec.disks],
+            devices=[DEVICE] if self.host.kind == "kvm" else [],
+        )
 
     # Start and stop
 
@@ -153,8 +168,7 @@ class LibvirtMachine(MachineBase):
             threading.Thread(target=self._watch, args=(boot, launcher), name=f"qemu-{self.name}", daemon=True).start()
 
     def _create_when_name_is_free(self, create: Callable[[], libvirt.virDomain]) -> libvirt.virDomain:
-        """Call ``create``, and retry until the domain name is free. libvirt reports a stop before it releases the name.
-        """
+        """Call ``create``, and retry until the domain name is free. libvirt reports a stop before it releases the name."""
         deadline = Deadline(HOST_CLOCK, process.SIGNAL_TIMEOUT_S)
         while True:
             try:
@@ -256,8 +270,10 @@ class LibvirtMachine(MachineBase):
                 if boot.gone.is_set():
                     break
                 if deadline.has_passed:
-                    raise MachineError(f"{self.name} did not panic within {timeout_s:g} s of an NMI: "
-                                       "is kernel.unknown_nmi_panic off in the guest?")
+                    raise MachineError(
+                        f"{self.name} did not panic within {timeout_s:g} s of an NMI: "
+                        "is kernel.unknown_nmi_panic off in the guest?"
+                    )
             self._record_power_off("panic", self._cut_power())
 
     def processes(self) -> tuple[int, ...]:
@@ -273,8 +289,9 @@ class LibvirtMachine(MachineBase):
         with self.lock:
             if self.run is not None and self.host.kind != "test":
                 with machine_errors(f"{self.name}'s cable in {network} can't be moved"):
-                    self.run.domain.updateDeviceFlags(interface_xml(self._nic(network), plugged),
-                                                      libvirt.VIR_DOMAIN_AFFECT_LIVE)
+                    self.run.domain.updateDeviceFlags(
+                        interface_xml(self._nic(network), plugged), libvirt.VIR_DOMAIN_AFFECT_LIVE
+                    )
             (self._unplugged.discard if plugged else self._unplugged.add)(network)
             super().set_plugged(network, plugged)
 
@@ -312,7 +329,9 @@ class LibvirtMachine(MachineBase):
                 return
             why = shutdown_reason(boot.console, "sysrq")
             self._record_power_off(why, self._cut_power())
-            with contextlib.suppress(HostError, MachineError):  # if the start fails, the log already shows the machine as off
+            with contextlib.suppress(
+                HostError, MachineError
+            ):  # if the start fails, the log already shows the machine as off
                 self.start()
 
     def close(self) -> None:

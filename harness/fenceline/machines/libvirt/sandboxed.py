@@ -54,11 +54,14 @@ def write_launcher(path: Path, memory_bytes: int, access: Sandbox) -> None:
         HostError: If this host cannot provide the sandbox.
     """
     sandbox = replace(
-        access, readable=[*access.readable, _DOMAIN_FOLDERS], environment={"MALLOC_ARENA_MAX": "2"},
+        access,
+        readable=[*access.readable, _DOMAIN_FOLDERS],
+        environment={"MALLOC_ARENA_MAX": "2"},
         memory_bytes=memory_bytes + _OWN_MEMORY_BYTES,
         # `fenceline reap` finds leftover processes by the fabric's namespace.
         shares_network=True,
         # libvirt asks QEMU for the ids of its CPU threads, and then changes the host's threads with those ids.
-        shares_pids=True)
+        shares_pids=True,
+    )
     path.unlink(missing_ok=True)
     create_file(path.parent, path.name, _LAUNCHER.format(sandbox=shlex.join(sandbox.command_prefix())), 0o700)

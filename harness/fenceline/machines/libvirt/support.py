@@ -120,13 +120,18 @@ def make_overlay(overlay: Path, rootfs: Path, disk_format: str = "raw") -> None:
     # qemu-img parses the base, which may be a user-supplied disk.
     sandbox = Sandbox(readable=[rootfs], writable=[overlay])
     try:
-        result = sandbox.run(["qemu-img", "create", "-q", "-f", "qcow2", "-F", disk_format, "-b", str(rootfs), str(overlay)],
-                           timeout_s=600)
+        result = sandbox.run(
+            ["qemu-img", "create", "-q", "-f", "qcow2", "-F", disk_format, "-b", str(rootfs), str(overlay)],
+            timeout_s=600,
+        )
         problem = result.stdout.strip() if result.returncode else None
     except subprocess.TimeoutExpired as error:
         problem = str(error)
     if problem is not None:
         overlay.unlink()
-        remedy = (f"; QEMU runs as the user {sandbox_user_id()}: setfacl -m u:{sandbox_user_id()}:r {rootfs}"
-                  if "Permission denied" in problem else "")
+        remedy = (
+            f"; QEMU runs as the user {sandbox_user_id()}: setfacl -m u:{sandbox_user_id()}:r {rootfs}"
+            if "Permission denied" in problem
+            else ""
+        )
         raise HostError(f"can't make the disk {overlay}: {problem}{remedy}")

@@ -44,34 +44,45 @@ class BridgeRules:
 
     def drop_frames(self, name: str, links: Sequence[tuple[str, str, str]], percent: float = 100.0) -> None:
         """Drop ``percent`` % of the frames on each link (network, sender, receiver)."""
-        lost = ", ".join(f"{self.tap(sender, network)} . {self.tap(receiver, network)}"
-                         for network, sender, receiver in links)
-        self.run(["nft", "-f", "-"], f"""
+        lost = ", ".join(
+            f"{self.tap(sender, network)} . {self.tap(receiver, network)}" for network, sender, receiver in links
+        )
+        self.run(
+            ["nft", "-f", "-"],
+            f"""
 table bridge {name} {{
     set lost {{ type ifname . ifname; elements = {{ {lost} }} }}
     chain links {{ type filter hook forward priority -200; iifname . oifname @lost {_probability_match(percent)}drop; }}
 }}
-""")
+""",
+        )
 
     def drop_packets(self, name: str, drops: Sequence[Drop], percent: float = 100.0) -> None:
         """Drop ``percent`` % of the packets that match one of ``drops``.
 
         Each packet is tested once, when it enters the switch, whatever its destination.
         """
-        lines = [f"add table bridge {name}",
-                 f"add counter bridge {name} seen",
-                 f"add counter bridge {name} dropped",
-                 f"add chain bridge {name} machines {{ type filter hook prerouting priority 0; }}"]
+        lines = [
+            f"add table bridge {name}",
+            f"add counter bridge {name} seen",
+            f"add counter bridge {name} dropped",
+            f"add chain bridge {name} machines {{ type filter hook prerouting priority 0; }}",
+        ]
         if any(drop.senders is None for drop in drops):
             # The harness's own packets enter the bridge through the output hook.
             lines.append(f"add chain bridge {name} own {{ type filter hook output priority 0; }}")
         for drop in drops:
-            taps = "" if drop.senders is None else \
-                f"iifname {{ {', '.join(self.tap(node, network) for node, network in drop.senders)} }} "
+            taps = (
+                ""
+                if drop.senders is None
+                else f"iifname {{ {', '.join(self.tap(node, network) for node, network in drop.senders)} }} "
+            )
             match = f"{taps}{drop.packets.nft}".strip()
             for chain in ("machines", "own") if drop.senders is None else ("machines",):
-                lines += [f"add rule bridge {name} {chain} {match} counter name seen",
-                          f"add rule bridge {name} {chain} {match} {_probability_match(percent)}counter name dropped drop"]
+                lines += [
+                    f"add rule bridge {name} {chain} {match} counter name seen",
+                    f"add rule bridge {name} {chain} {match} {_probability_match(percent)}counter name dropped drop",
+                ]
         self.run(["nft", "-f", "-"], "\n".join([*lines, ""]))
 
     def drop_counts(self, name: str) -> tuple[int, int]:
@@ -109,15 +120,14 @@ table bridge {name} {{
 
     # Measurements and extra ports
 
-    def count_frames(self, watches: Sequence[Watch], seconds: float,
-                     provoke: Callable[[], None] | None = None) -> list[int]:
-        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after it.
-        """
+    def count_frames(
+        self, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None
+    ) -> list[int]:
+        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after it."""
         return count_frames(self, watches, seconds, provoke)
 
     def flood(self, node: str, network: str, rate: float, seconds: float, size: int) -> tuple[int, int]:
-        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes delivered.
-        """
+        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes delivered."""
         return flood(self, network, self.mac(node, network), self.tap(node, network), rate, seconds, size)
 
     def plug_in(self, name: str, network: str) -> ExternalHost:

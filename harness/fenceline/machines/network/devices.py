@@ -47,6 +47,7 @@ class HostDevices:
     def _netlink(self) -> Iterator[IPRoute]:
         from pyroute2 import IPRoute  # imported lazily: it takes 0.4 s
         from pyroute2.netlink.exceptions import NetlinkError
+
         try:
             # The netlink socket stays in the namespace in which it was created.
             with self.entered(), IPRoute() as netlink:

@@ -16,9 +16,15 @@ class ExternalHost:
     def __init__(self, fabric: Any, name: str, network: str) -> None:
         # It needs its own port: frames sent from the bridge device would be mistaken for the harness's.
         port = f"{name}p"
-        fabric.ip_batch([f"link add {name} type veth peer name {port}", f"link set {name} addrgenmode none",
-                         f"link set {port} addrgenmode none", f"link set {name} up",
-                         f"link set {port} master {fabric.bridge(network)} up"])
+        fabric.ip_batch(
+            [
+                f"link add {name} type veth peer name {port}",
+                f"link set {name} addrgenmode none",
+                f"link set {port} addrgenmode none",
+                f"link set {name} up",
+                f"link set {port} master {fabric.bridge(network)} up",
+            ]
+        )
         self._socket = fabric.packet_socket(name, ETH_P_ARP)
 
     def send(self, frame: bytes) -> None:

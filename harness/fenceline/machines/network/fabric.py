@@ -58,7 +58,9 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
     def create(self) -> None:
         """Create the namespace, one bridge per network, and one tap per network card."""
         if not rootless.is_root():
-            raise HostError("creating the network namespace needs root: run as root (sudo), or through `fenceline` or pytest, which create a user namespace if the host allows it (fenceline doctor)")
+            raise HostError(
+                "creating the network namespace needs root: run as root (sudo), or through `fenceline` or pytest, which create a user namespace if the host allows it (fenceline doctor)"
+            )
         self._entry = self._journal.begin("netns", name=self.namespace)
         run_command(["ip", "netns", "add", self.namespace], pass_fds=[self._journal.lock_fd])
         self._fd = os.open(NETNS_DIR / self.namespace, os.O_RDONLY | os.O_CLOEXEC)
@@ -67,23 +69,30 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         for network, settings in topology.networks.items():
             bridge = self.bridge(network)
             # Without STP and forward delay a port forwards at once. Without snooping, totem's multicast passes.
-            lines += [f"link add {bridge} type bridge forward_delay 0 stp_state 0 mcast_snooping 0",
-                      f"link set {bridge} addrgenmode none",
-                      f"link set {bridge} up"]
+            lines += [
+                f"link add {bridge} type bridge forward_delay 0 stp_state 0 mcast_snooping 0",
+                f"link set {bridge} addrgenmode none",
+                f"link set {bridge} up",
+            ]
             if settings.role in ("management", "service"):
                 prefix = settings.subnet.prefixlen
                 lines.append(f"addr add {harness_address(topology, network)}/{prefix} dev {bridge}")
                 if settings.role == "management":
-                    lines += [f"addr add {bmc_address(topology, node)}/{prefix} dev {bridge}"
-                              for node in topology.service_nodes]
-                    lines += [f"addr add {pdu_address(topology, pdu)}/{prefix} dev {bridge}"
-                              for pdu in topology.fencing.pdus]
+                    lines += [
+                        f"addr add {bmc_address(topology, node)}/{prefix} dev {bridge}"
+                        for node in topology.service_nodes
+                    ]
+                    lines += [
+                        f"addr add {pdu_address(topology, pdu)}/{prefix} dev {bridge}" for pdu in topology.fencing.pdus
+                    ]
         for node in topology.nodes:
             for network in topology.networks_of(node):
                 tap = self.tap(node, network)
-                lines += [f"tuntap add dev {tap} mode tap user {sandbox_user_id()}",
-                          f"link set {tap} addrgenmode none",
-                          f"link set {tap} master {self.bridge(network)} up"]
+                lines += [
+                    f"tuntap add dev {tap} mode tap user {sandbox_user_id()}",
+                    f"link set {tap} addrgenmode none",
+                    f"link set {tap} master {self.bridge(network)} up",
+                ]
         self.ip_batch(lines)
         self.run(["nft", "-f", "-"], _LINKS_RULES)
         self._speed_up_arp()
@@ -156,11 +165,14 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         This observes a cable independently of the mechanisms that cut cables.
         """
         from scapy.layers.l2 import ARP, Ether  # imported lazily: it takes 0.4 s
+
         node_address = str(address(self.topology, node, network))
         with self.packet_socket(self.bridge(network), ETH_P_ARP) as sock:
             bridge_mac = ":".join(f"{byte:02x}" for byte in sock.getsockname()[4])
-            probe = bytes(Ether(dst="ff:ff:ff:ff:ff:ff", src=bridge_mac) / ARP(op="who-has", hwsrc=bridge_mac, psrc="0.0.0.0",
-                                                                       pdst=node_address))
+            probe = bytes(
+                Ether(dst="ff:ff:ff:ff:ff:ff", src=bridge_mac)
+                / ARP(op="who-has", hwsrc=bridge_mac, psrc="0.0.0.0", pdst=node_address)
+            )
             deadline = Deadline(HOST_CLOCK, within)
             while (remaining_s := deadline.remaining_s) > 0:
                 sock.send(probe)

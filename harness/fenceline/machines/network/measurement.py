@@ -51,8 +51,9 @@ def mac_bytes(text: str) -> bytes:
     return bytes.fromhex(text.replace(":", ""))
 
 
-def count_frames(fabric: Any, watches: Sequence[Watch], seconds: float,
-                 provoke: Callable[[], None] | None = None) -> list[int]:
+def count_frames(
+    fabric: Any, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None
+) -> list[int]:
     """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after it.
 
     A tap that is listed earlier is opened earlier and closed later. List the receivers first, so that they miss no
@@ -92,8 +93,9 @@ def count_frames(fabric: Any, watches: Sequence[Watch], seconds: float,
     return counts
 
 
-def flood(fabric: Any, network: str, target: str, tap: str, rate: float, seconds: float,
-          size: int = 1000) -> tuple[int, int]:
+def flood(
+    fabric: Any, network: str, target: str, tap: str, rate: float, seconds: float, size: int = 1000
+) -> tuple[int, int]:
     """Send marked frames of ``size`` bytes to the MAC address ``target`` at ``rate`` bytes/s for ``seconds``.
 
     Returns:

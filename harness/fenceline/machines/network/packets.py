@@ -54,8 +54,10 @@ class Packets:
             terms.append("icmp type echo-request")
         if self.ports:
             ports = [str(first) if first == last else f"{first}-{last}" for first, last in self.ports]
-            terms.append(f"{self.protocol} {'sport' if self.sender else 'dport'} "
-                         f"{ports[0] if len(ports) == 1 else '{ ' + ', '.join(ports) + ' }'}")
+            terms.append(
+                f"{self.protocol} {'sport' if self.sender else 'dport'} "
+                f"{ports[0] if len(ports) == 1 else '{ ' + ', '.join(ports) + ' }'}"
+            )
         if self.above:
             terms.append(f"meta length > {self.above}")
         return " ".join(terms)
@@ -68,8 +70,9 @@ class Packets:
         if self.above and length <= self.above:
             return False
         if self.protocol == "arp":
-            return frame[12:14] == _ARP and (not self.announces or (
-                frame[28:32] == frame[38:42] == _ip_bytes(self.announces)))
+            return frame[12:14] == _ARP and (
+                not self.announces or (frame[28:32] == frame[38:42] == _ip_bytes(self.announces))
+            )
         if not self.protocol and not self.to:
             return True
         if frame[12:14] != _IPV4 or len(frame) < 38 or (self.to and frame[30:34] != _ip_bytes(self.to)):
@@ -84,7 +87,7 @@ class Packets:
         if not self.ports:
             return True
         start = payload_offset if self.sender else payload_offset + 2
-        port = int.from_bytes(frame[start:start + 2], "big")
+        port = int.from_bytes(frame[start : start + 2], "big")
         return is_first_fragment and any(first <= port <= last for first, last in self.ports)
 
 
@@ -95,8 +98,7 @@ def _ip_bytes(text: str) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class Drop:
-    """The ``packets`` to drop if one of the cards ``senders`` sends them. None means any sender, including the harness.
-    """
+    """The ``packets`` to drop if one of the cards ``senders`` sends them. None means any sender, including the harness."""
 
     packets: Packets
     senders: Sequence[Card] | None = None
@@ -136,8 +138,15 @@ class Shaping:
     def tc(self) -> list[str]:
         """The shaping as arguments of ``tc qdisc add``."""
         if self.rate:
-            return ["tbf", "rate", f"{self.rate:g}kbit", "burst", f"{self.BURST}", "latency",
-                    f"{self.QUEUE * 1000:g}ms"]
+            return [
+                "tbf",
+                "rate",
+                f"{self.rate:g}kbit",
+                "burst",
+                f"{self.BURST}",
+                "latency",
+                f"{self.QUEUE * 1000:g}ms",
+            ]
         arguments = ["netem"]
         if self.delay or self.period:
             arguments += ["limit", "10000"]
@@ -145,7 +154,11 @@ class Shaping:
             arguments += ["delay", f"{self.delay * 1e6:.0f}us"]
         if self.jitter:
             arguments += [f"{self.jitter * 1e6:.0f}us", "distribution", "normal"]
-        for option, percent in (("reorder", self.reordered), ("duplicate", self.duplicated), ("corrupt", self.corrupted)):
+        for option, percent in (
+            ("reorder", self.reordered),
+            ("duplicate", self.duplicated),
+            ("corrupt", self.corrupted),
+        ):
             if percent:
                 arguments += [option, f"{percent:g}%"]
         if self.bursts:
@@ -157,5 +170,8 @@ class Shaping:
 
 def parse_nft_counters(listing: str) -> dict[str, int]:
     """Return {counter name: packets} from nft's JSON ``listing``."""
-    return {item["counter"]["name"]: item["counter"]["packets"]
-            for item in json.loads(listing)["nftables"] if "counter" in item}
+    return {
+        item["counter"]["name"]: item["counter"]["packets"]
+        for item in json.loads(listing)["nftables"]
+        if "counter" in item
+    }

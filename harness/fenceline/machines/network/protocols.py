@@ -29,6 +29,7 @@ class Router(Sockets, Protocol):
     def create(self) -> None: ...
     def flush_neighbours(self) -> None:
         """Empty the ARP cache."""
+
     def close(self) -> None:
         """Remove the router. Idempotent."""
 
@@ -50,11 +51,14 @@ class Networks(Sockets, Protocol):
 
     def bridge(self, network: str) -> str:
         """Return the name of the switch of ``network``, for a machine's ``Nic``."""
+
     def tap(self, node: str, network: str) -> str:
         """Return the name of the switch port of ``node`` in ``network``."""
+
     def mac(self, node: str, network: str) -> str: ...
     def plug_in(self, name: str, network: str) -> Any:
         """Add a port for a host outside the cluster. The result has ``send(frame)`` and ``receive(within)``."""
+
     def unplug(self, name: str) -> None: ...
     def is_plugged(self, name: str) -> bool: ...
     def router(self) -> Router: ...
@@ -63,13 +67,16 @@ class Networks(Sockets, Protocol):
 
     def entered(self) -> contextlib.AbstractContextManager[None]:
         """Move the calling thread into the networks during the block, for libraries that open their own sockets."""
+
     def udp_socket(self, local_address: str, port: int) -> socket.socket:
         """Return a UDP socket bound to one of the harness's addresses. Raise HostError if it cannot be bound."""
+
     def frames(self, network: str, frame_filter: FrameFilter, node: str | None = None) -> Any:
         """Return a socket for the frames that pass ``network``, or that ``node`` sends.
 
         Its ``read()`` returns a frame and its time in ns.
         """
+
     def capture(self, network: str, path: Path, snap_length: int, size: int) -> Any:
         """Start writing the traffic of ``network`` to pcap files. Return None if the host lacks the tools."""
 
@@ -77,6 +84,7 @@ class Networks(Sockets, Protocol):
 
     def set_link(self, node: str, network: str, up: bool) -> None:
         """Connect or disconnect the cable of ``node``. Idempotent."""
+
     def link_is_up(self, node: str, network: str) -> bool: ...
     def answers_arp(self, node: str, network: str, within: float) -> bool:
         """Return whether ``node`` answers an ARP probe in ``within`` seconds. This observes a cable independently."""
@@ -85,24 +93,29 @@ class Networks(Sockets, Protocol):
 
     def drop_frames(self, name: str, links: Sequence[tuple[str, str, str]], percent: float = 100.0) -> None:
         """Drop ``percent`` % of the frames on each link (network, sender, receiver)."""
+
     def drop_packets(self, name: str, drops: Sequence[Drop], percent: float = 100.0) -> None:
         """Drop ``percent`` % of the packets that match one of ``drops``."""
+
     def drop_counts(self, name: str) -> tuple[int, int]:
         """Return how many packets the ``drop_packets`` rules called ``name`` matched, and how many they dropped."""
+
     def has_rules(self, name: str) -> bool: ...
     def remove_rules(self, name: str) -> None: ...
     def shape(self, node: str, network: str, shaping: Shaping) -> None:
         """Apply ``shaping`` to the traffic that ``node`` receives. Raise HostError if that is not possible."""
+
     def is_shaped(self, node: str, network: str, discipline: str) -> bool: ...
     def unshape(self, node: str, network: str, discipline: str) -> None:
         """Remove the shaping. Idempotent."""
-    def count_frames(self, watches: Sequence[Watch], seconds: float,
-                     provoke: Callable[[], None] | None = None) -> list[int]:
-        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after it.
-        """
+
+    def count_frames(
+        self, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None
+    ) -> list[int]:
+        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after it."""
+
     def flood(self, node: str, network: str, rate: float, seconds: float, size: int) -> tuple[int, int]:
-        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes delivered.
-        """
+        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes delivered."""
 
 
 class HostNetworks(Networks, Protocol):
@@ -112,6 +125,7 @@ class HostNetworks(Networks, Protocol):
 
     def command(self, arguments: Sequence[str]) -> list[str]:
         """Return the command line that runs ``arguments`` inside the namespace, with the same pid."""
+
     def run(self, arguments: Sequence[str], text: str | None = None) -> str:
         """Run a command inside the namespace with the input ``text``, and return its output. Raise HostError on
         failure.

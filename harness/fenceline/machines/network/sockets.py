@@ -29,9 +29,11 @@ _SAMPLE_ATTEMPTS = 20  # attempts to read both clocks simultaneously
 #: Instructions of classic BPF: code, jump if true, jump if false, value.
 BpfProgram = tuple[tuple[int, int, int, int], ...]
 #: A program prefix that rejects frames going to the machine (outgoing, from the switch's side).
-_FROM_MACHINE: BpfProgram = ((0x20, 0, 0, 0xFFFFF004),  # load the packet's type
-                          (0x15, 0, 1, 4),           # outgoing
-                          (0x06, 0, 0, 0))
+_FROM_MACHINE: BpfProgram = (
+    (0x20, 0, 0, 0xFFFFF004),  # load the packet's type
+    (0x15, 0, 1, 4),  # outgoing
+    (0x06, 0, 0, 0),
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,9 +44,12 @@ class ArpFrames:
 
     @property
     def program(self) -> BpfProgram:
-        return ((0x28, 0, 0, 12),          # load the EtherType
-                (0x15, 0, 1, ETH_P_ARP),  # drop any other type
-                (0x06, 0, 0, 0xFFFF), (0x06, 0, 0, 0))
+        return (
+            (0x28, 0, 0, 12),  # load the EtherType
+            (0x15, 0, 1, ETH_P_ARP),  # drop any other type
+            (0x06, 0, 0, 0xFFFF),
+            (0x06, 0, 0, 0),
+        )
 
     def matches(self, frame: bytes) -> bool:
         """Return whether the filter accepts ``frame``."""
@@ -62,17 +67,29 @@ class TcpTo:
     def program(self) -> BpfProgram:
         """The program that `tcpdump -dd` generates for: tcp dst port A or B or ..."""
         count = len(self.ports)
-        return ((0x28, 0, 0, 12), (0x15, 0, count + 7, _ETH_P_IP), (0x30, 0, 0, 23), (0x15, 0, count + 5, 6),
-                (0x28, 0, 0, 20), (0x45, count + 3, 0, 0x1FFF), (0xB1, 0, 0, 14), (0x48, 0, 0, 16),
-                *((0x15, remaining, int(not remaining), port) for remaining, port in zip(range(count)[::-1], self.ports, strict=True)),
-                (0x06, 0, 0, 0x40000), (0x06, 0, 0, 0))
+        return (
+            (0x28, 0, 0, 12),
+            (0x15, 0, count + 7, _ETH_P_IP),
+            (0x30, 0, 0, 23),
+            (0x15, 0, count + 5, 6),
+            (0x28, 0, 0, 20),
+            (0x45, count + 3, 0, 0x1FFF),
+            (0xB1, 0, 0, 14),
+            (0x48, 0, 0, 16),
+            *(
+                (0x15, remaining, int(not remaining), port)
+                for remaining, port in zip(range(count)[::-1], self.ports, strict=True)
+            ),
+            (0x06, 0, 0, 0x40000),
+            (0x06, 0, 0, 0),
+        )
 
     def matches(self, frame: bytes) -> bool:
         """Return whether the filter accepts ``frame``."""
         if frame[12:14] != b"\x08\x00" or len(frame) < 38 or frame[23] != 6:
             return False
         port_offset = 14 + (frame[14] & 15) * 4 + 2
-        return int.from_bytes(frame[port_offset:port_offset + 2], "big") in self.ports
+        return int.from_bytes(frame[port_offset : port_offset + 2], "big") in self.ports
 
 
 FrameFilter = ArpFrames | TcpTo
@@ -168,8 +185,7 @@ class FrameSocket:
 
     @property
     def mac(self) -> bytes:
-        """The device's MAC address. It is not cached, because a bridge's address changes when it gets its first port.
-        """
+        """The device's MAC address. It is not cached, because a bridge's address changes when it gets its first port."""
         return self._socket.getsockname()[4]
 
     def read(self) -> tuple[bytes, int] | None:
@@ -201,8 +217,9 @@ def attach_filter(sock: socket.socket, program: BpfProgram) -> None:
     """Restrict ``sock`` to the frames that the classic BPF ``program`` accepts."""
     code = b"".join(struct.pack("=HBBI", *line) for line in program)
     buffer = ctypes.create_string_buffer(code)  # must live until setsockopt has copied it
-    sock.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER,
-                    struct.pack("HxxxxxxP", len(program), ctypes.addressof(buffer)))
+    sock.setsockopt(
+        socket.SOL_SOCKET, _SO_ATTACH_FILTER, struct.pack("HxxxxxxP", len(program), ctypes.addressof(buffer))
+    )
 
 
 def kernel_timestamp_ns(ancillary: list[tuple[int, int, bytes]], clock: Clock = HOST_CLOCK) -> int:
@@ -226,8 +243,11 @@ def kernel_timestamp_ns(ancillary: list[tuple[int, int, bytes]], clock: Clock = 
 
 def enable_promiscuous_mode(sock: socket.socket, name: str) -> None:
     """Let the packet socket ``sock`` on the bridge ``name`` also see frames between guests."""
-    sock.setsockopt(_SOL_PACKET, _PACKET_ADD_MEMBERSHIP,
-                    struct.pack("iHH8s", _interface_index(sock, name), _PACKET_MR_PROMISC, 0, b""))
+    sock.setsockopt(
+        _SOL_PACKET,
+        _PACKET_ADD_MEMBERSHIP,
+        struct.pack("iHH8s", _interface_index(sock, name), _PACKET_MR_PROMISC, 0, b""),
+    )
 
 
 def _interface_index(sock: socket.socket, name: str) -> int:

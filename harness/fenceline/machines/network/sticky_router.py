@@ -48,13 +48,17 @@ class StickyRouter(HostSockets):
         cards = {network: f"{_CARD}{number}" for number, network in enumerate(topology.networks_with("service"))}
         for network, card in cards.items():
             # The namespace has no name, so ip finds it through this process's descriptor.
-            outside += [f"link add {card} type veth peer name in-{card} netns /proc/{os.getpid()}/fd/{self._fd}",
-                        f"link set {card} addrgenmode none",
-                        f"link set {card} master {fabric.bridge(network)} up"]
-            inside += [f"link set in-{card} addrgenmode none",
-                       f"addr add {router_address(topology, network)}/{topology.networks[network].subnet.prefixlen} "
-                       f"dev in-{card}",
-                       f"link set in-{card} up"]
+            outside += [
+                f"link add {card} type veth peer name in-{card} netns /proc/{os.getpid()}/fd/{self._fd}",
+                f"link set {card} addrgenmode none",
+                f"link set {card} master {fabric.bridge(network)} up",
+            ]
+            inside += [
+                f"link set in-{card} addrgenmode none",
+                f"addr add {router_address(topology, network)}/{topology.networks[network].subnet.prefixlen} "
+                f"dev in-{card}",
+                f"link set in-{card} up",
+            ]
         fabric.ip_batch(outside)
         with self.entered():
             run_command(["ip", "-batch", "-"], "\n".join(inside) + "\n")

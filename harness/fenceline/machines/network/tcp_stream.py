@@ -28,7 +28,7 @@ def dissect(frame: bytes, *ports: int) -> Segment | None:
     if len(frame) < 54 or frame[12:14] != b"\x08\x00" or frame[14] >> 4 != 4 or frame[23] != socket.IPPROTO_TCP:
         return None
     ip_length = (frame[14] & 15) * 4
-    total, = struct.unpack_from("!H", frame, 16)
+    (total,) = struct.unpack_from("!H", frame, 16)
     tcp = 14 + ip_length
     if len(frame) < tcp + 20 or struct.unpack_from("!H", frame, 20)[0] & 0x1FFF:
         return None
@@ -37,8 +37,9 @@ def dissect(frame: bytes, *ports: int) -> Segment | None:
         return None
     begin = tcp + (frame[tcp + 12] >> 4) * 4
     is_start = bool(frame[tcp + 13] & 0x02)
-    return Segment(socket.inet_ntoa(frame[26:30]), source_port, sequence, frame[begin:14 + total], is_start,
-                   target_port)
+    return Segment(
+        socket.inet_ntoa(frame[26:30]), source_port, sequence, frame[begin : 14 + total], is_start, target_port
+    )
 
 
 class StreamParser:
@@ -64,7 +65,7 @@ class StreamParser:
         if self._next is not None:
             ahead = (segment.sequence - self._next) & 0xFFFFFFFF
             if ahead >= 0x80000000:  # a full or partial retransmission
-                data = data[0x100000000 - ahead:]
+                data = data[0x100000000 - ahead :]
                 if not data:
                     return []
             elif ahead:

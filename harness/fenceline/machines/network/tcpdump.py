@@ -24,14 +24,41 @@ class Tcpdump:
         size: The size of each file in bytes.
     """
 
-    def __init__(self, in_fabric: Callable[[Sequence[str]], list[str]], bridge: str, path: Path, snap_length: int,
-                 size: int) -> None:
+    def __init__(
+        self, in_fabric: Callable[[Sequence[str]], list[str]], bridge: str, path: Path, snap_length: int, size: int
+    ) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         # tcpdump must die with this process, or its open socket would keep the namespace alive.
         self._process = subprocess.Popen(
-            in_fabric(["setpriv", "--pdeathsig", "KILL", "tcpdump", "-i", bridge, "-n", "-q", "-U", "-s", str(snap_length), "-B",
-                    "2048", "-C", str(size // 1_000_000), "-W", "2", "-Z", "root", "-w", str(path)]),
-            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            in_fabric(
+                [
+                    "setpriv",
+                    "--pdeathsig",
+                    "KILL",
+                    "tcpdump",
+                    "-i",
+                    bridge,
+                    "-n",
+                    "-q",
+                    "-U",
+                    "-s",
+                    str(snap_length),
+                    "-B",
+                    "2048",
+                    "-C",
+                    str(size // 1_000_000),
+                    "-W",
+                    "2",
+                    "-Z",
+                    "root",
+                    "-w",
+                    str(path),
+                ]
+            ),
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.DEVNULL,
+        )
 
     @staticmethod
     def is_available() -> bool:

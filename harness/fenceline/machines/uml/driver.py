@@ -50,21 +50,44 @@ class UmlMachine(MachineBase):
         spec, image = self.spec, self.image
         disks = [f"ubd0={self._cow_file},{image.rootfs}", f"ubd1r={spec.seed}"]
         disks += [f"ubd{number}={path}" for number, path in enumerate(spec.disks, start=2)]
-        cards = [f"vec{number}:transport=tap,ifname={nic.tap},mac={nic.mac},depth=64,gro=1"
-                 for number, nic in enumerate(spec.nics)]
+        cards = [
+            f"vec{number}:transport=tap,ifname={nic.tap},mac={nic.mac},depth=64,gro=1"
+            for number, nic in enumerate(spec.nics)
+        ]
         kernel = kernel_for(image)
         seccomp = ["seccomp=on"] if kernel.seccomp else []
-        return [str(kernel.binary), f"mem={spec.memory // 2**20}M", *seccomp, *disks, "root=/dev/ubda", "rw",
-                "rootfstype=ext4", "quiet", "con=null", "con0=fd:0,fd:1", "ssl=null", f"ssl0=null,fd:{agent_pipe}",
-                f"umid={self.name}", f"uml_dir={spec.folder}", *cards,
-                "net.ifnames=0", "panic=0", f"lpj={_LOOPS_PER_JIFFY}"]
+        return [
+            str(kernel.binary),
+            f"mem={spec.memory // 2**20}M",
+            *seccomp,
+            *disks,
+            "root=/dev/ubda",
+            "rw",
+            "rootfstype=ext4",
+            "quiet",
+            "con=null",
+            "con0=fd:0,fd:1",
+            "ssl=null",
+            f"ssl0=null,fd:{agent_pipe}",
+            f"umid={self.name}",
+            f"uml_dir={spec.folder}",
+            *cards,
+            "net.ifnames=0",
+            "panic=0",
+            f"lpj={_LOOPS_PER_JIFFY}",
+        ]
 
     def _access(self) -> Sandbox:
         """Return the sandbox grants: the machine's folder and disks, and the fabric with its taps."""
         spec = self.spec
-        return Sandbox(cached=[self.image.rootfs], writable=[spec.folder, spec.seed, *spec.disks],
-                       devices=[Path("/dev/net/tun")], shares_network=True, workdir=spec.folder,
-                       environment={"HOME": str(spec.folder)})
+        return Sandbox(
+            cached=[self.image.rootfs],
+            writable=[spec.folder, spec.seed, *spec.disks],
+            devices=[Path("/dev/net/tun")],
+            shares_network=True,
+            workdir=spec.folder,
+            environment={"HOME": str(spec.folder)},
+        )
 
     def _start(self) -> None:
         kernel = kernel_for(self.image).binary
@@ -75,6 +98,7 @@ class UmlMachine(MachineBase):
         # A full pipe would stall the guest's console driver. The agent's bursts fit into a megabyte.
         with contextlib.suppress(OSError):
             import fcntl
+
             fcntl.fcntl(read_end, fcntl.F_SETPIPE_SZ, 2**20)
         try:
             with self.spec.console.open("ab") as console:
@@ -86,9 +110,15 @@ class UmlMachine(MachineBase):
                 cpu = contextlib.nullcontext() if self.spec.is_storage_host else process.on_one_cpu()
                 with process.ordinary_priority(), cpu:
                     self._process = start_kernel(
-                        self.command(write_end), self._reset_script, self.spec.memory, self._access(),
-                        prefix=self.context.fabric.command([]), stdout=console, stderr=subprocess.STDOUT,
-                        pass_fds=(write_end,))
+                        self.command(write_end),
+                        self._reset_script,
+                        self.spec.memory,
+                        self._access(),
+                        prefix=self.context.fabric.command([]),
+                        stdout=console,
+                        stderr=subprocess.STDOUT,
+                        pass_fds=(write_end,),
+                    )
         except OSError as error:
             os.close(read_end)
             raise HostError(f"can't start {kernel}: {error.strerror}") from error
@@ -96,11 +126,9 @@ class UmlMachine(MachineBase):
             os.close(write_end)
         self._agent_fd = read_end
         pid = self._process.pid
-        self._entry = self.context.journal.begin(
-            "process", pid=pid, start_time=process.start_time(pid), group=True)
+        self._entry = self.context.journal.begin("process", pid=pid, start_time=process.start_time(pid), group=True)
         self.emit("power.on", stamp_ns)
-        threading.Thread(target=self._watch, args=(self._process,), daemon=True,
-                         name=f"uml-{self.name}").start()
+        threading.Thread(target=self._watch, args=(self._process,), daemon=True, name=f"uml-{self.name}").start()
 
     def _watch(self, child: subprocess.Popen) -> None:
         """Report a kernel that halts, panics or resets by itself, and restart it after a reset."""
@@ -159,7 +187,9 @@ class UmlMachine(MachineBase):
         socket = self.spec.folder / self.name / "mconsole"
         try:
             # Use the sandbox: the guest may have replaced the socket with a link to one of the host's.
-            result = Sandbox(readable=[self.spec.folder]).run(["uml_mconsole", str(socket), "sysrq", letter], timeout_s=3)
+            result = Sandbox(readable=[self.spec.folder]).run(
+                ["uml_mconsole", str(socket), "sysrq", letter], timeout_s=3
+            )
         except subprocess.TimeoutExpired:
             return ""
         return result.stdout.strip()

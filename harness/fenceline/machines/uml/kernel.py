@@ -53,8 +53,14 @@ class UmlKernel:
 def kernel_in(image: GuestImage) -> UmlKernel:
     """Return the UML kernel of ``image``. Its modules are in the root file system."""
     folder, facts = image.folder / FOLDER, image.facts
-    return UmlKernel(folder / "linux.uml", folder / "modules", facts["uml_kernel_version"],
-                     facts.get("uml_package", ""), facts.get("uml_source", ""), facts["uml_is_seccomp"])
+    return UmlKernel(
+        folder / "linux.uml",
+        folder / "modules",
+        facts["uml_kernel_version"],
+        facts.get("uml_package", ""),
+        facts.get("uml_source", ""),
+        facts["uml_is_seccomp"],
+    )
 
 
 def is_compiled_kernel_selected() -> bool:
@@ -83,9 +89,17 @@ def kernel_for(image: GuestImage) -> UmlKernel:
         return debian_kernel
     compiled = kernel_compiler().compiled_kernel()
     if compiled is None:
-        raise HostError(f"{KERNEL_VARIABLE}={_OWN}: it is not built yet: fenceline kernel build (10 to 30 minutes, once)")
-    return replace(debian_kernel, binary=compiled.binary, version=f"{compiled.source} {compiled.recipe}", package="", source=_OWN,
-                   seccomp=True)
+        raise HostError(
+            f"{KERNEL_VARIABLE}={_OWN}: it is not built yet: fenceline kernel build (10 to 30 minutes, once)"
+        )
+    return replace(
+        debian_kernel,
+        binary=compiled.binary,
+        version=f"{compiled.source} {compiled.recipe}",
+        package="",
+        source=_OWN,
+        seccomp=True,
+    )
 
 
 def relocate_kernel(image: GuestImage) -> None:
@@ -109,8 +123,9 @@ def relocate_kernel(image: GuestImage) -> None:
             _set_library_path(Path(draft), location, Path(draft) / "log")
             (Path(draft) / binary.name).replace(binary)  # atomically: another run may be starting it
     except OSError as error:
-        raise HostError(f"the UML kernel in {location} was built for another path, and can't be changed there: {error.strerror}; build your own with FENCELINE_CACHE=FOLDER fenceline image build"
-                        ) from error
+        raise HostError(
+            f"the UML kernel in {location} was built for another path, and can't be changed there: {error.strerror}; build your own with FENCELINE_CACHE=FOLDER fenceline image build"
+        ) from error
 
 
 def _fetch(work: Path, log: Path) -> tuple[Path, str]:
@@ -158,9 +173,7 @@ def _set_library_path(folder: Path, location: Path, log: Path) -> None:
 
 def _version(binary: Path) -> str:
     try:
-        result = subprocess.run(
-            [binary, "--version"], stdin=subprocess.DEVNULL, capture_output=True, timeout=20
-        )
+        result = subprocess.run([binary, "--version"], stdin=subprocess.DEVNULL, capture_output=True, timeout=20)
     except (OSError, subprocess.TimeoutExpired) as error:
         raise UmlKernelError(f"the UML kernel {binary} does not run: {error}") from error
     version = result.stdout.decode(errors="replace").strip().splitlines()
@@ -198,8 +211,9 @@ def fetch_uml_kernel(folder: Path, final: Path, log: Path, progress: Callable[[s
         record = {name: str(value) if isinstance(value, Path) else value for name, value in asdict(kernel).items()}
         (folder / "uml-kernel.json").write_text(json.dumps(record, indent=2) + "\n")
         return kernel
-    raise UmlKernelError(f"no UML kernel: {'; '.join(reasons)}; install the host's own, too: apt-get install "
-                         "user-mode-linux")
+    raise UmlKernelError(
+        f"no UML kernel: {'; '.join(reasons)}; install the host's own, too: apt-get install user-mode-linux"
+    )
 
 
 def _from_unstable(folder: Path, log: Path) -> str:
@@ -252,7 +266,5 @@ def _from_host(folder: Path, log: Path) -> str:
     version = _version(folder / "linux.uml")
     matching = [candidate for candidate in modules if candidate.name == version] or modules[-1:]
     shutil.copytree(matching[0], folder / "modules", symlinks=True)
-    result = subprocess.run(
-        ["dpkg-query", "-W", "-f", "${Version}", "user-mode-linux"], capture_output=True, text=True
-    )
+    result = subprocess.run(["dpkg-query", "-W", "-f", "${Version}", "user-mode-linux"], capture_output=True, text=True)
     return result.stdout.strip()

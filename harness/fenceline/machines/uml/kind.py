@@ -28,28 +28,40 @@ class Uml(RealTimeKind):
 
     def kernel(self, image: GuestImage) -> str:
         from fenceline.machines.uml.kernel import kernel_for
+
         return kernel_for(image).version
 
     def install_kernel(self, folder: Path, final: Path, log: Path, progress: Callable[[str], None]) -> ImageKernel:
         from fenceline.machines.uml.kernel import FOLDER, fetch_uml_kernel
+
         progress("fetching the newest UML kernel")
         kernel = fetch_uml_kernel(folder / FOLDER, final / FOLDER, log, progress)
         progress(f"UML kernel {kernel.version} from {kernel.source}, {'seccomp' if kernel.seccomp else 'ptrace'} mode")
-        return ImageKernel(kernel.version, folder / FOLDER / "modules", {
-            "uml_kernel_version": kernel.version, "uml_is_seccomp": kernel.seccomp, "uml_package": kernel.package,
-            "uml_source": kernel.source})
+        return ImageKernel(
+            kernel.version,
+            folder / FOLDER / "modules",
+            {
+                "uml_kernel_version": kernel.version,
+                "uml_is_seccomp": kernel.seccomp,
+                "uml_package": kernel.package,
+                "uml_source": kernel.source,
+            },
+        )
 
     def kernel_packages(self, image: GuestImage) -> Mapping[str, str]:
         from fenceline.machines.uml.kernel import PACKAGES, kernel_for
+
         return {PACKAGES[0]: package} if (package := kernel_for(image).package) else {}
 
     def describe_kernel(self, image: GuestImage) -> str:
         from fenceline.machines.uml.kernel import kernel_in
+
         kernel = kernel_in(image)
         return f"UML {kernel.version} ({'seccomp' if kernel.seccomp else 'ptrace: slow'})"
 
     def checks(self) -> Sequence[Callable[[HostInfo], Check]]:
         from fenceline.machines.uml.checks import CHECKS
+
         return CHECKS
 
     def describe_mode(self, checks: Iterable[Check]) -> str:
@@ -57,6 +69,7 @@ class Uml(RealTimeKind):
 
     def make(self, context: DriverContext, uri: str | None) -> Driver:
         from fenceline.machines.uml.driver import UmlDriver
+
         return UmlDriver(context)
 
 

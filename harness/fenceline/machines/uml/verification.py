@@ -29,8 +29,9 @@ def verify_kernel(binary: Path, modules: Path, log: Path) -> bool:
     Raises:
         UmlKernelError: If it does not boot, or lacks a required feature.
     """
-    module_index = "".join((modules / name).read_text() for name in ("modules.dep", "modules.builtin")
-                    if (modules / name).is_file())
+    module_index = "".join(
+        (modules / name).read_text() for name in ("modules.dep", "modules.builtin") if (modules / name).is_file()
+    )
     missing = [name for name in MODULES if f"/{name}.ko" not in module_index]
     if missing:
         raise UmlKernelError(f"the UML kernel {binary} has no {', '.join(missing)}")
@@ -57,8 +58,21 @@ def _boot_without_disk(binary: Path, log: Path, *arguments: str) -> str:
         console = Path(tmp, "console")
         with console.open("wb") as out:
             child = subprocess.Popen(
-                [binary, *arguments, "mem=64M", "con=null", "con0=null,fd:1", "panic=1", f"uml_dir={tmp}", "umid=probe"],
-                stdin=subprocess.DEVNULL, stdout=out, stderr=out, start_new_session=True)
+                [
+                    binary,
+                    *arguments,
+                    "mem=64M",
+                    "con=null",
+                    "con0=null,fd:1",
+                    "panic=1",
+                    f"uml_dir={tmp}",
+                    "umid=probe",
+                ],
+                stdin=subprocess.DEVNULL,
+                stdout=out,
+                stderr=out,
+                start_new_session=True,
+            )
         try:
             deadline = HOST_CLOCK.now() + BOOT_TIMEOUT_S
             while HOST_CLOCK.now() < deadline:

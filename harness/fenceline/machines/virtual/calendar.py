@@ -26,7 +26,15 @@ from pathlib import Path
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.errors import MachineError
 from fenceline.machines.virtual.cpu_pool import CpuPool
-from fenceline.machines.virtual.time_travel import FREE_UNTIL_WORD, MESSAGE, NEVER, NOW_WORD, START, Job, TimeTravelClient
+from fenceline.machines.virtual.time_travel import (
+    FREE_UNTIL_WORD,
+    MESSAGE,
+    NEVER,
+    NOW_WORD,
+    START,
+    Job,
+    TimeTravelClient,
+)
 
 _STEP = struct.Struct("<QI")  # a step in the digest: its time and its machine
 # the host's clock is checked after this many messages, or this long without one
@@ -70,7 +78,9 @@ class Calendar:
 
     lookahead = stretch = 0
 
-    def __init__(self, path: Path | None = None, epoch: int = 0, turn_limit_s: float = TURN_LIMIT_S, seed: int = 0) -> None:
+    def __init__(
+        self, path: Path | None = None, epoch: int = 0, turn_limit_s: float = TURN_LIMIT_S, seed: int = 0
+    ) -> None:
         self.epoch, self.turn_limit_s, self.path, self._seed = epoch, turn_limit_s, path, str(seed)
         self.steps, self.digest, self.traffic = 0, 0, 0
         #: Called with a machine on which a program computed for so long that its kernel may have charged host time for
@@ -159,8 +169,13 @@ class Calendar:
         if number in self._epolls:  # not after ``close``
             self._epolls[number].unregister(source.fileno())
 
-    def serve(self, until: Callable[[], bool], description: str, number: int = NO_MACHINE,
-              cpu_used_s: Callable[[], float] = float) -> None:
+    def serve(
+        self,
+        until: Callable[[], bool],
+        description: str,
+        number: int = NO_MACHINE,
+        cpu_used_s: Callable[[], float] = float,
+    ) -> None:
         """Handle messages from the machine ``number`` until ``until()`` is true, without advancing time.
 
         Raises:
@@ -174,16 +189,26 @@ class Calendar:
                 now = time.monotonic()
                 start_s = start_s or now
                 elapsed_s = now - start_s
-                if elapsed_s > 10 * self.turn_limit_s or (elapsed_s > self.turn_limit_s and cpu_used_s() >= self.turn_limit_s - _POLL_TIMEOUT_S):
-                    raise RunawayError(f"{description} did not end its turn within {elapsed_s:.0f} s of real time, at {self.now / 1e9:.9f} s of virtual time; its console may show what it is doing")
+                if elapsed_s > 10 * self.turn_limit_s or (
+                    elapsed_s > self.turn_limit_s and cpu_used_s() >= self.turn_limit_s - _POLL_TIMEOUT_S
+                ):
+                    raise RunawayError(
+                        f"{description} did not end its turn within {elapsed_s:.0f} s of real time, at {self.now / 1e9:.9f} s of virtual time; its console may show what it is doing"
+                    )
             # Poll with a timeout, because the exit of a process makes no socket readable.
             if not self._poll_machine(number):
                 start_s = start_s or time.monotonic() - _POLL_TIMEOUT_S
 
     # Machines
 
-    def start(self, number: int, name: str, ended: Job = lambda: None, is_alive: Callable[[], bool] = lambda: True,
-              slowness: float = 1.0) -> TimeTravelClient:
+    def start(
+        self,
+        number: int,
+        name: str,
+        ended: Job = lambda: None,
+        is_alive: Callable[[], bool] = lambda: True,
+        slowness: float = 1.0,
+    ) -> TimeTravelClient:
         """Wait for the kernel ``number`` to connect, and run it from now until its first wait.
 
         Args:
@@ -355,6 +380,7 @@ class Calendar:
 
         def work() -> float:
             return sum(seconds - cpu_before.get(pid, 0.0) for pid, seconds in cpu_seconds(machine.processes()).items())
+
         self.serve(lambda: machine.is_waiting, f"machine {machine.name}", machine.number, work)
         programs = cpu_seconds(list(cpu_before)[1:])
         machine.had_cpu_burst = any(seconds - cpu_before[pid] >= _BURST_CPU_S for pid, seconds in programs.items())

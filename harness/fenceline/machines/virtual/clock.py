@@ -29,8 +29,7 @@ _MAX_EXTRA_CPUS = 3  # a fifth of all work is Python code, which does not run in
 
 
 class _Waiter:
-    """The scheduling state of one thread. It acts as a ``Condition``'s waiter, whose ``release`` is called on notify.
-    """
+    """The scheduling state of one thread. It acts as a ``Condition``'s waiter, whose ``release`` is called on notify."""
 
     def __init__(self, clock: VirtualClock, name: str) -> None:
         self.name = name
@@ -106,8 +105,9 @@ class VirtualClock:
     name = "virtual"
     is_repeatable = True
 
-    def __init__(self, seed: int = 0, epoch: int = EPOCH,
-                 make_poller: Callable[[VirtualClock], Poller] | None = None) -> None:
+    def __init__(
+        self, seed: int = 0, epoch: int = EPOCH, make_poller: Callable[[VirtualClock], Poller] | None = None
+    ) -> None:
         self.seed = seed
         self._random_calls: Counter[str] = Counter()
         self._make_poller = make_poller
@@ -238,7 +238,9 @@ class VirtualClock:
     def _wait(self, delay: int | None) -> None:
         waiter: _Waiter | None = getattr(self._local, "turn", None)
         if waiter is None:
-            raise MachineError(f"the thread {threading.current_thread().name} waits in a simulation that does not manage it")
+            raise MachineError(
+                f"the thread {threading.current_thread().name} waits in a simulation that does not manage it"
+            )
         waiter.is_waiting = True
         waiter.wait_number += 1
         number = waiter.wait_number

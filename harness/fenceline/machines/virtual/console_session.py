@@ -103,7 +103,9 @@ class CommandChannel:
         self.console.write((json.dumps({"id": self._number, "command": command, "input": text}) + "\n").encode())
         return pending
 
-    def ask(self, command: str, text: str | None, within: float, is_cancelled: Callable[[], bool] | None = None) -> dict:
+    def ask(
+        self, command: str, text: str | None, within: float, is_cancelled: Callable[[], bool] | None = None
+    ) -> dict:
         """Run ``command`` with the input ``text``, and return the shell's reply.
 
         Raises:
@@ -125,7 +127,10 @@ class CommandChannel:
                     raise Timeout(f"{self.node}: `{command}` did not end within {within:g} s", deadline.elapsed_s)
                 if is_cancelled is not None and is_cancelled():
                     raise MachineError(f"{self.node}: `{command}` was cancelled")
-                self.clock.wait(self._changed, deadline.remaining_s if is_cancelled is None else min(deadline.remaining_s, _CANCEL_POLL_S))
+                self.clock.wait(
+                    self._changed,
+                    deadline.remaining_s if is_cancelled is None else min(deadline.remaining_s, _CANCEL_POLL_S),
+                )
         return pending.answer
 
 
@@ -136,8 +141,14 @@ class ConsoleSession:
         self.node = line.node
         self._line = line
 
-    def run(self, command: str | Sequence[str], within: float = 30.0, check: bool = True,
-            text: str | None = None, is_cancelled: Callable[[], bool] | None = None) -> Result:
+    def run(
+        self,
+        command: str | Sequence[str],
+        within: float = 30.0,
+        check: bool = True,
+        text: str | None = None,
+        is_cancelled: Callable[[], bool] | None = None,
+    ) -> Result:
         """See ``Session.run`` and ``CommandChannel.ask``."""
         command_line = command if isinstance(command, str) else shlex.join(command)
         start_s = self._line.clock.now()

@@ -34,7 +34,9 @@ class CpuPool:
         finally:
             os.sched_setaffinity(0, affinity)
 
-    def distribute(self, machines: Sequence[TimeTravelClient], run: Callable[[Sequence[TimeTravelClient]], None]) -> None:
+    def distribute(
+        self, machines: Sequence[TimeTravelClient], run: Callable[[Sequence[TimeTravelClient]], None]
+    ) -> None:
         """Call ``run`` on each CPU with its share of ``machines``. Wait for all calls, and re-raise their errors."""
         if not self._workers:
             run(machines)

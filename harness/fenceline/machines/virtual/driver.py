@@ -39,8 +39,15 @@ _MAX_SKEW_S = 0.2  # the largest extra start delay of a machine; the seed decide
 class VirtualMachine(MachineBase):
     """One simulated machine; see ``protocol.Machine``. All timestamps are exact, and guests see carrier changes."""
 
-    def __init__(self, spec: MachineSpec, context: DriverContext, kernel: VirtualKernel, number: int,
-                 seed: int, line: CommandChannel) -> None:
+    def __init__(
+        self,
+        spec: MachineSpec,
+        context: DriverContext,
+        kernel: VirtualKernel,
+        number: int,
+        seed: int,
+        line: CommandChannel,
+    ) -> None:
         self._skew_s = kernel_seed(seed, spec.name, 0) / 2**64 * _MAX_SKEW_S
         super().__init__(replace(spec, boot_time=spec.boot_time + self._skew_s) if spec.boot_time else spec, context)
         self._clock = cast(VirtualClock, context.clock)
@@ -57,18 +64,34 @@ class VirtualMachine(MachineBase):
     def _make(self, binary: Path, number: int) -> KernelProcess:
         calendar, folder = self._clock.calendar, self.spec.folder
         fabric = cast("VirtualFabric", self.context.fabric)
-        devices: list = [Disk(calendar, f"{self.name}.vd{letter}", folder / f"vd{letter}", medium)
-                         for letter, medium in zip("abcdefghijklmnop", self._media, strict=False)]
+        devices: list = [
+            Disk(calendar, f"{self.name}.vd{letter}", folder / f"vd{letter}", medium)
+            for letter, medium in zip("abcdefghijklmnop", self._media, strict=False)
+        ]
         for nic in self.spec.nics:
-            card = NetworkCard(calendar, f"{self.name}.{nic.network}", folder / f"net-{nic.network}",
-                               fabric.switches[nic.network], nic.mac)
+            card = NetworkCard(
+                calendar,
+                f"{self.name}.{nic.network}",
+                folder / f"net-{nic.network}",
+                fabric.switches[nic.network],
+                nic.mac,
+            )
             fabric.cards[self.name, nic.network] = card
             devices.append(card)
         devices.append(Console(calendar, f"{self.name}.agent", folder / "hvc0", self._stream.feed))
         self.line.console = Console(calendar, f"{self.name}.shell", folder / "hvc1", self.line.feed)
         devices.append(self.line.console)
-        return KernelProcess(calendar, binary, self.name, number, folder, self.spec.console, devices, self.spec.memory,
-                      work=PROFILES[fabric.topology.work])
+        return KernelProcess(
+            calendar,
+            binary,
+            self.name,
+            number,
+            folder,
+            self.spec.console,
+            devices,
+            self.spec.memory,
+            work=PROFILES[fabric.topology.work],
+        )
 
     @property
     def pid(self) -> int | None:
@@ -90,9 +113,13 @@ class VirtualMachine(MachineBase):
         cast(Console, self._kernel.devices[-2]).on_output = self._stream.feed
         self._console_tail = FileTail(self.spec.console)
         stamp_ns = self._clock.now_ns()
-        self._kernel.power_on({"LD_PRELOAD": str(seeded_library()),
-                               "FENCELINE_SEED": str(kernel_seed(self._seed, self.name, self._boots))},
-                              lambda: self._on_kernel_exit(self._boots))
+        self._kernel.power_on(
+            {
+                "LD_PRELOAD": str(seeded_library()),
+                "FENCELINE_SEED": str(kernel_seed(self._seed, self.name, self._boots)),
+            },
+            lambda: self._on_kernel_exit(self._boots),
+        )
         pid = self._kernel.pid
         assert pid is not None
         self._entry = self.context.journal.begin("process", pid=pid, start_time=process.start_time(pid), group=True)
@@ -117,7 +144,9 @@ class VirtualMachine(MachineBase):
     def _reset_hung(self, boot: int) -> None:
         with self.lock:
             if boot == self._boots and self._has_power():
-                with contextlib.suppress(FencelineError):  # if the start fails, the log already shows the machine as off
+                with contextlib.suppress(
+                    FencelineError
+                ):  # if the start fails, the log already shows the machine as off
                     self.reset("watchdog")
 
     def _on_kernel_exit(self, boot: int) -> None:
@@ -150,7 +179,9 @@ class VirtualMachine(MachineBase):
     def _lose_caches(self) -> None:
         """Discard unflushed writes, except for the sectors that happen to reach the disk."""
         survival_probability, self._survival_probability = self._survival_probability, 0.0
-        sector_counts = [disk.lose_cache(survival_probability, f"{self._seed} {self._boots}") for disk in self._kernel.disks()]
+        sector_counts = [
+            disk.lose_cache(survival_probability, f"{self._seed} {self._boots}") for disk in self._kernel.disks()
+        ]
         if survival_probability:
             lost, kept = (sum(counts) for counts in zip(*sector_counts, strict=True))
             self.emit("disk.torn", self._clock.now_ns(), lost=lost, written=kept)

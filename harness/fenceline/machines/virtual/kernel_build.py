@@ -29,14 +29,27 @@ from fenceline.machines.uml.kernel import kernel_in
 RECIPE = Path(__file__).with_name("kernel")
 DEFAULT_CONFIG = "arch/um/configs/x86_64_defconfig"  # UML's defaults, in the kernel's sources
 #: The Debian package of each build tool (the kernel's Documentation/process/changes.rst).
-TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "bc", "patch": "patch",
-         "apt-get": "apt", "dpkg-deb": "dpkg", "xz": "xz-utils"}
+TOOLS = {
+    "gcc": "gcc",
+    "make": "make",
+    "flex": "flex",
+    "bison": "bison",
+    "bc": "bc",
+    "patch": "patch",
+    "apt-get": "apt",
+    "dpkg-deb": "dpkg",
+    "xz": "xz-utils",
+}
 SPACE_NEEDED = 4 * 2**30  # bytes: sources 1.7 GB unpacked, their package, and what is compiled
 _DRAFT_PREFIX = "building-"
 #: The time, host and user of the build feed the kernel's random numbers, so each build would produce a different trace
 #: (the kernel's Documentation/kbuild/reproducible-builds.rst).
-_REPRODUCIBLE_BUILD = ("KBUILD_BUILD_TIMESTAMP=@0", "KBUILD_BUILD_USER=fenceline", "KBUILD_BUILD_HOST=fenceline",
-            "KBUILD_BUILD_VERSION=1")
+_REPRODUCIBLE_BUILD = (
+    "KBUILD_BUILD_TIMESTAMP=@0",
+    "KBUILD_BUILD_USER=fenceline",
+    "KBUILD_BUILD_HOST=fenceline",
+    "KBUILD_BUILD_VERSION=1",
+)
 _OUTPUTS = ("linux", "config")
 _APPROXIMATE_FILE_COUNT = 1600  # for progress messages
 
@@ -86,8 +99,9 @@ def find_kernel() -> VirtualKernel | None:
             is_incomplete = any(is_truncated(record.with_name(name)) for name in _OUTPUTS)
             if is_incomplete or not has_sizes(record.parent, facts.get("sizes", {})):  # older kernels have no sizes
                 continue
-            candidates.append((record.stat().st_mtime,
-                          VirtualKernel(record.with_name("linux"), facts["source"], facts["recipe"])))
+            candidates.append(
+                (record.stat().st_mtime, VirtualKernel(record.with_name("linux"), facts["source"], facts["recipe"]))
+            )
         except (OSError, ValueError, KeyError, AttributeError):
             continue
     return max(candidates, key=lambda candidate: candidate[0])[1] if candidates else None
@@ -107,7 +121,8 @@ def ensure_kernel(progress: Callable[[str], None]) -> VirtualKernel:
         store.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise KernelBuildError(
-            f"can't use the cache {store}: {error.strerror}; set FENCELINE_CACHE to another folder") from error
+            f"can't use the cache {store}: {error.strerror}; set FENCELINE_CACHE to another folder"
+        ) from error
     with builder_lock(store, progress, "the virtual machines' kernel"):
         if cached := find_kernel():  # another process built it during the wait
             return cached
@@ -127,12 +142,15 @@ def ensure_kernel(progress: Callable[[str], None]) -> VirtualKernel:
 def _check_host(store: Path) -> None:
     missing = sorted({package for tool, package in TOOLS.items() if not shutil.which(tool)})
     if missing:
-        raise KernelBuildError("can't build the virtual machines' kernel: not installed: "
-                               f"{', '.join(missing)}; try: apt-get install {' '.join(missing)}")
+        raise KernelBuildError(
+            "can't build the virtual machines' kernel: not installed: "
+            f"{', '.join(missing)}; try: apt-get install {' '.join(missing)}"
+        )
     free = shutil.disk_usage(store).free
     if free < SPACE_NEEDED:
         raise KernelBuildError(
-            f"can't build the virtual machines' kernel: {free / 2**30:.1f} GiB free in {store}, {SPACE_NEEDED / 2**30:.0f} GiB needed; free some space, or set FENCELINE_CACHE")
+            f"can't build the virtual machines' kernel: {free / 2**30:.1f} GiB free in {store}, {SPACE_NEEDED / 2**30:.0f} GiB needed; free some space, or set FENCELINE_CACHE"
+        )
 
 
 def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualKernel:
@@ -149,16 +167,26 @@ def _build(store: Path, work: Path, progress: Callable[[str], None]) -> VirtualK
     apply_patches(tree, log)
     configure(tree, log)
     progress(f"compiling with {_jobs()} jobs")
-    run_logged(["make", "ARCH=um", f"-j{_jobs()}", *_REPRODUCIBLE_BUILD, "linux"], log, "compiling the kernel", cwd=tree,
-               on_tick=lambda: progress(f"compiled {compiled_files(log)} of some {_APPROXIMATE_FILE_COUNT} files"))
+    run_logged(
+        ["make", "ARCH=um", f"-j{_jobs()}", *_REPRODUCIBLE_BUILD, "linux"],
+        log,
+        "compiling the kernel",
+        cwd=tree,
+        on_tick=lambda: progress(f"compiled {compiled_files(log)} of some {_APPROXIMATE_FILE_COUNT} files"),
+    )
     result = work / "result"
     result.mkdir()
     # Keep the symbols for gdb (`fenceline replay`).
-    run_logged(["strip", "--strip-debug", "-o", str(result / "linux"), str(tree / "linux")], log,
-               "stripping the kernel")
+    run_logged(
+        ["strip", "--strip-debug", "-o", str(result / "linux"), str(tree / "linux")], log, "stripping the kernel"
+    )
     shutil.copy2(tree / ".config", result / "config")
-    facts = {"source": version, "recipe": key, "sizes": file_sizes(result, _OUTPUTS),
-             "build_seconds": round(HOST_CLOCK.now() - start_s, 1)}
+    facts = {
+        "source": version,
+        "recipe": key,
+        "sizes": file_sizes(result, _OUTPUTS),
+        "build_seconds": round(HOST_CLOCK.now() - start_s, 1),
+    }
     (result / "kernel.json").write_text(json.dumps(facts, indent=2) + "\n")
     final = store / f"{version}-{key}"
     shutil.rmtree(final, ignore_errors=True)
@@ -189,7 +217,8 @@ def fetch_source(work: Path, log: Path, progress: Callable[[str], None]) -> tupl
     version = _candidate(options, package)
     if not version:
         raise KernelBuildError(
-            f"can't build the virtual machines' kernel: Debian has no package {package} (any more), the sources of the UML kernel of the guest image; rebuild the image: fenceline image build")
+            f"can't build the virtual machines' kernel: Debian has no package {package} (any more), the sources of the UML kernel of the guest image; rebuild the image: fenceline image build"
+        )
     progress(f"downloading {package} {version} (some 170 MB)")
     debs = work / "apt/debs"
     run_logged(["apt-get", *options, "download", package], log, f"downloading {package}", cwd=debs)
@@ -205,8 +234,10 @@ def _series(version: str) -> str:
     """Return the series ``7.2`` for ``7.2.13`` (a kernel version) or ``7.2um1`` (a Debian version)."""
     match = re.match(r"\d+\.\d+", version)
     if not match:
-        raise KernelBuildError(f"can't build the virtual machines' kernel: no version of a UML kernel in "
-                               f"{version!r}; the guest image has one: fenceline image build")
+        raise KernelBuildError(
+            f"can't build the virtual machines' kernel: no version of a UML kernel in "
+            f"{version!r}; the guest image has one: fenceline image build"
+        )
     return match[0]
 
 
@@ -225,8 +256,10 @@ def apply_patches(tree: Path, log: Path) -> None:
         try:
             run_logged(["patch", "-p1", "--forward", "--fuzz=0", "-i", str(path)], log, f"patch {path.name}", cwd=tree)
         except ToolError as error:
-            raise KernelBuildError(f"can't build the virtual machines' kernel: {path.name} does not apply to these "
-                                   f"sources; see {log}, and adapt {path}") from error
+            raise KernelBuildError(
+                f"can't build the virtual machines' kernel: {path.name} does not apply to these "
+                f"sources; see {log}, and adapt {path}"
+            ) from error
 
 
 def configure(tree: Path, log: Path) -> None:
@@ -235,16 +268,22 @@ def configure(tree: Path, log: Path) -> None:
     (tree / ".config").write_text((tree / DEFAULT_CONFIG).read_text() + wanted)
     run_logged(["make", "-s", "ARCH=um", "olddefconfig"], log, "configuring the kernel", cwd=tree)
     if differing := config_differences(wanted, (tree / ".config").read_text()):
-        raise KernelBuildError("can't build the virtual machines' kernel: the sources do not give what guest.config "
-                               f"asks for: {', '.join(differing)}; adapt {RECIPE / 'guest.config'}")
+        raise KernelBuildError(
+            "can't build the virtual machines' kernel: the sources do not give what guest.config "
+            f"asks for: {', '.join(differing)}; adapt {RECIPE / 'guest.config'}"
+        )
 
 
 def config_differences(wanted: str, actual: str) -> list[str]:
     """Return the options whose value in ``actual`` differs from ``wanted``, as ``CONFIG_X=n, not y``."""
+
     def options(text: str) -> dict[str, str]:
         values = dict(re.findall(r"^(CONFIG_\w+)=(.*)$", text, re.M))
         return dict.fromkeys(re.findall(r"^# (CONFIG_\w+) is not set$", text, re.M), "n") | values
 
     actual_options = options(actual)
-    return [f"{name}={actual_options.get(name, 'n')}, not {value}"
-            for name, value in options(wanted).items() if actual_options.get(name, "n") != value]
+    return [
+        f"{name}={actual_options.get(name, 'n')}, not {value}"
+        for name, value in options(wanted).items()
+        if actual_options.get(name, "n") != value
+    ]

@@ -31,9 +31,18 @@ class KernelProcess:
         work: The virtual time that its work costs.
     """
 
-    def __init__(self, calendar: Calendar, binary: Path, name: str, number: int, folder: Path, console: Path,
-                 devices: Sequence[Device], memory: int,
-                 work: WorkCosts = PROFILES["free"]) -> None:
+    def __init__(
+        self,
+        calendar: Calendar,
+        binary: Path,
+        name: str,
+        number: int,
+        folder: Path,
+        console: Path,
+        devices: Sequence[Device],
+        memory: int,
+        work: WorkCosts = PROFILES["free"],
+    ) -> None:
         self.calendar, self.binary, self.name, self.number = calendar, binary, name, number
         self.folder, self.console, self.devices, self.memory = folder, console, list(devices), memory
         self.arguments = work.arguments()
@@ -51,15 +60,30 @@ class KernelProcess:
         It feeds the guest's random numbers, so it must be the same in every run. That is why paths are relative to
         ``folder``.
         """
-        devices = [f"virtio_uml.device={os.path.relpath(device.path, self.folder)}:{device.virtio_id}"
-                   for device in self.devices]
-        return [str(self.binary), f"mem={self.memory // 2**20}M", "seccomp=on",
-                f"time-travel=ext:{self.number}:{os.path.relpath(self.calendar.require_path, self.folder)}",
-                *devices,
-                "root=/dev/vda", "rw", "rootfstype=ext4", "quiet", "con=null", "con0=null,fd:1", "ssl=null",
-                f"umid={self.name}", "uml_dir=.", "net.ifnames=0", "panic=0",
-                "virtio_net.napi_tx=0",  # no interrupt for each frame that was sent
-                *self.arguments]
+        devices = [
+            f"virtio_uml.device={os.path.relpath(device.path, self.folder)}:{device.virtio_id}"
+            for device in self.devices
+        ]
+        return [
+            str(self.binary),
+            f"mem={self.memory // 2**20}M",
+            "seccomp=on",
+            f"time-travel=ext:{self.number}:{os.path.relpath(self.calendar.require_path, self.folder)}",
+            *devices,
+            "root=/dev/vda",
+            "rw",
+            "rootfstype=ext4",
+            "quiet",
+            "con=null",
+            "con0=null,fd:1",
+            "ssl=null",
+            f"umid={self.name}",
+            "uml_dir=.",
+            "net.ifnames=0",
+            "panic=0",
+            "virtio_net.napi_tx=0",  # no interrupt for each frame that was sent
+            *self.arguments,
+        ]
 
     @property
     def pid(self) -> int | None:
@@ -82,15 +106,30 @@ class KernelProcess:
             MachineError: If it exits at once, or never ends its first turn.
         """
         # The guest writes nothing on the host: its folder is in memory, with only the sockets of its devices in it.
-        access = Sandbox(cached=[Path(environment["LD_PRELOAD"])] if "LD_PRELOAD" in environment else [],
-                         scratch=[self.folder], workdir=self.folder, environment={"HOME": ".", **environment},
-                         writable=[self.calendar.require_path, *(device.path for device in self.devices)])
+        access = Sandbox(
+            cached=[Path(environment["LD_PRELOAD"])] if "LD_PRELOAD" in environment else [],
+            scratch=[self.folder],
+            workdir=self.folder,
+            environment={"HOME": ".", **environment},
+            writable=[self.calendar.require_path, *(device.path for device in self.devices)],
+        )
         try:
-            with self.console.open("ab") as console, process.ordinary_priority(), self.calendar.cpus.pinned_for(self.number):
+            with (
+                self.console.open("ab") as console,
+                process.ordinary_priority(),
+                self.calendar.cpus.pinned_for(self.number),
+            ):
                 # A new group but not a new session: the host's scheduler divides a CPU among sessions, so the running
                 # machine would wait for those that are waiting for it.
-                self._process = start_kernel(self.command(), self._reset_script, self.memory, access, stdout=console,
-                                             stderr=subprocess.STDOUT, process_group=0)
+                self._process = start_kernel(
+                    self.command(),
+                    self._reset_script,
+                    self.memory,
+                    access,
+                    stdout=console,
+                    stderr=subprocess.STDOUT,
+                    process_group=0,
+                )
         except OSError as error:
             raise HostError(f"can't start {self.binary}: {error.strerror}") from error
         child = self._process
@@ -98,6 +137,7 @@ class KernelProcess:
         def gone() -> None:
             self.client = None
             on_exit()
+
         self.client = self.calendar.start(self.number, self.name, gone, lambda: child.poll() is None, self.slowness)
         # Under seccomp, each address space of the guest is a child of the kernel's process.
         kernel = program_pid(child.pid)
@@ -112,8 +152,7 @@ class KernelProcess:
             self.client.slow(slowness)
 
     def power_off(self) -> None:
-        """Cut the power: kill the processes, remove the machine from the calendar and unplug its devices. Idempotent.
-        """
+        """Cut the power: kill the processes, remove the machine from the calendar and unplug its devices. Idempotent."""
         child, self._process = self._process, None
         if child is not None:
             process.kill_group(child.pid)

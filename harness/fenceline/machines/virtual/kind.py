@@ -41,28 +41,34 @@ class Virtual:
 
     def compile_kernel(self, progress: Callable[[str], None]) -> VirtualKernel:
         from fenceline.machines.virtual.kernel_build import ensure_kernel
+
         return ensure_kernel(progress)
 
     def compiled_kernel(self) -> VirtualKernel | None:
         from fenceline.machines.virtual.kernel_build import find_kernel
+
         return find_kernel()
 
     def kernel_key(self) -> str:
         from fenceline.machines.virtual.kernel_build import recipe_key
+
         return recipe_key()
 
     def clock(self, seed: int) -> Clock:
         from fenceline.machines.virtual.clock import VirtualClock
         from fenceline.machines.virtual.network.sockets import VirtualPoller
+
         return VirtualClock(seed, make_poller=VirtualPoller)
 
     def fabric(self, identity: str, topology: Topology, journal: Journal, clock: Clock) -> Any:
         from fenceline.machines.virtual.network.fabric import VirtualFabric
+
         virtual_clock = cast("VirtualClock", clock)
         return VirtualFabric(virtual_clock, topology, virtual_clock.seed)
 
     def checks(self) -> Sequence[Callable[[HostInfo], Check]]:
         from fenceline.machines.virtual.checks import CHECKS
+
         return CHECKS
 
     def describe_mode(self, checks: Iterable[Check]) -> str:
@@ -70,21 +76,27 @@ class Virtual:
 
     def make(self, context: DriverContext, uri: str | None) -> Driver:
         from fenceline.machines.virtual.driver import VirtualDriver
+
         kernel = self.compiled_kernel()
         if kernel is None:  # compiling must happen before the simulation pins this process to one CPU
-            raise HostError("the virtual machines' kernel is not built yet: fenceline kernel build (10 to 30 minutes, "
-                            "once)")
+            raise HostError(
+                "the virtual machines' kernel is not built yet: fenceline kernel build (10 to 30 minutes, once)"
+            )
         missing = missing_kernel_feature(context.fabric.topology, kernel.options())
         if missing:
-            raise HostError(f"{context.fabric.topology.name} can't run in virtual time: its kernel has no {missing}: "
-                            "try another --driver")
+            raise HostError(
+                f"{context.fabric.topology.name} can't run in virtual time: its kernel has no {missing}: "
+                "try another --driver"
+            )
         return VirtualDriver(context, kernel, cast("VirtualClock", context.clock).seed)
 
 
 def missing_kernel_feature(topology: Topology, options: frozenset[str]) -> str:
     """Return a kernel feature that ``topology`` needs and ``options`` (CONFIG_...) lack, or an empty string."""
     nfs = topology.storage.nfs
-    needs_nfs_4_2 = (nfs is not None and nfs.version == "4.2") or any(service.client for service in topology.services.values())
+    needs_nfs_4_2 = (nfs is not None and nfs.version == "4.2") or any(
+        service.client for service in topology.services.values()
+    )
     if needs_nfs_4_2 and "CONFIG_NFS_V4_2" not in options:
         return "NFS 4.2 (CONFIG_NFS_V4_2)"
     return ""

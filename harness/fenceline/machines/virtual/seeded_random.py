@@ -29,8 +29,9 @@ def seeded_library() -> Path:
     fd, name = tempfile.mkstemp(dir=library.parent, suffix=".so")
     os.close(fd)
     try:
-        result = subprocess.run(["gcc", "-O2", "-shared", "-fPIC", "-o", name, str(SOURCE)], capture_output=True,
-                              text=True, check=False)
+        result = subprocess.run(
+            ["gcc", "-O2", "-shared", "-fPIC", "-o", name, str(SOURCE)], capture_output=True, text=True, check=False
+        )
         if result.returncode:
             raise HostError(f"can't compile {SOURCE}: {result.stderr.strip()}")
         Path(name).rename(library)  # atomically, for concurrent readers

@@ -16,8 +16,14 @@ import tty
 
 DEVICE = "/dev/hvc1"
 #: Root's environment after a login, as set by sshd and Debian's /etc/login.defs.
-ENVIRONMENT = {"HOME": "/root", "USER": "root", "LOGNAME": "root", "SHELL": "/bin/bash", "LANG": "C.UTF-8",
-               "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
+ENVIRONMENT = {
+    "HOME": "/root",
+    "USER": "root",
+    "LOGNAME": "root",
+    "SHELL": "/bin/bash",
+    "LANG": "C.UTF-8",
+    "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+}
 
 
 class Shell:
@@ -31,7 +37,7 @@ class Shell:
         data = (json.dumps(message) + "\n").encode()
         with self._writing:
             while data:
-                data = data[os.write(self._fd, data):]
+                data = data[os.write(self._fd, data) :]
 
     def run(self):
         self.send(id=0)
@@ -48,16 +54,25 @@ class Shell:
 
     def _execute(self, request):
         try:
-            result = subprocess.run(["/bin/bash", "-c", request["command"]], input=(request["input"] or "").encode(),
-                                  capture_output=True, env=ENVIRONMENT, cwd="/root", check=False,
-                                  start_new_session=True, preexec_fn=_restore_sigpipe)
+            result = subprocess.run(
+                ["/bin/bash", "-c", request["command"]],
+                input=(request["input"] or "").encode(),
+                capture_output=True,
+                env=ENVIRONMENT,
+                cwd="/root",
+                check=False,
+                start_new_session=True,
+                preexec_fn=_restore_sigpipe,
+            )
             status, out, err = result.returncode, result.stdout, result.stderr
         except OSError as error:
             status, out, err = 126, b"", str(error).encode()
         self._send_reply(request, status if status >= 0 else 128 - status, out, err)
 
     def _send_reply(self, request, status, out, err):
-        self.send(id=request["id"], status=status, out=base64.b64encode(out).decode(), err=base64.b64encode(err).decode())
+        self.send(
+            id=request["id"], status=status, out=base64.b64encode(out).decode(), err=base64.b64encode(err).decode()
+        )
 
 
 def _restore_sigpipe():

@@ -42,6 +42,7 @@ class WorkCosts:
 #: driver.
 PROFILES = {
     "free": WorkCosts(syscall=10_000, clock=1_000),
-    "server": WorkCosts(syscall=4_170, clock=1_000, fork=2_340_000, exec=1_090_000, fault=9_300, block=5_000,
-                   packet=1_600),
+    "server": WorkCosts(
+        syscall=4_170, clock=1_000, fork=2_340_000, exec=1_090_000, fault=9_300, block=5_000, packet=1_600
+    ),
 }

@@ -18,8 +18,11 @@ GAP_S = 0.5  # replies further apart than this are not joined by the latency lin
 
 def draw_client(frame: Frame, events: list[Event], service: str) -> None:
     """Draw the lanes of ``service`` as its client saw it."""
-    replies = [event for event in events if event.kind == "reply" and event.data.get("service") == service
-               and frame.shows(event.t_ns)]
+    replies = [
+        event
+        for event in events
+        if event.kind == "reply" and event.data.get("service") == service and frame.shows(event.t_ns)
+    ]
     frame.separator()
     frame.canvas.text(12, frame.y + 12, "client", 12, bold=True)
     good = [reply for reply in replies if reply.data.get("ok")]
@@ -38,19 +41,29 @@ def _draw_ticks(frame: Frame, replies: list[Event], name: str, colour: str, heig
     columns = sorted({round(frame.x(reply.t_ns)) for reply in replies})
     if columns:
         bottom = frame.y + 15
-        frame.canvas.path("".join(f"M{x} {bottom:.0f}v-{height}" for x in columns), stroke=colour,
-                          stroke_width=1, fill="none", tip=f"{name}: {len(replies)}")
+        frame.canvas.path(
+            "".join(f"M{x} {bottom:.0f}v-{height}" for x in columns),
+            stroke=colour,
+            stroke_width=1,
+            fill="none",
+            tip=f"{name}: {len(replies)}",
+        )
     frame.end_lane(18)
 
 
 def _draw_appends(frame: Frame, events: list[Event], service: str) -> None:
     """Draw the acknowledged and unacknowledged records of a writing client."""
-    appends = [event for event in events if event.kind == "append" and event.data.get("service") == service
-               and frame.shows(event.t_ns)]
+    appends = [
+        event
+        for event in events
+        if event.kind == "append" and event.data.get("service") == service and frame.shows(event.t_ns)
+    ]
     if not appends:
         return
     _draw_ticks(frame, [append for append in appends if append.data.get("ok")], "record acked", palette.GOOD_REPLY, 7)
-    _draw_ticks(frame, [append for append in appends if not append.data.get("ok")], "not acked", palette.FAILED_REPLY, 13)
+    _draw_ticks(
+        frame, [append for append in appends if not append.data.get("ok")], "not acked", palette.FAILED_REPLY, 13
+    )
 
 
 def _draw_answering_node(frame: Frame, events: list[Event], service: str) -> None:
@@ -64,8 +77,7 @@ def _draw_answering_node(frame: Frame, events: list[Event], service: str) -> Non
         if right - drawn_to < 1:
             continue  # skip spans below one pixel: an hour of flapping has thousands
         drawn_to = right
-        frame.canvas.rect(left, frame.y + 2, right - left, 13, fill, stroke=stroke, stroke_width=0.8,
-                          tip=span.label)
+        frame.canvas.rect(left, frame.y + 2, right - left, 13, fill, stroke=stroke, stroke_width=0.8, tip=span.label)
         frame.label_in(left, right - left, frame.y + 12.5, [span.label], colour)
     frame.end_lane(18)
 
@@ -86,8 +98,9 @@ def _draw_latency(frame: Frame, replies: list[Event]) -> None:
 
     frame.canvas.text(LEFT - 46, frame.y + 24, "latency", 11, anchor="end", fill=palette.MUTED)
     for ms, label in SCALE_MS:
-        frame.canvas.line(LEFT, height(ms), RIGHT_EDGE, height(ms), palette.FAINT, stroke_width=0.5,
-                          stroke_dasharray="1 3")
+        frame.canvas.line(
+            LEFT, height(ms), RIGHT_EDGE, height(ms), palette.FAINT, stroke_width=0.5, stroke_dasharray="1 3"
+        )
         frame.canvas.text(LEFT - 5, height(ms) + 3, label, 8.5, anchor="end", fill=palette.MUTED)
     slowest: dict[int, tuple[float, int]] = {}
     for reply in replies:
@@ -104,6 +117,11 @@ def _draw_latency(frame: Frame, replies: list[Event]) -> None:
         last_ns = t_ns
     if path:
         worst = max(ms for ms, _ in slowest.values())
-        frame.canvas.path(path, stroke=palette.LATENCY, stroke_width=1.2, fill="none",
-                          tip=f"latency of good replies, the slowest {worst:.1f} ms")
+        frame.canvas.path(
+            path,
+            stroke=palette.LATENCY,
+            stroke_width=1.2,
+            fill="none",
+            tip=f"latency of good replies, the slowest {worst:.1f} ms",
+        )
     frame.end_lane(LATENCY_HEIGHT)

@@ -29,7 +29,11 @@ class Frame:
 
     # A white outline keeps text readable on bands and dashed lines.
     HALO: ClassVar[_Outline] = {
-        "stroke": "#ffffff", "stroke_width": 3, "stroke_linejoin": "round", "paint_order": "stroke"}
+        "stroke": "#ffffff",
+        "stroke_width": 3,
+        "stroke_linejoin": "round",
+        "paint_order": "stroke",
+    }
 
     def __init__(self, window: Window) -> None:
         self.window = window
@@ -59,8 +63,9 @@ class Frame:
     def lane_name(self, name: str, bold: bool = False) -> None:
         """Draw the name of the current lane in the left margin."""
         shown = fit(name, LEFT - 18, 11, bold)
-        self.canvas.text(LEFT - 10, self.y + 12, shown, 11, bold=bold, anchor="end",
-                         fill=palette.INK if bold else palette.MUTED)
+        self.canvas.text(
+            LEFT - 10, self.y + 12, shown, 11, bold=bold, anchor="end", fill=palette.INK if bold else palette.MUTED
+        )
 
     def end_lane(self, height: float) -> None:
         """Move below the current lane of ``height``, and below its rows of labels."""

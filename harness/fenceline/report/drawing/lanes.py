@@ -15,7 +15,7 @@ from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Judgement
 
 LONG_LOG_S = 30.0  # a longer log is cropped to its interesting part
 WRITES_APART_S = 0.5  # writes at most this far apart are drawn as one bar
-MARGIN_S = 5.0     # shown before the first fault and after the last recovery
+MARGIN_S = 5.0  # shown before the first fault and after the last recovery
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,13 +164,13 @@ def quorum_spans(events: Sequence[Event], node: str, end_ns: int) -> list[Span]:
         elif event.kind == "quorum" and event.node == node:
             members = [str(name) for name in event.data.get("members") or ()]
             quorate = bool(event.data.get("quorate"))
-            tracker.set(event.t_ns, "quorate" if quorate else "inquorate",
-                        " ".join(members) if quorate else "no quorum")
+            tracker.set(
+                event.t_ns, "quorate" if quorate else "inquorate", " ".join(members) if quorate else "no quorum"
+            )
     return tracker.done(end_ns)
 
 
-def guest_spans(events: Sequence[Event], node: str, kind: str, key: str, value: object,
-                end_ns: int) -> list[Span]:
+def guest_spans(events: Sequence[Event], node: str, kind: str, key: str, value: object, end_ns: int) -> list[Span]:
     """Return the "yes" spans in which the agent on ``node`` reported a resource as present.
 
     ``kind`` is "mount", "address" or "listen", and the resource is the one with ``data[key] == value``.
@@ -203,8 +203,11 @@ def drbd_spans(events: Sequence[Event], node: str, resource: object, end_ns: int
     for event in events:
         if _resets_agent_state(event, node):
             reported.clear()
-        elif event.node == node and event.data.get("resource") == resource and event.kind in (
-                "drbd.role", "drbd.connection", "drbd.disk"):
+        elif (
+            event.node == node
+            and event.data.get("resource") == resource
+            and event.kind in ("drbd.role", "drbd.connection", "drbd.disk")
+        ):
             reported |= {key: str(event.data.get(key)) for key in ("role", "connection", "disk") if key in event.data}
         else:
             continue
@@ -212,8 +215,14 @@ def drbd_spans(events: Sequence[Event], node: str, resource: object, end_ns: int
         if role not in ("Primary", "Secondary"):
             tracker.set(event.t_ns, None)
             continue
-        labels = [role.lower(), *(value for value in (disk, reported.get("connection"))
-                                 if value not in ("UpToDate", "Connected", "Unconfigured", None))]
+        labels = [
+            role.lower(),
+            *(
+                value
+                for value in (disk, reported.get("connection"))
+                if value not in ("UpToDate", "Connected", "Unconfigured", None)
+            ),
+        ]
         state = "primary" if role == "Primary" else "secondary" if disk == "UpToDate" else "behind"
         tracker.set(event.t_ns, state, ", ".join(labels))
     return tracker.done(end_ns)
@@ -281,8 +290,16 @@ def fault_spans(events: Sequence[Event], end_ns: int) -> list[FaultSpan]:
         end = ended.get(ident)
         name = str(data.get("fault") or ident or "fault")
         targets = tuple(str(target) for target in data.get("targets") or ())
-        spans.append(FaultSpan(name, targets, start.t_ns, max(end.t_ns if end else end_ns, start.t_ns),
-                               end is not None, notes.get(ident, "")))
+        spans.append(
+            FaultSpan(
+                name,
+                targets,
+                start.t_ns,
+                max(end.t_ns if end else end_ns, start.t_ns),
+                end is not None,
+                notes.get(ident, ""),
+            )
+        )
     return sorted(spans, key=lambda span: span.start_ns)
 
 
@@ -293,8 +310,7 @@ def services_of(events: Iterable[Event], topology: Topology | None) -> list[str]
 
 
 def resource_lanes(events: Iterable[Event], topology: Topology | None) -> list[tuple[str, str, object, str]]:
-    """Return (event kind, data key, value, lane name) for each mount, address and port that gets a lane on each node.
-    """
+    """Return (event kind, data key, value, lane name) for each mount, address and port that gets a lane on each node."""
     events = list(events)
     resources: list[tuple[str, str, object]] = []
     for service in topology.services.values() if topology else ():
@@ -310,8 +326,10 @@ def resource_lanes(events: Iterable[Event], topology: Topology | None) -> list[t
                 resources.append(("address" if event.kind == "arp" else event.kind, key, event.data.get(key)))
     names = {"mount": "mount", "address": "VIP", "listen": "port"}
     order = list(names)
-    return [(*item, f"{names[item[0]]} {item[2]}")
-            for item in sorted(dict.fromkeys(resources), key=lambda item: order.index(item[0]))]
+    return [
+        (*item, f"{names[item[0]]} {item[2]}")
+        for item in sorted(dict.fromkeys(resources), key=lambda item: order.index(item[0]))
+    ]
 
 
 def shown_nodes(events: Sequence[Event], topology: Topology | None) -> list[tuple[str, bool]]:
@@ -322,7 +340,11 @@ def shown_nodes(events: Sequence[Event], topology: Topology | None) -> list[tupl
     if topology is None:
         members = {event.node for event in events if event.kind in ("quorum", "mount", "address", "listen", "arp")}
         return [(name, name in members) for name in dict.fromkeys(event.node for event in events if event.node)]
-    affected = {event.node for event in events
-           if event.kind in ("power.off", "power.paused", "power.resumed", "link.down")}
-    return [(name, node.role == "cluster") for name, node in topology.nodes.items()
-            if node.role == "cluster" or name in affected]
+    affected = {
+        event.node for event in events if event.kind in ("power.off", "power.paused", "power.resumed", "link.down")
+    }
+    return [
+        (name, node.role == "cluster")
+        for name, node in topology.nodes.items()
+        if node.role == "cluster" or name in affected
+    ]

@@ -11,8 +11,9 @@ LANE, BAR = 17, 12  # height of a lane and of the bar in it, px
 FENCE_LABEL_ROWS = 3
 
 
-def draw_node(frame: Frame, events: list[Event], node: str, resources: list[tuple[str, str, object, str]],
-              is_member: bool) -> None:
+def draw_node(
+    frame: Frame, events: list[Event], node: str, resources: list[tuple[str, str, object, str]], is_member: bool
+) -> None:
     """Draw the lanes of ``node``. A machine that is not a cluster member has only power, fencing and cables."""
     end_ns = frame.window.log_end_ns
     frame.separator()
@@ -57,9 +58,16 @@ def _draw_bars(frame: Frame, name: str, group: str, spans: list[lanes.Span]) -> 
         left, right = frame.x(span.start_ns), frame.x(span.end_ns)
         fill, stroke, colour = palette.STATES[group, span.state]
         begin, end = (frame.window.seconds(moment) for moment in (span.start_ns, span.end_ns))
-        frame.canvas.rect(left, frame.y + 2, max(right - left, 1.5), BAR, fill, stroke=stroke,
-                          stroke_width=0.8,
-                          tip=f"{name}: {span.label or span.state}, {begin:.2f} s to {end:.2f} s")
+        frame.canvas.rect(
+            left,
+            frame.y + 2,
+            max(right - left, 1.5),
+            BAR,
+            fill,
+            stroke=stroke,
+            stroke_width=0.8,
+            tip=f"{name}: {span.label or span.state}, {begin:.2f} s to {end:.2f} s",
+        )
         choices = [span.label, f"{len(span.label.split())} members"] if group == "quorum" else [span.label]
         if fill.startswith("url"):  # text on a hatch pattern needs an outline
             _label_on_hatch(frame, left, right - left, span.label)
@@ -76,17 +84,32 @@ def _label_on_hatch(frame: Frame, x: float, width: float, text: str) -> None:
 def _draw_gratuitous_arps(frame: Frame, events: list[Event], node: str, ip: object) -> None:
     """Draw a triangle for each gratuitous ARP, at the lower edge of the previous lane."""
     for event in events:
-        if (event.kind == "arp" and event.node == node and event.data.get("ip") == ip
-                and event.data.get("how") == "gratuitous" and frame.shows(event.t_ns)):
+        if (
+            event.kind == "arp"
+            and event.node == node
+            and event.data.get("ip") == ip
+            and event.data.get("how") == "gratuitous"
+            and frame.shows(event.t_ns)
+        ):
             x, base = frame.x(event.t_ns), frame.y
-            frame.canvas.path(f"M{x:.1f} {base - 8:.1f}l-4 7h8z", fill=palette.INK, stroke="#ffffff",
-                              tip=f"gratuitous ARP at {frame.window.seconds(event.t_ns):.2f} s")
+            frame.canvas.path(
+                f"M{x:.1f} {base - 8:.1f}l-4 7h8z",
+                fill=palette.INK,
+                stroke="#ffffff",
+                tip=f"gratuitous ARP at {frame.window.seconds(event.t_ns):.2f} s",
+            )
 
 
 def _draw_fencing(frame: Frame, events: list[Event], node: str) -> None:
     """Draw a mark for each request to the node's BMC and for its result. Status queries are left out."""
-    marks = [event for event in events if event.kind in ("bmc.request", "bmc.done") and event.node == node
-             and event.data.get("action") != "status" and frame.shows(event.t_ns)]
+    marks = [
+        event
+        for event in events
+        if event.kind in ("bmc.request", "bmc.done")
+        and event.node == node
+        and event.data.get("action") != "status"
+        and frame.shows(event.t_ns)
+    ]
     if not marks:
         return
     frame.lane_name("fencing (BMC)")
@@ -96,14 +119,27 @@ def _draw_fencing(frame: Frame, events: list[Event], node: str) -> None:
         x, y = frame.x(event.t_ns), frame.y + 8.5
         action, when = str(event.data.get("action")), f"{frame.window.seconds(event.t_ns):.2f} s"
         if event.kind == "bmc.request":
-            frame.canvas.path(f"M{x:.1f} {y - 5:.1f}l5 5l-5 5l-5 -5z", fill="#ffffff", stroke=palette.INK,
-                              tip=f"{action} requested at {when} by {event.data.get('from', '?')}")
+            frame.canvas.path(
+                f"M{x:.1f} {y - 5:.1f}l5 5l-5 5l-5 -5z",
+                fill="#ffffff",
+                stroke=palette.INK,
+                tip=f"{action} requested at {when} by {event.data.get('from', '?')}",
+            )
         elif event.data.get("ok"):
-            frame.canvas.path(f"M{x:.1f} {y - 5:.1f}l5 5l-5 5l-5 -5z", fill=palette.INK, stroke=palette.INK,
-                              tip=f"{action} done at {when}")
+            frame.canvas.path(
+                f"M{x:.1f} {y - 5:.1f}l5 5l-5 5l-5 -5z",
+                fill=palette.INK,
+                stroke=palette.INK,
+                tip=f"{action} done at {when}",
+            )
             frame.mark_label(x, f"{action} done {when}", FENCE_LABEL_ROWS)
         else:
-            frame.canvas.path(f"M{x - 4:.1f} {y - 4:.1f}l8 8m0 -8l-8 8", stroke=palette.FLAG, stroke_width=2,
-                              fill="none", tip=f"{action} failed at {when}: {event.data.get('error', '')}")
+            frame.canvas.path(
+                f"M{x - 4:.1f} {y - 4:.1f}l8 8m0 -8l-8 8",
+                stroke=palette.FLAG,
+                stroke_width=2,
+                fill="none",
+                tip=f"{action} failed at {when}: {event.data.get('error', '')}",
+            )
             frame.mark_label(x, f"{action} FAILED {when}", FENCE_LABEL_ROWS, colour=palette.FLAG, bold=True)
     frame.end_lane(LANE + 1)

@@ -59,15 +59,19 @@ def _hatched(name: str, size: int, background: str, ink: str, width: float, mirr
     low, half = size // 4, size - size // 4
     lines = f"M{-low} {low}L{low} {-low}M0 {size}L{size} 0M{half} {size + low}L{size + low} {half}"
     transform = f' transform="matrix(-1 0 0 1 {size} 0)"' if mirrored else ""
-    return (f'<pattern id="{name}" width="{size}" height="{size}" patternUnits="userSpaceOnUse">'
-            f'<rect width="{size}" height="{size}" fill="{background}"/>'
-            f'<path d="{lines}" stroke="{ink}" stroke-width="{width}"{transform}/></pattern>')
+    return (
+        f'<pattern id="{name}" width="{size}" height="{size}" patternUnits="userSpaceOnUse">'
+        f'<rect width="{size}" height="{size}" fill="{background}"/>'
+        f'<path d="{lines}" stroke="{ink}" stroke-width="{width}"{transform}/></pattern>'
+    )
 
 
 DEFINITIONS = (
-    _hatched("fault", 12, "#fbeccb", "#eccf8e", 1.6) + _hatched("faultbar", 8, "#f0cf87", "#c58f2b", 1.5)
-    + _hatched("paused", 8, "#f4f6f8", "#8fa0b0", 2) + _hatched("cut", 10, "#fff4dc", "#cf9a3a", 1.4, mirrored=True) +
-    '<pattern id="inquorate" width="5" height="5" patternUnits="userSpaceOnUse">'
+    _hatched("fault", 12, "#fbeccb", "#eccf8e", 1.6)
+    + _hatched("faultbar", 8, "#f0cf87", "#c58f2b", 1.5)
+    + _hatched("paused", 8, "#f4f6f8", "#8fa0b0", 2)
+    + _hatched("cut", 10, "#fff4dc", "#cf9a3a", 1.4, mirrored=True)
+    + '<pattern id="inquorate" width="5" height="5" patternUnits="userSpaceOnUse">'
     '<rect width="5" height="5" fill="#ffffff"/><circle cx="2.5" cy="2.5" r="0.9" fill="#8a8a8a"/></pattern>'
 )
 

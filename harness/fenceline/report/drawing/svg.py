@@ -85,14 +85,25 @@ class Canvas:
     back: list[str] = field(default_factory=list)
     front: list[str] = field(default_factory=list)
 
-    def rect(self, x: float, y: float, width: float, height: float, fill: str, *, tip: str = "",
-             behind: bool = False, **style: object) -> None:
+    def rect(
+        self,
+        x: float,
+        y: float,
+        width: float,
+        height: float,
+        fill: str,
+        *,
+        tip: str = "",
+        behind: bool = False,
+        **style: object,
+    ) -> None:
         """Draw a rectangle with the tooltip ``tip``."""
         shape = {"x": x, "y": y, "width": max(width, 0.0), "height": height, "fill": fill}
         self._put(f"<rect{_attributes({**shape, **style})}", "rect", tip, behind)
 
-    def line(self, x1: float, y1: float, x2: float, y2: float, stroke: str, *, behind: bool = False,
-             **style: object) -> None:
+    def line(
+        self, x1: float, y1: float, x2: float, y2: float, stroke: str, *, behind: bool = False, **style: object
+    ) -> None:
         """Draw a straight line."""
         body = _attributes({"x1": x1, "y1": y1, "x2": x2, "y2": y2, "stroke": stroke, **style})
         self._put(f"<line{body}", "line", "", behind)
@@ -101,12 +112,30 @@ class Canvas:
         """Draw a path from the SVG path data ``d``."""
         self._put(f"<path{_attributes({'d': d, **style})}", "path", tip, behind)
 
-    def text(self, x: float, y: float, text: str, size: float, *, bold: bool = False, anchor: str = "start",
-             fill: str = "#111", **style: object) -> None:
+    def text(
+        self,
+        x: float,
+        y: float,
+        text: str,
+        size: float,
+        *,
+        bold: bool = False,
+        anchor: str = "start",
+        fill: str = "#111",
+        **style: object,
+    ) -> None:
         """Draw one line of text with its baseline at ``y``. The text is escaped here."""
-        body = _attributes({"x": x, "y": y, "font_size": size, "fill": fill,
-                            "font_weight": "bold" if bold else None,
-                            "text_anchor": None if anchor == "start" else anchor, **style})
+        body = _attributes(
+            {
+                "x": x,
+                "y": y,
+                "font_size": size,
+                "fill": fill,
+                "font_weight": "bold" if bold else None,
+                "text_anchor": None if anchor == "start" else anchor,
+                **style,
+            }
+        )
         self.front.append(f"<text{body}>{escape(clean(text))}</text>")
 
     def _put(self, opening: str, tag: str, tip: str, behind: bool) -> None:
@@ -115,8 +144,9 @@ class Canvas:
 
     def document(self, width: float, height: float, title: str, definitions: str) -> str:
         """Return the SVG document. It has a white background, so that it is legible on a dark page."""
-        return (f'<svg xmlns="http://www.w3.org/2000/svg" width="{number(width)}" height="{number(height)}" '
-                f'viewBox="0 0 {number(width)} {number(height)}" font-family="{FONT}" role="img">'
-                f"<title>{escape(clean(title))}</title><defs>{definitions}</defs>"
-                f'<rect width="100%" height="100%" fill="#fff"/>'
-                + "\n".join([*self.back, *self.front]) + "</svg>\n")
+        return (
+            f'<svg xmlns="http://www.w3.org/2000/svg" width="{number(width)}" height="{number(height)}" '
+            f'viewBox="0 0 {number(width)} {number(height)}" font-family="{FONT}" role="img">'
+            f"<title>{escape(clean(title))}</title><defs>{definitions}</defs>"
+            f'<rect width="100%" height="100%" fill="#fff"/>' + "\n".join([*self.back, *self.front]) + "</svg>\n"
+        )

@@ -23,9 +23,15 @@ _IPFAIL = "/usr/libexec/heartbeat/ipfail"
 def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
     """Return the text of ha.cf for ``node``. Interface names may differ between nodes."""
     stack = settings_of(topology)
-    lines = [f"logfile {LOG}", f"debugfile {DEBUG_LOG}", "logfacility none",
-             f"keepalive {_format_time(stack.keepalive)}", f"warntime {_format_time(stack.warntime)}",
-             f"deadtime {_format_time(stack.deadtime)}", f"initdead {_format_time(stack.initdead)}"]
+    lines = [
+        f"logfile {LOG}",
+        f"debugfile {DEBUG_LOG}",
+        "logfacility none",
+        f"keepalive {_format_time(stack.keepalive)}",
+        f"warntime {_format_time(stack.warntime)}",
+        f"deadtime {_format_time(stack.deadtime)}",
+        f"initdead {_format_time(stack.initdead)}",
+    ]
     if stack.deadping is not None:
         lines.append(f"deadping {_format_time(stack.deadping)}")
     lines.append(f"udpport {stack.udpport}")
@@ -36,21 +42,32 @@ def ha_cf(topology: Topology, node: str, bmc_password: str) -> str:
         elif stack.media == "mcast":
             lines.append(f"mcast {interface} {stack.mcast_group} {stack.udpport} 1 0")
         else:
-            lines += [f"ucast {interface} {address(topology, peer, network)}"
-                      for peer in topology.cluster_nodes if peer != node]
+            lines += [
+                f"ucast {interface} {address(topology, peer, network)}"
+                for peer in topology.cluster_nodes
+                if peer != node
+            ]
     lines.append(f"auto_failback {'on' if auto_failback(topology) else 'off'}")
     lines += [f"node {member}" for member in topology.cluster_nodes]
     lines += [f"ping {ping_address(topology, name)}" for name in stack.ping]
-    lines += [f"ping_group {group} {' '.join(str(ping_address(topology, name)) for name in names)}"
-              for group, names in stack.ping_group.items()]
+    lines += [
+        f"ping_group {group} {' '.join(str(ping_address(topology, name)) for name in names)}"
+        for group, names in stack.ping_group.items()
+    ]
     if stack.ipfail:
         lines += [f"respawn hacluster {_IPFAIL}", "apiauth ipfail gid=haclient uid=hacluster"]
     if IPMI in topology.fencing.devices:
         # Give each node exactly one device. If it has several, Heartbeat uses the last one, whichever node that fences.
-        lines += [f"stonith_host {executioner} external/ipmi {victim} {bmc_address(topology, victim)} {BMC_USER} "
-                  f"{bmc_password} lanplus" for executioner, victim in permutations(topology.cluster_nodes, 2)]
-    lines += [f"{directive} {value}" for directive, values in stack.extra.items()
-              for value in ([values] if isinstance(values, str) else values)]
+        lines += [
+            f"stonith_host {executioner} external/ipmi {victim} {bmc_address(topology, victim)} {BMC_USER} "
+            f"{bmc_password} lanplus"
+            for executioner, victim in permutations(topology.cluster_nodes, 2)
+        ]
+    lines += [
+        f"{directive} {value}"
+        for directive, values in stack.extra.items()
+        for value in ([values] if isinstance(values, str) else values)
+    ]
     lines.append("crm no")
     return "\n".join(lines) + "\n"
 
@@ -66,10 +83,11 @@ def authkeys(method: str, secret: str) -> str:
 
 
 def haresources(topology: Topology) -> str:
-    """Return the text of haresources: one line per service, starting with its preferred node. Both nodes get the same.
-    """
-    return "".join(f"{preferred_node(topology, name)} {' '.join(resource_specs(topology, name, service))}\n"
-                   for name, service in topology.services.items())
+    """Return the text of haresources: one line per service, starting with its preferred node. Both nodes get the same."""
+    return "".join(
+        f"{preferred_node(topology, name)} {' '.join(resource_specs(topology, name, service))}\n"
+        for name, service in topology.services.items()
+    )
 
 
 def preferred_node(topology: Topology, service: str) -> str:

@@ -18,11 +18,19 @@ class Heartbeat(HeartbeatSettings):
 
     def problems(self, topology: TopologyView) -> list[str]:
         from fenceline.stacks.heartbeat.validation import problems
+
         return problems(cast("Topology", topology))
 
-    def make(self, topology: TopologyView, sessions: Mapping[str, Any], bmc_password: str,
-             is_reachable: Callable[[str], bool], slowdown: float) -> Any:
+    def make(
+        self,
+        topology: TopologyView,
+        sessions: Mapping[str, Any],
+        bmc_password: str,
+        is_reachable: Callable[[str], bool],
+        slowdown: float,
+    ) -> Any:
         from fenceline.stacks.heartbeat.stack import HeartbeatStack
+
         return HeartbeatStack(cast("Topology", topology), sessions, bmc_password, is_reachable, slowdown)
 
 

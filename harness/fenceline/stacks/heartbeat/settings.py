@@ -35,19 +35,28 @@ class HeartbeatSettings(StackModel):
     warntime: Duration = Field(1.5, description="a heartbeat that is this late is logged")
     deadtime: Duration = Field(3.0, description="a node that is silent for this long is declared dead")
     initdead: Duration = Field(20.0, description="the deadtime while the cluster starts")
-    deadping: Duration | None = Field(None, description="a ping node that is silent for this long is declared dead; absent: deadtime")
+    deadping: Duration | None = Field(
+        None, description="a ping node that is silent for this long is declared dead; absent: deadtime"
+    )
     udpport: int = Field(694, ge=1, le=65535)
-    media: Literal["ucast", "mcast", "bcast"] = Field("ucast", description="how heartbeats travel on every heartbeat "
-                                                                           "network")
+    media: Literal["ucast", "mcast", "bcast"] = Field(
+        "ucast", description="how heartbeats travel on every heartbeat network"
+    )
     mcast_group: IPv4Address = IPv4Address("239.0.0.1")
     auth: Literal["crc", "md5", "sha1"] = Field("sha1", description="how heartbeats are signed; crc is only a checksum")
-    ping: tuple[Name, ...] = Field((), description="ping nodes, which ipfail counts separately: machines, or 'client' for Fenceline's own address in the client network")
+    ping: tuple[Name, ...] = Field(
+        (),
+        description="ping nodes, which ipfail counts separately: machines, or 'client' for Fenceline's own address in the client network",
+    )
     ping_group: dict[Name, tuple[Name, ...]] = Field(
-        default_factory=dict, description="ping groups: alive while one of their machines answers")
+        default_factory=dict, description="ping groups: alive while one of their machines answers"
+    )
     ipfail: bool = Field(False, description="give up the services when the peer reaches more ping nodes")
 
     extra: dict[str, OptionValue | tuple[OptionValue, ...]] = Field(
-        default_factory=dict, description="additional ha.cf directives, passed through unchanged; several values give several lines")
+        default_factory=dict,
+        description="additional ha.cf directives, passed through unchanged; several values give several lines",
+    )
 
     @property
     def packets_port(self) -> int:

@@ -24,8 +24,14 @@ class HeartbeatStack(SessionStack):
     name = "heartbeat"
     logs = (config.LOG, config.DEBUG_LOG)
 
-    def __init__(self, topology: Topology, sessions: Mapping[str, Session], bmc_password: str,
-                 is_reachable: Callable[[str], bool], slowdown: float = 1.0) -> None:
+    def __init__(
+        self,
+        topology: Topology,
+        sessions: Mapping[str, Session],
+        bmc_password: str,
+        is_reachable: Callable[[str], bool],
+        slowdown: float = 1.0,
+    ) -> None:
         super().__init__(topology, sessions, is_reachable, slowdown)
         self._bmc_password = bmc_password
         self._secret = derive_bytes(bmc_password, "heartbeat", 20).hex()
@@ -66,8 +72,9 @@ class HeartbeatStack(SessionStack):
         Raises:
             ClusterError: If no member answers.
         """
-        statuses, seen_by = self._query_members(lambda name: self._status(name, within * self._slowdown), node,
-                                       "no member reports the cluster's state")
+        statuses, seen_by = self._query_members(
+            lambda name: self._status(name, within * self._slowdown), node, "no member reports the cluster's state"
+        )
         return status.cluster_state(self.topology, statuses, seen_by, frozenset(self._on_standby))
 
     def _status(self, node: str, within: float = 10.0) -> status.NodeStatus:
@@ -91,7 +98,8 @@ class HeartbeatStack(SessionStack):
         """Return whether the target of the last move reports that it holds the service."""
         target = self._moved.get(service)
         return target is not None and status.holds_service(
-            self._status(target), config.preferred_node(self.topology, service))
+            self._status(target), config.preferred_node(self.topology, service)
+        )
 
     def standby(self, node: str, on: bool) -> None:
         """Make ``node`` give up all services (``hb_standby``), or take back its own.

@@ -8,13 +8,21 @@ from dataclasses import dataclass
 from fenceline.core.errors import UnreadableOutput
 from fenceline.model.topology import Resource, Topology
 from fenceline.stacks.heartbeat.config import preferred_node, resource_specs
-from fenceline.stacks.status_sections import ADDRESSES_COMMAND, SOCKETS_COMMAND, parse_addresses, listening_ports, split_sections
+from fenceline.stacks.status_sections import (
+    ADDRESSES_COMMAND,
+    SOCKETS_COMMAND,
+    parse_addresses,
+    listening_ports,
+    split_sections,
+)
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 #: cl_status reports the nodes and which resources each should hold. The kernel reports what is actually there.
-COMMAND = ("echo hb $(cl_status hbstatus 2>&1); for n in $(cl_status listnodes -n 2>/dev/null); do "
-           "echo node $n $(cl_status nodestatus $n); done; echo rsc $(cl_status rscstatus 2>&1); "
-           f"{ADDRESSES_COMMAND}; echo -- mounts; cat /proc/mounts; {SOCKETS_COMMAND}")
+COMMAND = (
+    "echo hb $(cl_status hbstatus 2>&1); for n in $(cl_status listnodes -n 2>/dev/null); do "
+    "echo node $n $(cl_status nodestatus $n); done; echo rsc $(cl_status rscstatus 2>&1); "
+    f"{ADDRESSES_COMMAND}; echo -- mounts; cat /proc/mounts; {SOCKETS_COMMAND}"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,11 +54,14 @@ def parse(node: str, text: str) -> NodeStatus:
         raise UnreadableOutput(f"{node}: no status of heartbeat", text[:500])
     holds = next((line[1] for line in head if line[0] == "rsc" and len(line) == 2), "unknown")
     return NodeStatus(
-        node, "running" in head[0] and "stopped" not in head[0],
-        {line[1]: line[2] for line in head if line[0] == "node" and len(line) == 3}, holds,
+        node,
+        "running" in head[0] and "stopped" not in head[0],
+        {line[1]: line[2] for line in head if line[0] == "node" and len(line) == 3},
+        holds,
         parse_addresses(sections["addresses"]),
         frozenset(fields[1] for line in sections["mounts"] if len(fields := line.split()) > 1),
-        listening_ports(sections["sockets"]))
+        listening_ports(sections["sockets"]),
+    )
 
 
 def holds_service(status: NodeStatus, home: str) -> bool:
@@ -58,8 +69,9 @@ def holds_service(status: NodeStatus, home: str) -> bool:
     return status.holds == "all" or status.holds == ("local" if status.node == home else "foreign")
 
 
-def cluster_state(topology: Topology, statuses: Mapping[str, NodeStatus], seen_by: str,
-                  on_standby: frozenset[str] = frozenset()) -> ClusterState:
+def cluster_state(
+    topology: Topology, statuses: Mapping[str, NodeStatus], seen_by: str, on_standby: frozenset[str] = frozenset()
+) -> ClusterState:
     """Combine the members' ``statuses`` into a cluster state, with the membership as ``seen_by`` sees it.
 
     Args:
@@ -68,22 +80,45 @@ def cluster_state(topology: Topology, statuses: Mapping[str, NodeStatus], seen_b
     """
     view = statuses[seen_by]
     members = tuple(
-        MemberState(name, view.running and view.nodes.get(name) == "active",
-                    pending=view.nodes.get(name) in ("up", "init"),
-                    standby=name in on_standby and name in statuses and statuses[name].holds == "none")
-        for name in topology.cluster_nodes)
+        MemberState(
+            name,
+            view.running and view.nodes.get(name) == "active",
+            pending=view.nodes.get(name) in ("up", "init"),
+            standby=name in on_standby and name in statuses and statuses[name].holds == "none",
+        )
+        for name in topology.cluster_nodes
+    )
     resource_states = []
     for name, service in topology.services.items():
         for resource, agent in zip(service.group, resource_specs(topology, name, service), strict=True):
             nodes = tuple(node for node, status in statuses.items() if _is_running(status, resource))
-            resource_states.append(ResourceState(
-                f"{name}-{resource.kind}", agent.split()[-1].partition("::")[0], "Started" if nodes else "Stopped", nodes,
-                bool(nodes), False, view.running, name))
+            resource_states.append(
+                ResourceState(
+                    f"{name}-{resource.kind}",
+                    agent.split()[-1].partition("::")[0],
+                    "Started" if nodes else "Stopped",
+                    nodes,
+                    bool(nodes),
+                    False,
+                    view.running,
+                    name,
+                )
+            )
         home = preferred_node(topology, name)
         claims = tuple(node for node, status in statuses.items() if status.running and holds_service(status, home))
         # A node claims a service while it is still starting it. A healthy service is both claimed and present.
-        resource_states.append(ResourceState(f"{name}-rscstatus", "heartbeat", "Started" if claims else "Stopped", claims,
-                                   bool(claims), False, True, name))
+        resource_states.append(
+            ResourceState(
+                f"{name}-rscstatus",
+                "heartbeat",
+                "Started" if claims else "Stopped",
+                claims,
+                bool(claims),
+                False,
+                True,
+                name,
+            )
+        )
     return ClusterState(seen_by, view.running, None, members, tuple(resource_states), versions={})
 
 

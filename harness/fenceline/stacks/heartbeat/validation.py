@@ -14,11 +14,21 @@ if TYPE_CHECKING:
 
 #: {ha.cf directive that ``extra`` must not set: what sets it instead}
 _RESERVED_DIRECTIVES = {
-    **{directive: directive for directive in ("keepalive", "warntime", "deadtime", "initdead", "deadping", "udpport", "ping",
-                               "ping_group")},
-    **{directive: "media" for directive in ("bcast", "mcast", "ucast")}, "auto_failback": "services.*.domain.failback",
-    "node": "nodes", "stonith": "fencing", "stonith_host": "fencing", "respawn": "ipfail", "crm": "no, always",
-    "logfile": "Fenceline, which reads it", "debugfile": "Fenceline, which reads it", "logfacility": "none, always"}
+    **{
+        directive: directive
+        for directive in ("keepalive", "warntime", "deadtime", "initdead", "deadping", "udpport", "ping", "ping_group")
+    },
+    **{directive: "media" for directive in ("bcast", "mcast", "ucast")},
+    "auto_failback": "services.*.domain.failback",
+    "node": "nodes",
+    "stonith": "fencing",
+    "stonith_host": "fencing",
+    "respawn": "ipfail",
+    "crm": "no, always",
+    "logfile": "Fenceline, which reads it",
+    "debugfile": "Fenceline, which reads it",
+    "logfacility": "none, always",
+}
 
 
 def problems(topology: Topology) -> list[str]:
@@ -26,10 +36,15 @@ def problems(topology: Topology) -> list[str]:
     stack = settings_of(topology)
     messages = []
     if len(topology.cluster_nodes) != 2:
-        messages.append(f"nodes: heartbeat's haresources are for two cluster nodes, there are "
-                     f"{len(topology.cluster_nodes)}")
+        messages.append(
+            f"nodes: heartbeat's haresources are for two cluster nodes, there are {len(topology.cluster_nodes)}"
+        )
     messages += _timing_problems(stack)
-    messages += [f"stack.extra.{directive}: is already set by {_RESERVED_DIRECTIVES[directive]}" for directive in stack.extra if directive in _RESERVED_DIRECTIVES]
+    messages += [
+        f"stack.extra.{directive}: is already set by {_RESERVED_DIRECTIVES[directive]}"
+        for directive in stack.extra
+        if directive in _RESERVED_DIRECTIVES
+    ]
     if stack.media == "mcast" and not stack.mcast_group.is_multicast:
         messages.append(f"stack.mcast_group: {stack.mcast_group} is not a multicast address")
     return messages + _ping_problems(topology) + _service_problems(topology) + _fencing_problems(topology)
@@ -39,14 +54,21 @@ def _timing_problems(stack: HeartbeatSettings) -> list[str]:
     messages: list[str] = []
     for small, large in (("keepalive", "warntime"), ("warntime", "deadtime"), ("deadtime", "initdead")):
         if getattr(stack, small) >= getattr(stack, large):
-            messages.append(Mistake(f"{large}-below-{small}", f"stack.{large}: {getattr(stack, large):g} s is not longer "
-                                                           f"than {small}, {getattr(stack, small):g} s"))
+            messages.append(
+                Mistake(
+                    f"{large}-below-{small}",
+                    f"stack.{large}: {getattr(stack, large):g} s is not longer "
+                    f"than {small}, {getattr(stack, small):g} s",
+                )
+            )
     # These cannot be seeded defects, because Heartbeat does not start with them.
     for time in ("deadtime", "deadping"):
         seconds = getattr(stack, time)
         if seconds is not None and seconds <= 2 * stack.keepalive:
-            messages.append(f"stack.{time}: {seconds:g} s is not longer than two times keepalive, {stack.keepalive:g} s: "
-                         "heartbeat refuses to start")
+            messages.append(
+                f"stack.{time}: {seconds:g} s is not longer than two times keepalive, {stack.keepalive:g} s: "
+                "heartbeat refuses to start"
+            )
     return messages
 
 
@@ -58,8 +80,9 @@ def _ping_problems(topology: Topology) -> list[str]:
     messages += [f"stack.ping_group.{name}: has no machine" for name, group in stack.ping_group.items() if not group]
     for name in stack.pinged:
         if name != CLIENT_NAME and name not in topology.nodes:
-            messages.append(f"stack.ping: there is no node {name!r}; there are {CLIENT_NAME}, "
-                         f"{', '.join(topology.nodes)}")
+            messages.append(
+                f"stack.ping: there is no node {name!r}; there are {CLIENT_NAME}, {', '.join(topology.nodes)}"
+            )
         elif name in topology.cluster_nodes:
             messages.append(f"stack.ping: {name!r} is a member itself")
         elif ping_address(topology, name) is None:
@@ -71,7 +94,9 @@ def _service_problems(topology: Topology) -> list[str]:
     messages = []
     failback = {service.domain.failback for service in topology.services.values()}
     if len(failback) > 1:
-        messages.append("services: heartbeat has one auto_failback for all services; give every domain the same failback")
+        messages.append(
+            "services: heartbeat has one auto_failback for all services; give every domain the same failback"
+        )
     for name, service in topology.services.items():
         path = f"services.{name}"
         if service.domain.restricted and len(service.domain.nodes) < len(topology.cluster_nodes):
@@ -80,7 +105,9 @@ def _service_problems(topology: Topology) -> list[str]:
             messages.append(f"{path}.domain.ordered: in haresources every service has its preferred node")
         for index, resource in enumerate(service.group):
             if resource.kind in ("daemon", "resource") and resource.agent.startswith("systemd:"):
-                messages.append(f"{path}.group.{index}.agent: heartbeat has no class systemd; it has heartbeat, lsb, ocf")
+                messages.append(
+                    f"{path}.group.{index}.agent: heartbeat has no class systemd; it has heartbeat, lsb, ocf"
+                )
     return messages
 
 

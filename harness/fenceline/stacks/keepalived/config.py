@@ -29,20 +29,40 @@ _TOP_PRIORITY, _PRIORITY_STEP = 200, 10
 
 def keepalived_conf(topology: Topology, node: str) -> str:
     """Return the text of keepalived.conf for ``node``."""
-    lines = ["global_defs {", f"    router_id {node}", "    vrrp_version 3", "    script_user root",
-             "    enable_script_security", "    checker_log_all_failures true",
-             # The first burst may be lost while the switch starts, so repeat it a second later.
-             "    vrrp_garp_master_delay 1",
-             f"    vrrp_notify_fifo {RUN}/notify.fifo", f"    vrrp_notify_fifo_script {NOTIFY}",
-             *_extra_lines(settings_of(topology).extra.global_defs), "}"]
+    lines = [
+        "global_defs {",
+        f"    router_id {node}",
+        "    vrrp_version 3",
+        "    script_user root",
+        "    enable_script_security",
+        "    checker_log_all_failures true",
+        # The first burst may be lost while the switch starts, so repeat it a second later.
+        "    vrrp_garp_master_delay 1",
+        f"    vrrp_notify_fifo {RUN}/notify.fifo",
+        f"    vrrp_notify_fifo_script {NOTIFY}",
+        *_extra_lines(settings_of(topology).extra.global_defs),
+        "}",
+    ]
     for name, script in settings_of(topology).track_scripts.items():
-        lines += [f"vrrp_script {name} {{", f'    script "{script.script}"', f"    interval {script.interval:g}",
-                  f"    fall {script.fall}", f"    rise {script.rise}",
-                  *([f"    weight {script.weight}"] if script.weight else []), "}"]
+        lines += [
+            f"vrrp_script {name} {{",
+            f'    script "{script.script}"',
+            f"    interval {script.interval:g}",
+            f"    fall {script.fall}",
+            f"    rise {script.rise}",
+            *([f"    weight {script.weight}"] if script.weight else []),
+            "}",
+        ]
     for name, members in settings_of(topology).sync_groups.items():
         # Without sync_group_tracking_weight, the members' track files and weights would be ignored.
-        lines += [f"vrrp_sync_group {name} {{", "    group {", *(f"        {member}" for member in members), "    }",
-                  "    sync_group_tracking_weight", "}"]
+        lines += [
+            f"vrrp_sync_group {name} {{",
+            "    group {",
+            *(f"        {member}" for member in members),
+            "    }",
+            "    sync_group_tracking_weight",
+            "}",
+        ]
     for number, (name, service) in enumerate(topology.services.items()):
         lines += _checks(topology, name, service)
         lines += _instance(topology, node, name, service, settings_of(topology).router_id_first + number)
@@ -75,8 +95,15 @@ def _checks(topology: Topology, name: str, service: Service) -> list[str]:
     if service.daemon and settings_of(topology).check == "process":
         lines += [f"vrrp_track_process check-{name} {{", f"    process {service.daemon.name}", *weight, "}"]
     elif service.daemon:
-        lines += [f"vrrp_script check-{name} {{", f'    script "/usr/bin/pgrep -x {service.daemon.name}"',
-                  f"    interval {settings_of(topology).check_interval:g}", "    fall 1", "    rise 1", *weight, "}"]
+        lines += [
+            f"vrrp_script check-{name} {{",
+            f'    script "/usr/bin/pgrep -x {service.daemon.name}"',
+            f"    interval {settings_of(topology).check_interval:g}",
+            "    fall 1",
+            "    rise 1",
+            *weight,
+            "}",
+        ]
     return lines
 
 
@@ -84,10 +111,14 @@ def _instance(topology: Topology, node: str, name: str, service: Service, router
     stack = settings_of(topology)
     network = topology.networks_with(stack.adverts_on)[0]
     interface = device(topology, node, topology.networks_with("service")[0])
-    lines = [f"vrrp_instance {name} {{", f"    state {stack.states.get(node, 'BACKUP')}",
-             f"    interface {device(topology, node, network)}",
-             f"    virtual_router_id {router_id}", f"    priority {priority(topology, name, node)}",
-             f"    advert_int {stack.advert_interval:g}"]
+    lines = [
+        f"vrrp_instance {name} {{",
+        f"    state {stack.states.get(node, 'BACKUP')}",
+        f"    interface {device(topology, node, network)}",
+        f"    virtual_router_id {router_id}",
+        f"    priority {priority(topology, name, node)}",
+        f"    advert_int {stack.advert_interval:g}",
+    ]
     if not service.domain.failback:
         lines.append("    nopreempt")
     elif stack.preempt_delay:
@@ -96,12 +127,16 @@ def _instance(topology: Topology, node: str, name: str, service: Service, router
         lines += [f"    unicast_src_ip {address(topology, node, network)}", "    unicast_peer {"]
         lines += [f"        {address(topology, peer, network)}" for peer in topology.cluster_nodes if peer != node]
         lines.append("    }")
-    lines += ["    virtual_ipaddress {",
-              f"        {service.required_vip.address}/{service_subnet(topology).prefixlen} dev {interface}", "    }"]
+    lines += [
+        "    virtual_ipaddress {",
+        f"        {service.required_vip.address}/{service_subnet(topology).prefixlen} dev {interface}",
+        "    }",
+    ]
     lines += ["    track_interface {", f"        {interface}", "    }"]
     lines += ["    track_file {", f"        weight-{name}", "    }"]
-    scripts = [script for script, settings in stack.track_scripts.items()
-               if not settings.services or name in settings.services]
+    scripts = [
+        script for script, settings in stack.track_scripts.items() if not settings.services or name in settings.services
+    ]
     if service.daemon and stack.check == "process":
         lines += ["    track_process {", f"        check-{name}", "    }"]
     elif service.daemon:
@@ -114,19 +149,34 @@ def _instance(topology: Topology, node: str, name: str, service: Service, router
 
 def _virtual_server(topology: Topology, service: Service, virtual_server: VirtualServer) -> list[str]:
     network = topology.networks_with("service")[0]
-    lines = [f"virtual_server {service.required_vip.address} {virtual_server.port} {{", f"    delay_loop {virtual_server.interval:g}",
-             f"    lb_algo {virtual_server.algorithm}", f"    lb_kind {virtual_server.forwarding.upper()}", "    protocol TCP",
-             *_extra_lines(settings_of(topology).extra.virtual_server)]
+    lines = [
+        f"virtual_server {service.required_vip.address} {virtual_server.port} {{",
+        f"    delay_loop {virtual_server.interval:g}",
+        f"    lb_algo {virtual_server.algorithm}",
+        f"    lb_kind {virtual_server.forwarding.upper()}",
+        "    protocol TCP",
+        *_extra_lines(settings_of(topology).extra.virtual_server),
+    ]
     for name in virtual_server.real_servers:
         lines += [f"    real_server {address(topology, name, network)} {virtual_server.port} {{"]
         lines += _extra_lines({"weight": "1"} | settings_of(topology).extra.real_server, 8)
         if virtual_server.check == "http":
-            lines += ["        HTTP_GET {", "            url {", "                path /",
-                      "                status_code 200", "            }"]
+            lines += [
+                "        HTTP_GET {",
+                "            url {",
+                "                path /",
+                "                status_code 200",
+                "            }",
+            ]
         else:
             lines.append("        TCP_CHECK {")
-        lines += [f"            connect_timeout {virtual_server.timeout:g}", f"            retry {virtual_server.retries}",
-                  "            delay_before_retry 1", "        }", "    }"]
+        lines += [
+            f"            connect_timeout {virtual_server.timeout:g}",
+            f"            retry {virtual_server.retries}",
+            "            delay_before_retry 1",
+            "        }",
+            "    }",
+        ]
     return [*lines, "}"]
 
 
@@ -134,8 +184,10 @@ def haproxy_cfg(topology: Topology, name: str, service: Service) -> str:
     """Return the text of haproxy.cfg. HAProxy runs on every director, and serves on the one that has the VIP."""
     network = topology.networks_with("service")[0]
     interval = round(service.builtin_daemon.monitor * 1000)
-    servers = "".join(f"    server {server} {address(topology, server, network)}:80 check inter {interval} "
-                      "fall 1 rise 1\n" for server in service.builtin_daemon.real_servers)
+    servers = "".join(
+        f"    server {server} {address(topology, server, network)}:80 check inter {interval} fall 1 rise 1\n"
+        for server in service.builtin_daemon.real_servers
+    )
     return f"""\
 global
     maxconn 2000

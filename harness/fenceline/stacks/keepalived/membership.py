@@ -29,8 +29,7 @@ class KeepalivedWatch(threading.Thread):
 
     def look(self):
         """Report the current state."""
-        is_up = process_exists(self._pid) and all(
-            self._state(name) in ("MASTER", "BACKUP") for name in self._instances)
+        is_up = process_exists(self._pid) and all(self._state(name) in ("MASTER", "BACKUP") for name in self._instances)
         self._report({"quorate": is_up, "members": [self._node] if is_up else []}, None)
 
     def _state(self, name):

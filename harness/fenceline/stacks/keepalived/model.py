@@ -20,11 +20,19 @@ class Keepalived(KeepalivedSettings):
 
     def problems(self, topology: TopologyView) -> list[str]:
         from fenceline.stacks.keepalived.validation import problems
+
         return problems(cast("Topology", topology))
 
-    def make(self, topology: TopologyView, sessions: Mapping[str, Any], bmc_password: str,
-             is_reachable: Callable[[str], bool], slowdown: float) -> Any:
+    def make(
+        self,
+        topology: TopologyView,
+        sessions: Mapping[str, Any],
+        bmc_password: str,
+        is_reachable: Callable[[str], bool],
+        slowdown: float,
+    ) -> Any:
         from fenceline.stacks.keepalived.stack import KeepalivedStack
+
         return KeepalivedStack(cast("Topology", topology), sessions, is_reachable, slowdown)
 
 

@@ -20,7 +20,12 @@ class TrackScript(Strict):
     interval: Duration = Field(1.0, ge=1.0)
     fall: int = Field(1, ge=1, description="consecutive failures after which the check counts as failed")
     rise: int = Field(1, ge=1, description="consecutive successes after which the check counts as good")
-    weight: int = Field(0, ge=-253, le=253, description="added to the priority: a negative weight on failure, a positive weight on success; 0: a failure puts the instance into FAULT")
+    weight: int = Field(
+        0,
+        ge=-253,
+        le=253,
+        description="added to the priority: a negative weight on failure, a positive weight on success; 0: a failure puts the instance into FAULT",
+    )
     services: tuple[Name, ...] = Field((), description="the services that track the script; empty: all")
 
 
@@ -53,21 +58,40 @@ class KeepalivedSettings(StackModel):
     log_file: ClassVar[str] = "/var/log/keepalived.log"
 
     kind: Literal["keepalived"]
-    advert_interval: Duration = Field(0.2, ge=0.01, description="time between two adverts; the backup takes over after three missed adverts")
+    advert_interval: Duration = Field(
+        0.2, ge=0.01, description="time between two adverts; the backup takes over after three missed adverts"
+    )
     transport: Literal["unicast", "multicast"] = "unicast"
     adverts_on: Literal["heartbeat", "service"] = Field("heartbeat", description="the network that carries the adverts")
-    check_interval: Duration = Field(1.0, ge=1.0, description="interval of the check of a proxy that runs on the "
-                                                              "directors themselves")
-    check: Literal["script", "process"] = Field("script", description="how such a proxy is checked: by a script every check_interval, or by the kernel's process events")
-    check_weight: int = Field(0, ge=-253, le=253, description="weight of the check of such a proxy, as for a track script; 0: a director whose proxy died goes into FAULT")
-    preempt_delay: Duration = Field(0.0, le=1000, description="how long a preferred director waits before it takes the VIP back, if the domain has failback")
+    check_interval: Duration = Field(
+        1.0, ge=1.0, description="interval of the check of a proxy that runs on the directors themselves"
+    )
+    check: Literal["script", "process"] = Field(
+        "script",
+        description="how such a proxy is checked: by a script every check_interval, or by the kernel's process events",
+    )
+    check_weight: int = Field(
+        0,
+        ge=-253,
+        le=253,
+        description="weight of the check of such a proxy, as for a track script; 0: a director whose proxy died goes into FAULT",
+    )
+    preempt_delay: Duration = Field(
+        0.0,
+        le=1000,
+        description="how long a preferred director waits before it takes the VIP back, if the domain has failback",
+    )
     track_scripts: dict[Name, TrackScript] = Field(default_factory=dict)
     sync_groups: dict[Name, tuple[Name, ...]] = Field(
-        default_factory=dict, description="services that move together: if one fails, all of them move")
+        default_factory=dict, description="services that move together: if one fails, all of them move"
+    )
     priorities: dict[Name, int] = Field(
-        default_factory=dict, description="VRRP priority of each director, for all services; absent: 200, 190, ... in the order of the domain")
+        default_factory=dict,
+        description="VRRP priority of each director, for all services; absent: 200, 190, ... in the order of the domain",
+    )
     states: dict[Name, Literal["MASTER", "BACKUP"]] = Field(
-        default_factory=dict, description="initial state of each director, for all services; absent: BACKUP")
+        default_factory=dict, description="initial state of each director, for all services; absent: BACKUP"
+    )
     extra: Extra = Extra()
     router_id_first: int = Field(51, ge=1, le=200, description="virtual router id of the first service")
 
@@ -94,8 +118,9 @@ class KeepalivedSettings(StackModel):
 
     @property
     def notice_s(self) -> float:
-        return 4 * self.advert_interval + max([self.check_interval, *(
-            script.interval * script.fall for script in self.track_scripts.values())])
+        return 4 * self.advert_interval + max(
+            [self.check_interval, *(script.interval * script.fall for script in self.track_scripts.values())]
+        )
 
     @property
     def detection_s(self) -> float:
@@ -106,8 +131,11 @@ class KeepalivedSettings(StackModel):
 
     def daemons(self, topology: TopologyView) -> dict[str, str]:
         applications = {service.daemon.name for service in topology.services.values() if service.daemon}
-        return {name: process for name, process in self.known_daemons.items()
-                if name not in self.serving_daemons or name in applications}
+        return {
+            name: process
+            for name, process in self.known_daemons.items()
+            if name not in self.serving_daemons or name in applications
+        }
 
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
         return True  # a failure ends as soon as the check succeeds again

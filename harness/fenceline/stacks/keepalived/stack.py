@@ -26,8 +26,13 @@ class KeepalivedStack(SessionStack):
     name = "keepalived"
     logs = config.LOGS
 
-    def __init__(self, topology: Topology, sessions: Mapping[str, Session], is_reachable: Callable[[str], bool],
-                 slowdown: float = 1.0) -> None:
+    def __init__(
+        self,
+        topology: Topology,
+        sessions: Mapping[str, Session],
+        is_reachable: Callable[[str], bool],
+        slowdown: float = 1.0,
+    ) -> None:
         super().__init__(topology, sessions, is_reachable, slowdown)
         self._moved: dict[str, str] = {}
 
@@ -37,16 +42,24 @@ class KeepalivedStack(SessionStack):
         seed.add("/etc/keepalived/keepalived.conf", config.keepalived_conf(topology, node))
         # Debian builds keepalived without --log-file.
         seed.add("/etc/default/keepalived", 'DAEMON_ARGS="--log-console --no-syslog --log-detail"\n')
-        seed.add("/etc/systemd/system/keepalived.service.d/fenceline.conf",
-                 f"[Service]\nStandardOutput=append:{config.LOGS[0]}\nStandardError=inherit\n")
+        seed.add(
+            "/etc/systemd/system/keepalived.service.d/fenceline.conf",
+            f"[Service]\nStandardOutput=append:{config.LOGS[0]}\nStandardError=inherit\n",
+        )
         seed.add(config.NOTIFY, config.NOTIFY_SCRIPT, 0o755)
-        seed.setup += [f"mkdir -p {config.RUN}",
-                       "modprobe -a ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_dh"]
-        if any(service.virtual_server and service.virtual_server.forwarding == "nat"
-               for service in topology.services.values()):
+        seed.setup += [
+            f"mkdir -p {config.RUN}",
+            "modprobe -a ip_vs ip_vs_rr ip_vs_wrr ip_vs_lc ip_vs_wlc ip_vs_sh ip_vs_dh",
+        ]
+        if any(
+            service.virtual_server and service.virtual_server.forwarding == "nat"
+            for service in topology.services.values()
+        ):
             # Replies enter and leave by the same interface. Do not redirect the real server to a shorter route.
-            seed.setup += ["echo 1 > /proc/sys/net/ipv4/ip_forward",
-                           "for c in /proc/sys/net/ipv4/conf/*; do echo 0 > $c/send_redirects; done"]
+            seed.setup += [
+                "echo 1 > /proc/sys/net/ipv4/ip_forward",
+                "for c in /proc/sys/net/ipv4/conf/*; do echo 0 > $c/send_redirects; done",
+            ]
         seed.setup += [f"echo 0 > {config.track_file(name)}" for name in topology.services]
         for name, service in topology.services.items():
             if service.daemon and service.daemon.name in topology.stack.serving_daemons:
@@ -69,8 +82,9 @@ class KeepalivedStack(SessionStack):
         Raises:
             ClusterError: If no director answers.
         """
-        statuses, seen_by = self._query_members(lambda name: self._status(name, within * self._slowdown), node,
-                                       "no director reports its state")
+        statuses, seen_by = self._query_members(
+            lambda name: self._status(name, within * self._slowdown), node, "no director reports its state"
+        )
         return status.cluster_state(self.topology, statuses, seen_by)
 
     def _status(self, node: str, within: float = 10.0) -> status.DirectorStatus:

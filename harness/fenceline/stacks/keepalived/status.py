@@ -10,13 +10,21 @@ from fenceline.core.errors import UnreadableOutput
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 from fenceline.stacks.keepalived.config import LOGS, RUN
-from fenceline.stacks.status_sections import ADDRESSES_COMMAND, SOCKETS_COMMAND, parse_addresses, listening_ports, split_sections
+from fenceline.stacks.status_sections import (
+    ADDRESSES_COMMAND,
+    SOCKETS_COMMAND,
+    parse_addresses,
+    listening_ports,
+    split_sections,
+)
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
-COMMAND = ("pgrep -x keepalived >/dev/null && echo running || echo stopped; "
-           f"grep -q 'does not support proc events' {LOGS[0]} && echo untracked; cd {RUN} && "
-           "for f in vrrp-*; do [ -e $f ] && echo vrrp ${f#vrrp-} $(cat $f); done; "
-           f"{ADDRESSES_COMMAND}; echo -- ipvs; cat /proc/net/ip_vs 2>/dev/null; {SOCKETS_COMMAND}")
+COMMAND = (
+    "pgrep -x keepalived >/dev/null && echo running || echo stopped; "
+    f"grep -q 'does not support proc events' {LOGS[0]} && echo untracked; cd {RUN} && "
+    "for f in vrrp-*; do [ -e $f ] && echo vrrp ${f#vrrp-} $(cat $f); done; "
+    f"{ADDRESSES_COMMAND}; echo -- ipvs; cat /proc/net/ip_vs 2>/dev/null; {SOCKETS_COMMAND}"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,11 +56,14 @@ def parse(node: str, text: str) -> DirectorStatus:
     if not head or head[0] not in (["running"], ["stopped"]) or set(sections) != {"addresses", "ipvs", "sockets"}:
         raise UnreadableOutput(f"{node}: no status of keepalived", text[:500])
     return DirectorStatus(
-        node, head[0] == ["running"], {line[1]: line[2] for line in head[1:] if len(line) == 3},
+        node,
+        head[0] == ["running"],
+        {line[1]: line[2] for line in head[1:] if len(line) == 3},
         parse_addresses(sections["addresses"]),
         parse_ipvs("\n".join(sections["ipvs"])),
         listening_ports(sections["sockets"]),
-        ["untracked"] not in head)
+        ["untracked"] not in head,
+    )
 
 
 def parse_ipvs(text: str) -> dict[str, frozenset[str]]:
@@ -63,8 +74,14 @@ def parse_ipvs(text: str) -> dict[str, frozenset[str]]:
         fields = line.split()
         if len(fields) >= 3 and fields[0] == "TCP":
             current = pools.setdefault(_endpoint(fields[1]), set())
-        elif len(fields) >= 4 and fields[0] == "->" and current is not None and ":" in fields[1] \
-                and fields[1] != "RemoteAddress:Port" and fields[3] != "0":
+        elif (
+            len(fields) >= 4
+            and fields[0] == "->"
+            and current is not None
+            and ":" in fields[1]
+            and fields[1] != "RemoteAddress:Port"
+            and fields[3] != "0"
+        ):
             current.add(_endpoint(fields[1]))
     return {server: frozenset(real) for server, real in pools.items()}
 
@@ -81,27 +98,46 @@ def cluster_state(topology: Topology, statuses: Mapping[str, DirectorStatus], se
     resources, failures = [], []
     network = topology.networks_with("service")[0]
     if settings_of(topology).check == "process":
-        failures += [f"the kernel of {node} sends no process events to keepalived: set check: script"
-                     for node, status in statuses.items() if not status.tracks]
+        failures += [
+            f"the kernel of {node} sends no process events to keepalived: set check: script"
+            for node, status in statuses.items()
+            if not status.tracks
+        ]
     for name, service in topology.services.items():
         vip = str(service.required_vip.address)
-        masters = tuple(node for node, status in statuses.items() if status.running and status.vrrp.get(name) == "MASTER")
+        masters = tuple(
+            node for node, status in statuses.items() if status.running and status.vrrp.get(name) == "MASTER"
+        )
         holders = tuple(node for node, status in statuses.items() if vip in status.addresses)
-        failures += [f"{name} is in the state {status.vrrp.get(name, 'unknown')} on {node}" for node, status in statuses.items()
-                     if status.vrrp.get(name) not in ("MASTER", "BACKUP")]
+        failures += [
+            f"{name} is in the state {status.vrrp.get(name, 'unknown')} on {node}"
+            for node, status in statuses.items()
+            if status.vrrp.get(name) not in ("MASTER", "BACKUP")
+        ]
         locations = {"vrrp": ("VRRP", masters), "vip": ("address", holders)}
         if service.virtual_server:
             port = service.virtual_server.port
             endpoints = {f"{address(topology, real, network)}:{port}": real for real in service.real_servers}
-            locations["virtual-server"] = ("IPVS", tuple(
-                node for node in holders if statuses[node].real_servers.get(f"{vip}:{port}")))
-            failures += [f"{node} does not have {real} in the pool of {name}" for node, status in statuses.items()
-                         for endpoint, real in endpoints.items()
-                         if endpoint not in status.real_servers.get(f"{vip}:{port}", ())]
+            locations["virtual-server"] = (
+                "IPVS",
+                tuple(node for node in holders if statuses[node].real_servers.get(f"{vip}:{port}")),
+            )
+            failures += [
+                f"{node} does not have {real} in the pool of {name}"
+                for node, status in statuses.items()
+                for endpoint, real in endpoints.items()
+                if endpoint not in status.real_servers.get(f"{vip}:{port}", ())
+            ]
         if service.daemon:
             # The proxy runs on every director. The instance on the VIP's holder is the service.
-            locations["daemon"] = (service.daemon.name, tuple(
-                node for node in holders if service.daemon.port in statuses[node].ports))
-        resources += [ResourceState(f"{name}-{kind}", agent, "Started" if nodes else "Stopped", nodes, bool(nodes),
-                                    False, True, name) for kind, (agent, nodes) in locations.items()]
+            locations["daemon"] = (
+                service.daemon.name,
+                tuple(node for node in holders if service.daemon.port in statuses[node].ports),
+            )
+        resources += [
+            ResourceState(
+                f"{name}-{kind}", agent, "Started" if nodes else "Stopped", nodes, bool(nodes), False, True, name
+            )
+            for kind, (agent, nodes) in locations.items()
+        ]
     return ClusterState(seen_by, statuses[seen_by].running, None, members, tuple(resources), tuple(failures))

@@ -80,7 +80,9 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
             dlm.add_constraints(constraints, resource_of(topology, name))
         constraints.extend(service_constraints(topology, name))
         if is_virtual_machine(service):
-            constraints.extend(migration_orders(topology, name, resource_name(name, service.builtin_daemon, service.group)))
+            constraints.extend(
+                migration_orders(topology, name, resource_name(name, service.builtin_daemon, service.group))
+            )
     add_ping(resources, constraints, topology)
     add_levels(configuration, topology)
     defaults = ET.SubElement(configuration, "rsc_defaults")
@@ -89,8 +91,12 @@ def cib_xml(topology: Topology, bmc_password: str) -> str:
         meta["migration-threshold"] = str(settings_of(topology).migration_threshold)
     add_attributes(defaults, "meta_attributes", "rsc-options", meta | settings_of(topology).resource_defaults)
     if settings_of(topology).operation_defaults:
-        add_attributes(ET.SubElement(configuration, "op_defaults"), "meta_attributes", "op-options",
-                   settings_of(topology).operation_defaults)
+        add_attributes(
+            ET.SubElement(configuration, "op_defaults"),
+            "meta_attributes",
+            "op-options",
+            settings_of(topology).operation_defaults,
+        )
     ET.SubElement(cib, "status")
     ET.indent(cib)
     return '<?xml version="1.0"?>\n' + ET.tostring(cib, encoding="unicode") + "\n"
@@ -100,11 +106,15 @@ def cluster_properties(topology: Topology) -> dict[str, str]:
     """Return the cluster properties (cib-bootstrap-options) for ``topology``."""
     stack, fencing = settings_of(topology), topology.fencing
     # With diskless SBD, a lost node counts as fenced after this time, because its watchdog must have fired.
-    watchdog = {"stonith-watchdog-timeout": format_duration(fencing.required_sbd.message_wait)} if (
-        fencing.method == "sbd" and not fencing.required_sbd.luns) else {}
+    watchdog = (
+        {"stonith-watchdog-timeout": format_duration(fencing.required_sbd.message_wait)}
+        if (fencing.method == "sbd" and not fencing.required_sbd.luns)
+        else {}
+    )
     priority = {"priority-fencing-delay": format_duration(fencing.priority_delay)} if fencing.priority_delay else {}
     return {
-        **watchdog, **priority,
+        **watchdog,
+        **priority,
         "cluster-infrastructure": "corosync",
         "cluster-name": topology.name,
         "dc-deadtime": format_duration(stack.dc_deadtime),
@@ -123,30 +133,67 @@ def _add_promotable(resources: ET.Element, topology: Topology, promotable: Promo
     """Add a promotable clone for a replicated disk."""
     identity = clone_of(promotable.managed.name)
     clone = ET.SubElement(resources, "clone", {"id": identity})
-    add_attributes(clone, "meta_attributes", f"{identity}-meta", {
-        "promotable": "true", "notify": "true", "interleave": "true", "clone-max": str(len(topology.cluster_nodes)),
-        "clone-node-max": "1", "promoted-max": str(promotable.promoted_max), "promoted-node-max": "1"})
+    add_attributes(
+        clone,
+        "meta_attributes",
+        f"{identity}-meta",
+        {
+            "promotable": "true",
+            "notify": "true",
+            "interleave": "true",
+            "clone-max": str(len(topology.cluster_nodes)),
+            "clone-node-max": "1",
+            "promoted-max": str(promotable.promoted_max),
+            "promoted-node-max": "1",
+        },
+    )
     add_managed(clone, promotable.managed)
 
 
 def _disks_of(topology: Topology, service: str) -> list[tuple[StorageKind, str]]:
     """Return (storage kind, disk name) for each file system of ``service``."""
-    return [(kind, resource.disks[kind.disk_field]) for resource in topology.services[service].group
-            if isinstance(resource, Filesystem) for kind in storage_kinds_in(topology) if kind.disk_field in resource.disks]
+    return [
+        (kind, resource.disks[kind.disk_field])
+        for resource in topology.services[service].group
+        if isinstance(resource, Filesystem)
+        for kind in storage_kinds_in(topology)
+        if kind.disk_field in resource.disks
+    ]
 
 
 def _add_promotion_constraints(constraints: ET.Element, topology: Topology, service: str) -> None:
     """Colocate ``service`` with the promoted instances of its disks, and start it after the promotion."""
     resource_id = resource_of(topology, service)
-    for promotable in (promotable for kind, disk in _disks_of(topology, service) for promotable in kind.promotables(topology)
-                if promotable.disk == disk):
+    for promotable in (
+        promotable
+        for kind, disk in _disks_of(topology, service)
+        for promotable in kind.promotables(topology)
+        if promotable.disk == disk
+    ):
         clone = clone_of(promotable.managed.name)
-        ET.SubElement(constraints, "rsc_colocation", {
-            "id": f"{service}-with-{promotable.disk}", "rsc": resource_id, "with-rsc": clone, "with-rsc-role": "Promoted",
-            "score": "INFINITY"})
-        ET.SubElement(constraints, "rsc_order", {
-            "id": f"{service}-after-{promotable.disk}", "first": clone, "then": resource_id, "first-action": "promote",
-            "then-action": "start", "kind": "Mandatory"})
+        ET.SubElement(
+            constraints,
+            "rsc_colocation",
+            {
+                "id": f"{service}-with-{promotable.disk}",
+                "rsc": resource_id,
+                "with-rsc": clone,
+                "with-rsc-role": "Promoted",
+                "score": "INFINITY",
+            },
+        )
+        ET.SubElement(
+            constraints,
+            "rsc_order",
+            {
+                "id": f"{service}-after-{promotable.disk}",
+                "first": clone,
+                "then": resource_id,
+                "first-action": "promote",
+                "then-action": "start",
+                "kind": "Mandatory",
+            },
+        )
 
 
 def _add_group(resources: ET.Element, topology: Topology, name: str, service: Service) -> None:
@@ -177,7 +224,9 @@ def _add_group_member(group: ET.Element, topology: Topology, name: str, service:
     depth = resource.monitor_depth if isinstance(resource, Filesystem) else 0
     # Init scripts and systemd units have no parameters.
     parameters = _parameters(topology, name, resource) if agent.startswith("ocf:") else {}
-    operations = _add_primitive(group, identity, agent, parameters | resource.extra.parameters, resource.monitor, depth, resource.extra.meta)
+    operations = _add_primitive(
+        group, identity, agent, parameters | resource.extra.parameters, resource.monitor, depth, resource.extra.meta
+    )
     # A node that lost access to a cluster file system can neither unmount nor remount it without a reboot.
     is_shared = isinstance(resource, Filesystem) and resource.mountpoint in topology.cluster_mountpoints
     for op in operations:
@@ -187,8 +236,15 @@ def _add_group_member(group: ET.Element, topology: Topology, name: str, service:
     override_operations(operations, identity, resource.extra.operations)
 
 
-def _add_primitive(group: ET.Element, identity: str, agent: str, parameters: dict[str, str], monitor: float, depth: int = 0,
-         meta: dict[str, str] | None = None) -> ET.Element:
+def _add_primitive(
+    group: ET.Element,
+    identity: str,
+    agent: str,
+    parameters: dict[str, str],
+    monitor: float,
+    depth: int = 0,
+    meta: dict[str, str] | None = None,
+) -> ET.Element:
     """Add a primitive to ``group`` and return its ``operations`` element."""
     agent_class, *rest = agent.split(":")
     primitive_attributes = {"id": identity, "class": agent_class, "type": rest[-1]}
@@ -220,8 +276,13 @@ def _parameters(topology: Topology, name: str, resource: Resource) -> dict[str, 
         return parameters | {"send_arp_opts": "-U"} if is_unannounced else parameters
     if isinstance(resource, Filesystem):
         mount = mount_of(topology, resource)
-        return {"device": mount.device, "directory": resource.mountpoint, "fstype": mount.fstype,
-                "options": mount.options, "force_unmount": "safe"}
+        return {
+            "device": mount.device,
+            "directory": resource.mountpoint,
+            "fstype": mount.fstype,
+            "options": mount.options,
+            "force_unmount": "safe",
+        }
     if isinstance(resource, NfsExport):
         return export_parameters(topology, topology.services[name])
     if isinstance(resource, AgentResource):

@@ -18,11 +18,16 @@ def corosync_conf(topology: Topology) -> str:
     """Return the text of corosync.conf, which is the same on all nodes."""
     stack = settings_of(topology)
     links = topology.networks_with("heartbeat")
-    lines = ["totem {", "    version: 2", f"    cluster_name: {topology.name}", "    transport: knet",
-             f"    token: {stack.token * 1000:.0f}",
-             # Keep the token timeout independent of the cluster size. By default Corosync adds 650 ms for each node
-             # beyond two.
-             "    token_coefficient: 0"]
+    lines = [
+        "totem {",
+        "    version: 2",
+        f"    cluster_name: {topology.name}",
+        "    transport: knet",
+        f"    token: {stack.token * 1000:.0f}",
+        # Keep the token timeout independent of the cluster size. By default Corosync adds 650 ms for each node
+        # beyond two.
+        "    token_coefficient: 0",
+    ]
     if stack.consensus is not None:
         lines.append(f"    consensus: {stack.consensus * 1000:.0f}")
     if stack.join is not None:
@@ -38,13 +43,21 @@ def corosync_conf(topology: Topology) -> str:
         lines += ["    node {", f"        name: {node}", f"        nodeid: {node_id(topology, node)}"]
         if topology.nodes[node].votes != 1:
             lines.append(f"        quorum_votes: {topology.nodes[node].votes}")
-        lines += [f"        ring{number}_addr: {address(topology, node, network)}"
-                  for number, network in enumerate(links)]
+        lines += [
+            f"        ring{number}_addr: {address(topology, node, network)}" for number, network in enumerate(links)
+        ]
         lines.append("    }")
     lines += ["}", "quorum {", "    provider: corosync_votequorum"]
     lines += _quorum_lines(topology)
-    lines += ["}", "logging {", "    to_logfile: yes", "    logfile: /var/log/corosync/corosync.log",
-              "    to_syslog: no", "    timestamp: hires", "}"]
+    lines += [
+        "}",
+        "logging {",
+        "    to_logfile: yes",
+        "    logfile: /var/log/corosync/corosync.log",
+        "    to_syslog: no",
+        "    timestamp: hires",
+        "}",
+    ]
     return "\n".join(lines) + "\n"
 
 
@@ -56,28 +69,44 @@ def _quorum_lines(topology: Topology) -> list[str]:
     if quorum.policy != "qdevice":
         lines.append(f"    wait_for_all: {int(quorum.wait_for_all)}")
         if quorum.auto_tie_breaker is not None:
-            lines += ["    auto_tie_breaker: 1",
-                      f"    auto_tie_breaker_node: {_tie_breaker(topology, quorum.auto_tie_breaker)}"]
+            lines += [
+                "    auto_tie_breaker: 1",
+                f"    auto_tie_breaker_node: {_tie_breaker(topology, quorum.auto_tie_breaker)}",
+            ]
         if quorum.last_man_standing:
-            lines += ["    last_man_standing: 1",
-                      f"    last_man_standing_window: {quorum.last_man_standing_window * 1000:.0f}"]
+            lines += [
+                "    last_man_standing: 1",
+                f"    last_man_standing_window: {quorum.last_man_standing_window * 1000:.0f}",
+            ]
         return lines
     assert quorum.device is not None  # validation requires it for this policy
-    lines += ["    device {", "        model: net", f"        votes: {topology.device_votes}",
-              f"        timeout: {quorum.device_timeout * 1000:.0f}",
-              f"        sync_timeout: {quorum.sync_timeout * 1000:.0f}", "        net {",
-              f"            host: {management_address(topology, quorum.device)}",
-              f"            algorithm: {quorum.algorithm}",
-              f"            tie_breaker: {_tie_breaker(topology, quorum.tie_breaker)}",
-              # pcs and crmsh distribute certificates over SSH. The fabric is isolated and needs none.
-              "            tls: off", f"            connect_timeout: {quorum.connect_timeout * 1000:.0f}", "        }"]
+    lines += [
+        "    device {",
+        "        model: net",
+        f"        votes: {topology.device_votes}",
+        f"        timeout: {quorum.device_timeout * 1000:.0f}",
+        f"        sync_timeout: {quorum.sync_timeout * 1000:.0f}",
+        "        net {",
+        f"            host: {management_address(topology, quorum.device)}",
+        f"            algorithm: {quorum.algorithm}",
+        f"            tie_breaker: {_tie_breaker(topology, quorum.tie_breaker)}",
+        # pcs and crmsh distribute certificates over SSH. The fabric is isolated and needs none.
+        "            tls: off",
+        f"            connect_timeout: {quorum.connect_timeout * 1000:.0f}",
+        "        }",
+    ]
     heuristics = quorum.heuristics
     if heuristics is not None:
-        lines += ["        heuristics {", f"            mode: {heuristics.mode}",
-                  *(f"            {key}: {getattr(heuristics, key) * 1000:.0f}"
-                    for key in ("interval", "timeout", "sync_timeout")),
-                  *(f"            exec_{name.replace('-', '_')}: {line}" for name, line in heuristics.commands.items()),
-                  "        }"]
+        lines += [
+            "        heuristics {",
+            f"            mode: {heuristics.mode}",
+            *(
+                f"            {key}: {getattr(heuristics, key) * 1000:.0f}"
+                for key in ("interval", "timeout", "sync_timeout")
+            ),
+            *(f"            exec_{name.replace('-', '_')}: {line}" for name, line in heuristics.commands.items()),
+            "        }",
+        ]
     return [*lines, "    }"]
 
 

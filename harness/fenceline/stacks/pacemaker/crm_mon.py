@@ -33,17 +33,30 @@ def parse(seen_by: str, xml: str) -> ClusterState:
         raise UnreadableOutput(f"{seen_by}: crm_mon's XML has no summary of the DC")
     options = root.find("summary/cluster_options")
     members = tuple(
-        MemberState(node.get("name", "?"), _is_true(node, "online"), _is_true(node, "standby"), _is_true(node, "pending"),
-                    _is_true(node, "unclean"), _is_true(node, "maintenance"))
-        for node in root.findall("nodes/node"))
+        MemberState(
+            node.get("name", "?"),
+            _is_true(node, "online"),
+            _is_true(node, "standby"),
+            _is_true(node, "pending"),
+            _is_true(node, "unclean"),
+            _is_true(node, "maintenance"),
+        )
+        for node in root.findall("nodes/node")
+    )
     resources = [_resource(element, None) for element in root.findall("resources/resource")]
-    resources += [_resource(element, group.get("id")) for group in root.findall("resources/group")
-                  for element in group.findall("resource")]
+    resources += [
+        _resource(element, group.get("id"))
+        for group in root.findall("resources/group")
+        for element in group.findall("resource")
+    ]
     # The instances of a clone share a name, and each has its own role.
     resources += [_resource(element, None) for element in root.findall("resources/clone/resource")]
     # Cloned groups are numbered: NAME:0, NAME:1.
-    resources += [_resource(element, group.get("id", "?").partition(":")[0])
-                  for group in root.findall("resources/clone/group") for element in group.findall("resource")]
+    resources += [
+        _resource(element, group.get("id", "?").partition(":")[0])
+        for group in root.findall("resources/clone/group")
+        for element in group.findall("resource")
+    ]
     return ClusterState(
         seen_by=seen_by,
         quorate=dc.get("with_quorum") == "true",
@@ -51,12 +64,18 @@ def parse(seen_by: str, xml: str) -> ClusterState:
         members=members,
         resources=tuple(resources),
         # crm_mon escapes the reason twice
-        failures=tuple(f"{failure.get('op_key', '?')} on {failure.get('node', '?')}: {failure.get('exitstatus', '?')}"
-                       f"{': ' + unescape(failure.attrib['exitreason']) if failure.get('exitreason') else ''}"
-                       for failure in root.findall("failures/failure")),
-        fencing=tuple({key: event.get(key, "") for key in
-                       ("action", "target", "client", "origin", "status", "delegate", "completed")}
-                      for event in root.findall("fence_history/fence_event")),
+        failures=tuple(
+            f"{failure.get('op_key', '?')} on {failure.get('node', '?')}: {failure.get('exitstatus', '?')}"
+            f"{': ' + unescape(failure.attrib['exitreason']) if failure.get('exitreason') else ''}"
+            for failure in root.findall("failures/failure")
+        ),
+        fencing=tuple(
+            {
+                key: event.get(key, "")
+                for key in ("action", "target", "client", "origin", "status", "delegate", "completed")
+            }
+            for event in root.findall("fence_history/fence_event")
+        ),
         maintenance=options is not None and options.get("maintenance-mode") == "true",
         versions={"pacemaker": dc.get("version", "")} if dc.get("version") else {},
     )
@@ -65,10 +84,15 @@ def parse(seen_by: str, xml: str) -> ClusterState:
 def _resource(element: ET.Element, group: str | None) -> ResourceState:
     role = element.get("role", "?")
     return ResourceState(
-        name=element.get("id", "?"), agent=element.get("resource_agent", "?"), role=role,
+        name=element.get("id", "?"),
+        agent=element.get("resource_agent", "?"),
+        role=role,
         nodes=tuple(node.get("name", "?") for node in element.findall("node")),
         active=_is_true(element, "active") and role not in TRANSITIONAL_ROLES,
-        failed=_is_true(element, "failed"), managed=_is_true(element, "managed"), group=group)
+        failed=_is_true(element, "failed"),
+        managed=_is_true(element, "managed"),
+        group=group,
+    )
 
 
 def _is_true(element: ET.Element, attribute: str) -> bool:

@@ -75,6 +75,7 @@ def _fill_placeholders(topology: Topology, template: str, bmc_password: str) -> 
         if node not in topology.nodes:
             return match[0]
         return str(bmc_address(topology, node) if kind == "bmc" else management_address(topology, node))
+
     return _PLACEHOLDER.sub(fill, template)
 
 
@@ -88,7 +89,14 @@ def with_service_names(topology: Topology, state: ClusterState) -> ClusterState:
     names = {cib_id: service for service, cib_id in settings_of(topology).ids.items()}
     if not names:
         return state
-    return dataclasses.replace(state, resources=tuple(
-        dataclasses.replace(resource, group=names.get(resource.group, resource.group),
-                            name=names.get(resource.name, resource.name) if resource.group is None else resource.name)
-        for resource in state.resources))
+    return dataclasses.replace(
+        state,
+        resources=tuple(
+            dataclasses.replace(
+                resource,
+                group=names.get(resource.group, resource.group),
+                name=names.get(resource.name, resource.name) if resource.group is None else resource.name,
+            )
+            for resource in state.resources
+        ),
+    )

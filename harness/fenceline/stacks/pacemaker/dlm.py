@@ -18,7 +18,11 @@ from fenceline.stacks.pacemaker.elements import add_clone, add_managed, clone_of
 NAME = "dlm"
 #: With the pcmk stack, OCFS2 uses the kernel's DLM. The o2cb stack would add its own heartbeat and membership.
 OCFS2_STACK = "pcmk"
-_ACTIONS = (AgentOperation("monitor", 10, 20, on_fail="fence"), AgentOperation("start", 0, 90), AgentOperation("stop", 0, 100))
+_ACTIONS = (
+    AgentOperation("monitor", 10, 20, on_fail="fence"),
+    AgentOperation("start", 0, 90),
+    AgentOperation("stop", 0, 100),
+)
 
 
 def add_lock_manager(resources: ET.Element, topology: Topology) -> None:
@@ -35,21 +39,32 @@ def add_lock_manager(resources: ET.Element, topology: Topology) -> None:
 
 def add_constraints(constraints: ET.Element, resource: str) -> None:
     """Colocate ``resource``, which mounts a cluster file system, with DLM and start it afterwards."""
-    ET.SubElement(constraints, "rsc_order",
-                  {"id": f"{resource}-after-{NAME}", "first": clone_of(NAME), "then": resource})
-    ET.SubElement(constraints, "rsc_colocation",
-                  {"id": f"{resource}-with-{NAME}", "rsc": resource, "with-rsc": clone_of(NAME), "score": "INFINITY"})
+    ET.SubElement(
+        constraints, "rsc_order", {"id": f"{resource}-after-{NAME}", "first": clone_of(NAME), "then": resource}
+    )
+    ET.SubElement(
+        constraints,
+        "rsc_colocation",
+        {"id": f"{resource}-with-{NAME}", "rsc": resource, "with-rsc": clone_of(NAME), "score": "INFINITY"},
+    )
 
 
 def seed_lock_manager(topology: Topology, seed: Seed) -> None:
     """Add dlm.conf to ``seed`` and load the kernel modules. The guests have no udev to load them."""
     settings = settings_of(topology).dlm
-    seed.add("/etc/dlm/dlm.conf", f"post_join_delay={settings.post_join_delay:.0f}\n"
-                                  f"enable_fencing={int(settings.fencing)}\n")
-    fstypes = {topology.filesystem_type(resource) for service in topology.services.values() for resource in service.group
-            if resource.kind == "filesystem"}
-    seed.setup += ["modprobe -a dlm",
-                   "mountpoint -q /sys/kernel/config || mount -t configfs configfs /sys/kernel/config"]
+    seed.add(
+        "/etc/dlm/dlm.conf", f"post_join_delay={settings.post_join_delay:.0f}\nenable_fencing={int(settings.fencing)}\n"
+    )
+    fstypes = {
+        topology.filesystem_type(resource)
+        for service in topology.services.values()
+        for resource in service.group
+        if resource.kind == "filesystem"
+    }
+    seed.setup += [
+        "modprobe -a dlm",
+        "mountpoint -q /sys/kernel/config || mount -t configfs configfs /sys/kernel/config",
+    ]
     if "gfs2" in fstypes:
         seed.setup.append("modprobe gfs2")
     if "ocfs2" in fstypes:

@@ -20,19 +20,34 @@ def add_attributes(parent: ET.Element, tag: str, identity: str, pairs: Mapping[s
         ET.SubElement(block, "nvpair", {"id": f"{identity}-{name}", "name": name, "value": value})
 
 
-def add_operation(operations: ET.Element, resource: str, name: str, interval: float, timeout: float, depth: int = 0,
-              role: str | None = None, on_fail: str | None = None) -> None:
-    """Add an operation of ``resource``. ``interval`` and ``timeout`` are in seconds, and ``depth`` is OCF_CHECK_LEVEL.
-    """
+def add_operation(
+    operations: ET.Element,
+    resource: str,
+    name: str,
+    interval: float,
+    timeout: float,
+    depth: int = 0,
+    role: str | None = None,
+    on_fail: str | None = None,
+) -> None:
+    """Add an operation of ``resource``. ``interval`` and ``timeout`` are in seconds, and ``depth`` is OCF_CHECK_LEVEL."""
     identity = f"{resource}-{name}-{format_duration(interval)}"
-    settings = {"id": identity, "name": name, "interval": format_duration(interval), "timeout": f"{timeout:g}s",
-                "role": role, "on-fail": on_fail}
+    settings = {
+        "id": identity,
+        "name": name,
+        "interval": format_duration(interval),
+        "timeout": f"{timeout:g}s",
+        "role": role,
+        "on-fail": on_fail,
+    }
     element = ET.SubElement(operations, "op", {key: value for key, value in settings.items() if value is not None})
     if depth:
         add_attributes(element, "instance_attributes", f"{identity}-depth", {"OCF_CHECK_LEVEL": str(depth)})
 
 
-def override_operations(operations: ET.Element, resource: str, overrides: Mapping[_OperationT, Mapping[str, str]]) -> None:
+def override_operations(
+    operations: ET.Element, resource: str, overrides: Mapping[_OperationT, Mapping[str, str]]
+) -> None:
     """Apply ``overrides``, {operation: {attribute: value}}, to the operations of ``resource``. Create missing ones."""
     for name, settings in overrides.items():
         matching = [op for op in operations if op.get("name") == name]
@@ -51,13 +66,16 @@ def add_managed(parent: ET.Element, resource: ManagedResource, identity: str = "
         add_attributes(primitive, "instance_attributes", f"{identity}-parameters", resource.parameters)
     operations = ET.SubElement(primitive, "operations")
     for action in resource.actions:
-        add_operation(operations, identity, action.name, action.interval, action.timeout, role=action.role, on_fail=action.on_fail)
+        add_operation(
+            operations, identity, action.name, action.interval, action.timeout, role=action.role, on_fail=action.on_fail
+        )
 
 
 def add_location(constraints: ET.Element, resource: str, node: str, score: str) -> None:
     """Add a location constraint that gives ``resource`` the ``score`` on ``node``."""
-    ET.SubElement(constraints, "rsc_location",
-                  {"id": f"{resource}-on-{node}", "rsc": resource, "node": node, "score": score})
+    ET.SubElement(
+        constraints, "rsc_location", {"id": f"{resource}-on-{node}", "rsc": resource, "node": node, "score": score}
+    )
 
 
 def clone_of(resource: str) -> str:

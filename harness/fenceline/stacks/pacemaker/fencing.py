@@ -34,20 +34,36 @@ def add_devices(resources: ET.Element, constraints: ET.Element, topology: Topolo
             if len(topology.cluster_nodes) > _MAX_MEMBERS_FOR_PROBES:
                 _disable_probes(constraints, name)
     if SBD in fencing.devices and fencing.required_sbd.luns:
-        _add_device(resources, topology, _SBD_DEVICE, "external/sbd",
-                {"sbd_device": sbd.devices(topology), **_shared_device_parameters(topology, SBD)})
+        _add_device(
+            resources,
+            topology,
+            _SBD_DEVICE,
+            "external/sbd",
+            {"sbd_device": sbd.devices(topology), **_shared_device_parameters(topology, SBD)},
+        )
     if SCSI in fencing.devices:
         disks = ",".join(scsi_storage_kind().device(topology, name) for name in reserved_disks(topology))
-        device = _add_device(resources, topology, _SCSI_DEVICE, "fence_scsi", {
-            "devices": disks, "pcmk_host_list": " ".join(topology.cluster_nodes), "pcmk_host_check": "static-list",
-            "pcmk_reboot_action": "off", **_shared_device_parameters(topology, SCSI)})
+        device = _add_device(
+            resources,
+            topology,
+            _SCSI_DEVICE,
+            "fence_scsi",
+            {
+                "devices": disks,
+                "pcmk_host_list": " ".join(topology.cluster_nodes),
+                "pcmk_host_check": "static-list",
+                "pcmk_reboot_action": "off",
+                **_shared_device_parameters(topology, SCSI),
+            },
+        )
         # A node that lost its key registers a new one when it joins, before it starts any resource.
         add_attributes(device, "meta_attributes", f"{_SCSI_DEVICE}-meta", {"provides": "unfencing"})
 
 
 def _disable_probes(constraints: ET.Element, name: str) -> None:
-    constraint = ET.SubElement(constraints, "rsc_location",
-                         {"id": f"{name}-unprobed", "rsc": name, "resource-discovery": "never"})
+    constraint = ET.SubElement(
+        constraints, "rsc_location", {"id": f"{name}-unprobed", "rsc": name, "resource-discovery": "never"}
+    )
     rule = ET.SubElement(constraint, "rule", {"id": f"{name}-unprobed-rule", "score": "0"})
     ET.SubElement(rule, "expression", {"id": f"{name}-unprobed-all", "attribute": "#uname", "operation": "defined"})
 
@@ -60,8 +76,11 @@ def add_levels(configuration: ET.Element, topology: Topology) -> None:
     for node in topology.service_nodes:
         for index, level in enumerate(topology.fencing.levels_of(node), 1):
             names = [name for device in level for name in _device_ids(topology, node, device)]
-            ET.SubElement(levels, "fencing-level", {"id": f"fence-{node}-level-{index}", "target": node,
-                                                    "index": str(index), "devices": ",".join(names)})
+            ET.SubElement(
+                levels,
+                "fencing-level",
+                {"id": f"fence-{node}-level-{index}", "target": node, "index": str(index), "devices": ",".join(names)},
+            )
 
 
 def _device_ids(topology: Topology, node: str, device: str) -> Iterator[str]:
@@ -72,8 +91,9 @@ def _device_ids(topology: Topology, node: str, device: str) -> Iterator[str]:
     elif device == SCSI:
         yield _SCSI_DEVICE
     else:
-        yield from (f"fence-{node}-{unit}-{outlet}" for unit, outlet in topology.fencing.outlets_of(node)
-                    if unit == device)
+        yield from (
+            f"fence-{node}-{unit}-{outlet}" for unit, outlet in topology.fencing.outlets_of(node) if unit == device
+        )
 
 
 def _per_node_devices(topology: Topology, node: str, password: str) -> Iterator[tuple[str, str, dict[str, str]]]:
@@ -81,22 +101,43 @@ def _per_node_devices(topology: Topology, node: str, password: str) -> Iterator[
     fencing = topology.fencing
     common = {"pcmk_host_list": node, "pcmk_host_check": "static-list", "power_wait": "0"}
     if IPMI in fencing.devices:
-        yield f"fence-{node}", "fence_ipmilan", {
-            "ip": str(bmc_address(topology, node)), "username": BMC_USER, "password": password, "lanplus": "1",
-            **common, **_node_delay_parameters(topology, node, IPMI), **fencing.extra.get(IPMI, {})}
+        yield (
+            f"fence-{node}",
+            "fence_ipmilan",
+            {
+                "ip": str(bmc_address(topology, node)),
+                "username": BMC_USER,
+                "password": password,
+                "lanplus": "1",
+                **common,
+                **_node_delay_parameters(topology, node, IPMI),
+                **fencing.extra.get(IPMI, {}),
+            },
+        )
     for unit, outlet in fencing.outlets_of(node):
         if unit in fencing.devices:
-            yield f"fence-{node}-{unit}-{outlet}", "fence_apc_snmp", {
-                "ip": str(pdu_address(topology, unit)), "community": password, "port": str(outlet),
-                "pcmk_monitor_timeout": f"{_PDU_STATUS_TIMEOUT_S:g}s",
-                **common, **_node_delay_parameters(topology, node, unit), **fencing.extra.get(unit, {})}
+            yield (
+                f"fence-{node}-{unit}-{outlet}",
+                "fence_apc_snmp",
+                {
+                    "ip": str(pdu_address(topology, unit)),
+                    "community": password,
+                    "port": str(outlet),
+                    "pcmk_monitor_timeout": f"{_PDU_STATUS_TIMEOUT_S:g}s",
+                    **common,
+                    **_node_delay_parameters(topology, node, unit),
+                    **fencing.extra.get(unit, {}),
+                },
+            )
 
 
 def _node_delay_parameters(topology: Topology, node: str, device: str) -> dict[str, str]:
     """Return the delay parameters of the device that fences ``node``. Only first-level devices have a delay."""
     fencing = topology.fencing
     base = {"pcmk_delay_base": format_duration(fencing.delay[node])} if node in fencing.delay else {}
-    return (base if device in fencing.effective_levels[0] else {}) | _random_delay_parameters(topology, device, extra=False)
+    return (base if device in fencing.effective_levels[0] else {}) | _random_delay_parameters(
+        topology, device, extra=False
+    )
 
 
 def _shared_device_parameters(topology: Topology, device: str) -> dict[str, str]:
@@ -114,7 +155,9 @@ def _random_delay_parameters(topology: Topology, device: str, extra: bool = True
     return parameters | fencing.extra.get(device, {}) if extra else parameters
 
 
-def _add_device(resources: ET.Element, topology: Topology, name: str, agent: str, parameters: dict[str, str]) -> ET.Element:
+def _add_device(
+    resources: ET.Element, topology: Topology, name: str, agent: str, parameters: dict[str, str]
+) -> ET.Element:
     primitive = ET.SubElement(resources, "primitive", {"id": name, "class": "stonith", "type": agent})
     add_attributes(primitive, "instance_attributes", f"{name}-parameters", parameters)
     operations = ET.SubElement(primitive, "operations")

@@ -29,8 +29,9 @@ class CorosyncWatch(threading.Thread):
     """
 
     CURRENT_AND_CHANGES, BLOCKING, OK = 3, 3, 1
-    NOTIFY = ctypes.CFUNCTYPE(None, ctypes.c_uint64, ctypes.c_uint32, ctypes.c_uint64, ctypes.c_uint32,
-                              ctypes.POINTER(ctypes.c_uint32))
+    NOTIFY = ctypes.CFUNCTYPE(
+        None, ctypes.c_uint64, ctypes.c_uint32, ctypes.c_uint64, ctypes.c_uint32, ctypes.POINTER(ctypes.c_uint32)
+    )
 
     def __init__(self, report, conf="/etc/corosync/corosync.conf"):
         super().__init__(daemon=True)
@@ -70,9 +71,14 @@ class CorosyncWatch(threading.Thread):
                 names = parse_members(file.read())
         except OSError:
             names = {}
-        self._report({"quorate": bool(quorate),
-                    "members": [names.get(view[index], str(view[index])) for index in range(count)],
-                    "ring": ring}, None)
+        self._report(
+            {
+                "quorate": bool(quorate),
+                "members": [names.get(view[index], str(view[index])) for index in range(count)],
+                "ring": ring,
+            },
+            None,
+        )
 
 
 def watch(config, report):

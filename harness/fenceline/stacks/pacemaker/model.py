@@ -19,20 +19,30 @@ class Pacemaker(PacemakerSettings):
 
     def resource_of(self, topology: TopologyView, service: str, part: Any) -> str | None:
         from fenceline.stacks.pacemaker.cib import resource_name
+
         settings = topology.services[service]
         if self.runs_own_configuration:
             return None
         # A virtual machine configures its own address.
-        return resource_name(service, settings.daemon if is_virtual_machine(settings) and part.kind == "vip" else part,
-                             settings.group)
+        return resource_name(
+            service, settings.daemon if is_virtual_machine(settings) and part.kind == "vip" else part, settings.group
+        )
 
     def problems(self, topology: TopologyView) -> list[str]:
         from fenceline.stacks.pacemaker.validation import problems
+
         return problems(cast("Topology", topology))
 
-    def make(self, topology: TopologyView, sessions: Mapping[str, Any], bmc_password: str,
-             is_reachable: Callable[[str], bool], slowdown: float) -> Any:
+    def make(
+        self,
+        topology: TopologyView,
+        sessions: Mapping[str, Any],
+        bmc_password: str,
+        is_reachable: Callable[[str], bool],
+        slowdown: float,
+    ) -> Any:
         from fenceline.stacks.pacemaker.stack import PacemakerStack
+
         return PacemakerStack(cast("Topology", topology), sessions, bmc_password, is_reachable, slowdown)
 
 

@@ -19,12 +19,22 @@ def add_ping(resources: ET.Element, constraints: ET.Element, topology: Topology)
     ping = settings_of(topology).ping
     if ping is None:
         return
-    primitive = ET.SubElement(add_clone(resources, NAME), "primitive", {
-        "id": NAME, "class": "ocf", "provider": "pacemaker", "type": "ping"})
-    add_attributes(primitive, "instance_attributes", f"{NAME}-parameters", {
-        "host_list": " ".join(str(ping_address(topology, host)) for host in ping.hosts),
-        "dampen": format_duration(ping.dampen), "multiplier": str(ping.multiplier), "attempts": str(ping.attempts),
-        "timeout": f"{ping.timeout:.0f}", "use_fping": "0"})
+    primitive = ET.SubElement(
+        add_clone(resources, NAME), "primitive", {"id": NAME, "class": "ocf", "provider": "pacemaker", "type": "ping"}
+    )
+    add_attributes(
+        primitive,
+        "instance_attributes",
+        f"{NAME}-parameters",
+        {
+            "host_list": " ".join(str(ping_address(topology, host)) for host in ping.hosts),
+            "dampen": format_duration(ping.dampen),
+            "multiplier": str(ping.multiplier),
+            "attempts": str(ping.attempts),
+            "timeout": f"{ping.timeout:.0f}",
+            "use_fping": "0",
+        },
+    )
     operations = ET.SubElement(primitive, "operations")
     timeout_s = ping.timeout * ping.attempts * len(ping.hosts) + 20
     add_operation(operations, NAME, "monitor", ping.monitor, timeout_s)
@@ -41,7 +51,17 @@ def _add_rule(constraints: ET.Element, service: str, resource: str, topology: To
         ET.SubElement(rule, "expression", {"id": f"{identity}-known", "attribute": _ATTRIBUTE, "operation": "defined"})
         return
     rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score": "-INFINITY", "boolean-op": "or"})
-    ET.SubElement(rule, "expression", {"id": f"{identity}-unknown", "attribute": _ATTRIBUTE,
-                                       "operation": "not_defined"})
-    ET.SubElement(rule, "expression", {"id": f"{identity}-few", "attribute": _ATTRIBUTE, "operation": "lt",
-                                       "value": str(ping.least * ping.multiplier), "type": "number"})
+    ET.SubElement(
+        rule, "expression", {"id": f"{identity}-unknown", "attribute": _ATTRIBUTE, "operation": "not_defined"}
+    )
+    ET.SubElement(
+        rule,
+        "expression",
+        {
+            "id": f"{identity}-few",
+            "attribute": _ATTRIBUTE,
+            "operation": "lt",
+            "value": str(ping.least * ping.multiplier),
+            "type": "number",
+        },
+    )

@@ -28,12 +28,28 @@ def service_constraints(topology: Topology, name: str) -> Iterator[ET.Element]:
     """Yield the order and colocation constraints between the service ``name`` and other services."""
     service, resource_id = topology.services[name], resource_of(topology, name)
     for first in service.after:
-        yield ET.Element("rsc_order", {"id": f"{name}-after-{first}", "first": resource_of(topology, first),
-                                       "then": resource_id, "kind": "Mandatory"})
-    for other, score, relation in (*((other, "INFINITY", "with") for other in service.colocated_with),
-                               *((other, "-INFINITY", "apart-from") for other in service.apart_from)):
-        yield ET.Element("rsc_colocation", {"id": f"{name}-{relation}-{other}", "rsc": resource_id,
-                                            "with-rsc": resource_of(topology, other), "score": score})
+        yield ET.Element(
+            "rsc_order",
+            {
+                "id": f"{name}-after-{first}",
+                "first": resource_of(topology, first),
+                "then": resource_id,
+                "kind": "Mandatory",
+            },
+        )
+    for other, score, relation in (
+        *((other, "INFINITY", "with") for other in service.colocated_with),
+        *((other, "-INFINITY", "apart-from") for other in service.apart_from),
+    ):
+        yield ET.Element(
+            "rsc_colocation",
+            {
+                "id": f"{name}-{relation}-{other}",
+                "rsc": resource_id,
+                "with-rsc": resource_of(topology, other),
+                "score": score,
+            },
+        )
 
 
 def migration_orders(topology: Topology, name: str, machine: str) -> Iterator[ET.Element]:
@@ -43,5 +59,12 @@ def migration_orders(topology: Topology, name: str, machine: str) -> Iterator[ET
     node that has just joined and has not yet mounted its file system.
     """
     for first in topology.services[name].after:
-        yield ET.Element("rsc_order", {"id": f"{machine}-after-{first}", "first": resource_of(topology, first),
-                                       "then": machine, "kind": "Mandatory"})
+        yield ET.Element(
+            "rsc_order",
+            {
+                "id": f"{machine}-after-{first}",
+                "first": resource_of(topology, first),
+                "then": machine,
+                "kind": "Mandatory",
+            },
+        )

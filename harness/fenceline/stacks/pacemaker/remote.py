@@ -40,11 +40,16 @@ def add_connections(resources: ET.Element, topology: Topology) -> None:
     """
     network = topology.networks_with("heartbeat")[0]
     for node in topology.nodes_with("remote"):
-        primitive = ET.SubElement(resources, "primitive", {"id": node, "class": "ocf", "provider": "pacemaker",
-                                                           "type": "remote"})
+        primitive = ET.SubElement(
+            resources, "primitive", {"id": node, "class": "ocf", "provider": "pacemaker", "type": "remote"}
+        )
         # The members connect as soon as they run, and retry until the remote node has booted.
-        add_attributes(primitive, "instance_attributes", f"{node}-parameters", {
-            "server": str(address(topology, node, network)), "reconnect_interval": "5s"})
+        add_attributes(
+            primitive,
+            "instance_attributes",
+            f"{node}-parameters",
+            {"server": str(address(topology, node, network)), "reconnect_interval": "5s"},
+        )
         operations = ET.SubElement(primitive, "operations")
         add_operation(operations, node, "monitor", 2, 5)
         add_operation(operations, node, "start", 0, 60)

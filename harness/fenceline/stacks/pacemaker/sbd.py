@@ -27,22 +27,36 @@ def seed_member(topology: Topology, node: str, seed: Seed) -> None:
     """Add the SBD configuration to ``seed``. Corosync starts late, because sbd starts with it and needs its disks."""
     sbd = topology.fencing.required_sbd
     delay = f"{sbd.delay_start:.0f}" if sbd.delay_start else "no"
-    seed.add("/etc/default/sbd", "\n".join([
-        *([f'SBD_DEVICE="{devices(topology)}"'] if sbd.luns else []),
-        "SBD_PACEMAKER=yes", "SBD_STARTMODE=always", f"SBD_DELAY_START={delay}",
-        "SBD_WATCHDOG_DEV=/dev/fenceline/watchdog",
-        f"SBD_WATCHDOG_TIMEOUT={sbd.watchdog_timeout:.0f}", "SBD_TIMEOUT_ACTION=flush,reboot", ""]))
+    seed.add(
+        "/etc/default/sbd",
+        "\n".join(
+            [
+                *([f'SBD_DEVICE="{devices(topology)}"'] if sbd.luns else []),
+                "SBD_PACEMAKER=yes",
+                "SBD_STARTMODE=always",
+                f"SBD_DELAY_START={delay}",
+                "SBD_WATCHDOG_DEV=/dev/fenceline/watchdog",
+                f"SBD_WATCHDOG_TIMEOUT={sbd.watchdog_timeout:.0f}",
+                "SBD_TIMEOUT_ACTION=flush,reboot",
+                "",
+            ]
+        ),
+    )
     # On UML the first watchdog is UML's own, which resets nothing. Use the last one, which is softdog.
-    seed.setup += ["modprobe softdog; mkdir -p /dev/fenceline",
-                   "for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/fenceline/watchdog; done",
-                   # The equivalent of `systemctl enable sbd`.
-                   "for u in corosync pacemaker; do mkdir -p /etc/systemd/system/$u.service.requires; "
-                   f"ln -sfn {UNIT} /etc/systemd/system/$u.service.requires/sbd.service; done"]
+    seed.setup += [
+        "modprobe softdog; mkdir -p /dev/fenceline",
+        "for w in /dev/watchdog[0-9]*; do ln -sfn $w /dev/fenceline/watchdog; done",
+        # The equivalent of `systemctl enable sbd`.
+        "for u in corosync pacemaker; do mkdir -p /etc/systemd/system/$u.service.requires; "
+        f"ln -sfn {UNIT} /etc/systemd/system/$u.service.requires/sbd.service; done",
+    ]
     for lun in sbd.luns:
         disk = scsi_storage_kind().device(topology, lun)
         # Allocating a slot takes two seconds, more than sbd can spare at its start.
-        seed.late += [f"for try in $(seq 100); do sbd -d {disk} dump >/dev/null 2>&1 && break; sleep 0.1; done",
-                      f"sbd -d {disk} allocate {node}"]
+        seed.late += [
+            f"for try in $(seq 100); do sbd -d {disk} dump >/dev/null 2>&1 && break; sleep 0.1; done",
+            f"sbd -d {disk} allocate {node}",
+        ]
     if topology.stack.start == "boot":
         polls = str(round(10 * (30 + sbd.delay_start)))
         seed.late.append(_START_SCRIPT.replace("LOOKS", polls) if sbd.luns else "systemctl start corosync.service")
@@ -53,5 +67,7 @@ def seed_storage(topology: Topology, seed: Seed) -> None:
     sbd = topology.fencing.required_sbd
     for lun in sbd.luns:
         disk = scsi_storage_kind().backing(topology, lun)
-        seed.setup.append(f"sbd -d {disk} dump >/dev/null 2>&1 || sbd -d {disk} -1 {sbd.watchdog_timeout:.0f} "
-                          f"-4 {sbd.message_wait:.0f} create")
+        seed.setup.append(
+            f"sbd -d {disk} dump >/dev/null 2>&1 || sbd -d {disk} -1 {sbd.watchdog_timeout:.0f} "
+            f"-4 {sbd.message_wait:.0f} create"
+        )

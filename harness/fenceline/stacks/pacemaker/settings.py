@@ -18,18 +18,31 @@ from fenceline.model.units import Duration
 class Dlm(Strict):
     """Settings of dlm_controld, the lock manager of cluster file systems."""
 
-    post_join_delay: Duration = Field(30.0, description="how long after its start DLM waits before it fences a lost node; locks stay frozen meanwhile")
-    fencing: bool = Field(True, description="wait until a lost node is fenced; otherwise two nodes can hold the same lock")
+    post_join_delay: Duration = Field(
+        30.0, description="how long after its start DLM waits before it fences a lost node; locks stay frozen meanwhile"
+    )
+    fencing: bool = Field(
+        True, description="wait until a lost node is fenced; otherwise two nodes can hold the same lock"
+    )
 
 
 class Ping(Strict):
     """A ping clone on all members, and a location rule that keeps services off poorly connected nodes."""
 
-    hosts: tuple[Name, ...] = Field(min_length=1, description="the machines to ping; 'client' is Fenceline's own address in the client network")
-    rule: Literal["must", "prefer"] = Field("must", description="must: a service does not run on a node that reaches fewer than `least` hosts, even if no other node does; prefer: a service prefers nodes that reach more hosts")
+    hosts: tuple[Name, ...] = Field(
+        min_length=1, description="the machines to ping; 'client' is Fenceline's own address in the client network"
+    )
+    rule: Literal["must", "prefer"] = Field(
+        "must",
+        description="must: a service does not run on a node that reaches fewer than `least` hosts, even if no other node does; prefer: a service prefers nodes that reach more hosts",
+    )
     least: int = Field(1, ge=1)
     services: tuple[Name, ...] = Field((), description="the services that the rule applies to; empty: all")
-    multiplier: int = Field(1, ge=1, description="score for each reachable host; with prefer, a score above the service's stickiness moves it")
+    multiplier: int = Field(
+        1,
+        ge=1,
+        description="score for each reachable host; with prefer, a score above the service's stickiness moves it",
+    )
     attempts: int = Field(2, ge=1)
     timeout: Duration = Field(1.0, ge=1, description="timeout of one ping, in whole seconds")
     dampen: Duration = Field(1.0, description="how long a change waits for the same change on other nodes")
@@ -40,20 +53,37 @@ class PacemakerSettings(StackModel):
     """The ``stack`` section for Pacemaker and Corosync, and the values that derive from it."""
 
     is_default: ClassVar[bool] = True
-    abilities: ClassVar[frozenset[str]] = frozenset({
-        "ban", "configuration", "fencing by hand", "fencing switch", "maintenance", "move", "node maintenance",
-        "service switch", "standby", "quorum", "restart"})
+    abilities: ClassVar[frozenset[str]] = frozenset(
+        {
+            "ban",
+            "configuration",
+            "fencing by hand",
+            "fencing switch",
+            "maintenance",
+            "move",
+            "node maintenance",
+            "service switch",
+            "standby",
+            "quorum",
+            "restart",
+        }
+    )
     manages_resources: ClassVar[bool] = True
     has_leader: ClassVar[bool] = True
     on_corosync: ClassVar[bool] = True
     heartbeat_kbit: ClassVar[int] = 200
     packets: ClassVar[str] = "totem"
     known_daemons: ClassVar[Mapping[str, str]] = {
-        "corosync": "corosync", "pacemakerd": "pacemakerd", "pacemaker-controld": "pacemaker-contr",
-        "pacemaker-based": "pacemaker-based", "pacemaker-fenced": "pacemaker-fence",
+        "corosync": "corosync",
+        "pacemakerd": "pacemakerd",
+        "pacemaker-controld": "pacemaker-contr",
+        "pacemaker-based": "pacemaker-based",
+        "pacemaker-fenced": "pacemaker-fence",
         "pacemaker-execd": "pacemaker-execd",
-        "pacemaker-remoted": "pacemaker-remot", "pacemaker-schedulerd": "pacemaker-sched",
-        "pacemaker-attrd": "pacemaker-attrd"}
+        "pacemaker-remoted": "pacemaker-remot",
+        "pacemaker-schedulerd": "pacemaker-sched",
+        "pacemaker-attrd": "pacemaker-attrd",
+    }
     remote_daemons: ClassVar[frozenset[str]] = frozenset({"pacemaker-remoted"})
     remote_units: ClassVar[tuple[str, ...]] = ("pacemaker_remote",)
     base_units: ClassVar[tuple[str, ...]] = ("corosync", "pacemaker")
@@ -63,31 +93,51 @@ class PacemakerSettings(StackModel):
     #: The message that the DC's scheduler logs in each transition (pe_fence_node in lib/pengine/unpack.c).
     unclean_log: ClassVar[tuple[str, str]] = (
         "/var/log/pacemaker/pacemaker.log",
-        r"(?:Cluster|Remote) node (?P<target>\S+) (?:will be fenced|is unclean): (?P<why>.+)")
+        r"(?:Cluster|Remote) node (?P<target>\S+) (?:will be fenced|is unclean): (?P<why>.+)",
+    )
     #: The message that the executor logs (log_execute in daemons/execd/execd_commands.c).
     start_log: ClassVar[tuple[str, str]] = (
-        unclean_log[0], r"executing - rsc:(?P<resource>\S+) action:(?:start|promote) ")
+        unclean_log[0],
+        r"executing - rsc:(?P<resource>\S+) action:(?:start|promote) ",
+    )
     stop_log: ClassVar[tuple[str, str]] = (unclean_log[0], r"executing - rsc:(?P<resource>\S+) action:stop ")
 
     kind: Literal["pacemaker"] = "pacemaker"
     token: Duration = Field(1.0, ge=0.1, description="corosync totem token")
     consensus: Duration | None = Field(None, description="absent: 1.2 x token, corosync's own default")
-    join: Duration | None = Field(None, ge=0.001, description="Corosync's join timeout: the interval between join messages while a membership forms; absent: 50 ms")
+    join: Duration | None = Field(
+        None,
+        ge=0.001,
+        description="Corosync's join timeout: the interval between join messages while a membership forms; absent: 50 ms",
+    )
     dc_deadtime: Duration = 2.0
     quorum: Quorum = Quorum()
     resource_stickiness: int = 100
     migration_threshold: int = Field(0, ge=0, description="0: never")
     start_failure_is_fatal: bool = True
     secauth: bool = Field(True, description="authenticated and encrypted totem (knet aes256/sha256)")
-    properties: Options = Field(default_factory=dict, description="cluster properties, passed through as they are: "
-                                                                "node-health-strategy, ...")
-    resource_defaults: Options = Field(default_factory=dict, description="default meta attributes of all resources (rsc_defaults)")
-    operation_defaults: Options = Field(default_factory=dict, description="default attributes of all operations (op_defaults)")
+    properties: Options = Field(
+        default_factory=dict, description="cluster properties, passed through as they are: node-health-strategy, ..."
+    )
+    resource_defaults: Options = Field(
+        default_factory=dict, description="default meta attributes of all resources (rsc_defaults)"
+    )
+    operation_defaults: Options = Field(
+        default_factory=dict, description="default attributes of all operations (op_defaults)"
+    )
     ping: Ping | None = Field(None, description="connectivity monitoring with ocf:pacemaker:ping")
     config: SingleLine | None = Field(
-        None, description="a folder, relative to this file, with the cluster's own configuration, which runs unchanged: cib.xml, corosync.conf, files/ (copied onto every member) and setup.sh (run on every member at boot); the timing, quorum and fencing settings here then describe that configuration and must match it")
-    ids: dict[Name, str] = Field(default_factory=dict, description="with config: {service: the id of its group or resource in the CIB}, where the two differ")
-    down: list[str] = Field(default_factory=list, description="with config: resources and members that the configuration keeps stopped, banned from all nodes or in standby; the cluster is healthy without them")
+        None,
+        description="a folder, relative to this file, with the cluster's own configuration, which runs unchanged: cib.xml, corosync.conf, files/ (copied onto every member) and setup.sh (run on every member at boot); the timing, quorum and fencing settings here then describe that configuration and must match it",
+    )
+    ids: dict[Name, str] = Field(
+        default_factory=dict,
+        description="with config: {service: the id of its group or resource in the CIB}, where the two differ",
+    )
+    down: list[str] = Field(
+        default_factory=list,
+        description="with config: resources and members that the configuration keeps stopped, banned from all nodes or in standby; the cluster is healthy without them",
+    )
     dlm: Dlm = Field(Dlm(), description="used if the topology has a cluster file system")
 
     @property
@@ -118,8 +168,11 @@ class PacemakerSettings(StackModel):
     def clears_failures(self, topology: TopologyView, service: str) -> bool:
         settings = topology.services[service]
         meta_sets = (settings.meta, self.resource_defaults, *(resource.extra.meta for resource in settings.group))
-        return (self.runs_own_configuration or settings.recovery == "relocate"
-                or any("failure-timeout" in meta for meta in meta_sets))
+        return (
+            self.runs_own_configuration
+            or settings.recovery == "relocate"
+            or any("failure-timeout" in meta for meta in meta_sets)
+        )
 
     @property
     def displaces_services(self) -> bool:
@@ -142,8 +195,11 @@ class PacemakerSettings(StackModel):
         return self.notice_s
 
     def daemons(self, topology: TopologyView) -> dict[str, str]:
-        return {name: process for name, process in self.known_daemons.items()
-                if name not in self.remote_daemons or topology.nodes_with("remote")}
+        return {
+            name: process
+            for name, process in self.known_daemons.items()
+            if name not in self.remote_daemons or topology.nodes_with("remote")
+        }
 
     def units(self, topology: TopologyView) -> tuple[str, ...]:
         first, *others = self.base_units

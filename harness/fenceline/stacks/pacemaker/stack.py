@@ -17,7 +17,8 @@ from fenceline.model.fencing import SBD
 from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
-from fenceline.stacks.pacemaker import crm_mon, dlm, sbd; from fenceline.stacks.pacemaker import custom_config
+from fenceline.stacks.pacemaker import crm_mon, dlm, sbd
+from fenceline.stacks.pacemaker import custom_config
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import AUTHKEY_BYTES, corosync_conf
 from fenceline.stacks.pacemaker.remote import seed_authkey, seed_remote
@@ -32,8 +33,10 @@ _NEW_MEMBER_FLAG = "/run/fenceline-new-member"
 #: become DC before its attribute manager runs, and it exits for good (Pacemaker 2.1.5). The log text comes from
 #: Corosync's exec/vsf_quorum.c. Polling corosync-quorumtool instead would cost more CPU than everything else on the
 #: node.
-_AWAIT_FIRST_QUORUM = (f"[ ! -e {_NEW_MEMBER_FLAG} ] || timeout 30 bash -c 'grep -qm1 \"is within the primary component\" "
-                       f"< <(exec tail --pid=$$ -n +1 -F {LOGS[0]} 2>/dev/null)' || true")
+_AWAIT_FIRST_QUORUM = (
+    f'[ ! -e {_NEW_MEMBER_FLAG} ] || timeout 30 bash -c \'grep -qm1 "is within the primary component" '
+    f"< <(exec tail --pid=$$ -n +1 -F {LOGS[0]} 2>/dev/null)' || true"
+)
 #: On the first boot, give the CIB manager top priority until it listens. Pacemaker starts its daemons together, and
 #: those that find no CIB manager sleep for a second. On a single CPU the CIB manager is always late, because it must
 #: read the schema. The log texts come from pacemakerd's start_child and the CIB manager's main, in Pacemaker 2.1 and
@@ -57,8 +60,14 @@ class PacemakerStack(SessionStack):
     name = "pacemaker"
     logs = LOGS
 
-    def __init__(self, topology: Topology, sessions: Mapping[str, Session], bmc_password: str,
-                 is_reachable: Callable[[str], bool], slowdown: float = 1.0) -> None:
+    def __init__(
+        self,
+        topology: Topology,
+        sessions: Mapping[str, Session],
+        bmc_password: str,
+        is_reachable: Callable[[str], bool],
+        slowdown: float = 1.0,
+    ) -> None:
         super().__init__(topology, sessions, is_reachable, slowdown)
         self._bmc_password = bmc_password
         self._authkey = derive_bytes(bmc_password, "corosync", AUTHKEY_BYTES // 2).hex()
@@ -66,7 +75,11 @@ class PacemakerStack(SessionStack):
 
     def seed_member(self, node: str, seed: Seed) -> None:
         """Add to ``seed`` what makes ``node`` a cluster member that starts the stack at every boot."""
-        custom_conf = custom_config.read_file(self.topology, custom_config.COROSYNC, self._bmc_password) if settings_of(self.topology).config else None
+        custom_conf = (
+            custom_config.read_file(self.topology, custom_config.COROSYNC, self._bmc_password)
+            if settings_of(self.topology).config
+            else None
+        )
         conf = custom_conf or corosync_conf(self.topology)
         seed.add("/etc/corosync/corosync.conf", conf)
         seed.add("/etc/corosync/authkey", self._authkey, 0o400)
@@ -74,16 +87,20 @@ class PacemakerStack(SessionStack):
         seed.add("/etc/fenceline/cib.xml", self._cib(), 0o600)
         for name, service in self.topology.services.items():
             seed_daemon(seed, name, service)
-            seed.setup += [f"mkdir -p {resource.mountpoint}" for resource in service.group if resource.kind == "filesystem"]
+            seed.setup += [
+                f"mkdir -p {resource.mountpoint}" for resource in service.group if resource.kind == "filesystem"
+            ]
         if self.topology.cluster_mountpoints:
             dlm.seed_lock_manager(self.topology, seed)
         if settings_of(self.topology).config:
             custom_config.seed_files(self.topology, seed, self._bmc_password)
         # Install the CIB only if there is none, so that a rebooted node keeps the cluster's later changes.
-        seed.setup += ["mkdir -p /var/log/corosync /var/log/pacemaker /var/lib/nginx /var/log/nginx",
-                       "C=/var/lib/pacemaker/cib; [ -e $C/cib.xml ] || "
-                       "{ install -o hacluster -g haclient -m 600 /etc/fenceline/cib.xml $C/cib.xml; "
-                       f": >{_NEW_MEMBER_FLAG}; }}"]
+        seed.setup += [
+            "mkdir -p /var/log/corosync /var/log/pacemaker /var/lib/nginx /var/log/nginx",
+            "C=/var/lib/pacemaker/cib; [ -e $C/cib.xml ] || "
+            "{ install -o hacluster -g haclient -m 600 /etc/fenceline/cib.xml $C/cib.xml; "
+            f": >{_NEW_MEMBER_FLAG}; }}",
+        ]
         if SBD in self.topology.fencing.devices:
             sbd.seed_member(self.topology, node, seed)
         elif self.topology.stack.start == "boot":
@@ -94,8 +111,10 @@ class PacemakerStack(SessionStack):
             seed.late.append("systemctl start corosync-qdevice.service")
         if self.topology.stack.quorum.wait_for_all and LOGS[0] in conf:
             seed.add(_CIB_MANAGER_FIRST_PATH, _CIB_MANAGER_FIRST)
-            seed.late += [f"[ ! -e {_NEW_MEMBER_FLAG} ] || timeout 60 nice -n -20 bash {_CIB_MANAGER_FIRST_PATH} >/dev/null &",
-                          _AWAIT_FIRST_QUORUM]
+            seed.late += [
+                f"[ ! -e {_NEW_MEMBER_FLAG} ] || timeout 60 nice -n -20 bash {_CIB_MANAGER_FIRST_PATH} >/dev/null &",
+                _AWAIT_FIRST_QUORUM,
+            ]
         # Start Pacemaker late, after the iSCSI login, so that it finds its disk at the first try.
         seed.late.append("systemctl start pacemaker.service")
 
@@ -109,7 +128,9 @@ class PacemakerStack(SessionStack):
             return cib_xml(self.topology, self._bmc_password)
         xml = custom_config.read_file(self.topology, custom_config.CIB, self._bmc_password)
         if xml is None:
-            raise FencelineError(f"there is no {custom_config.CIB} in {settings_of(self.topology).config}, which stack.config names")
+            raise FencelineError(
+                f"there is no {custom_config.CIB} in {settings_of(self.topology).config}, which stack.config names"
+            )
         return xml
 
     def seed_helper(self, node: str, seed: Seed) -> None:
@@ -143,7 +164,9 @@ class PacemakerStack(SessionStack):
             if not self._is_reachable(name):
                 continue
             try:
-                state = custom_config.with_service_names(self.topology, crm_mon.parse(name, self._run_with_timeout(name, crm_mon.COMMAND, within)))
+                state = custom_config.with_service_names(
+                    self.topology, crm_mon.parse(name, self._run_with_timeout(name, crm_mon.COMMAND, within))
+                )
             except FencelineError as error:
                 failed[name] = error
                 continue
@@ -189,14 +212,18 @@ class PacemakerStack(SessionStack):
 
     def switch_service(self, service: str, on: bool) -> None:
         """Start ``service``, or stop it and keep it stopped, by its target-role."""
-        options = ["--delete-parameter", "target-role"] if on else [
-            "--set-parameter", "target-role", "--parameter-value", "Stopped"]
+        options = (
+            ["--delete-parameter", "target-role"]
+            if on
+            else ["--set-parameter", "target-role", "--parameter-value", "Stopped"]
+        )
         self.command(["crm_resource", "--resource", self._id(service), "--meta", *options])
 
     def is_switched_off(self, service: str) -> bool:
         """Return whether the target-role of ``service`` is Stopped."""
-        query = shlex.join(["crm_resource", "--resource", self._id(service), "--meta", "--get-parameter",
-                            "target-role"])
+        query = shlex.join(
+            ["crm_resource", "--resource", self._id(service), "--meta", "--get-parameter", "target-role"]
+        )
         return "Stopped" in self.command(["sh", "-c", f"{query} 2>/dev/null || true"])
 
     def _id(self, service: str) -> str:
@@ -208,8 +235,9 @@ class PacemakerStack(SessionStack):
 
     def node_maintenance(self, node: str, on: bool) -> None:
         """Put ``node`` into maintenance mode, or take it out."""
-        self.command(["crm_attribute", "--node", node, "--name", "maintenance", *(
-            ["--update", "true"] if on else ["--delete"])])
+        self.command(
+            ["crm_attribute", "--node", node, "--name", "maintenance", *(["--update", "true"] if on else ["--delete"])]
+        )
 
     def start_daemon(self, node: str, daemon: str) -> None:
         """Start Corosync and Pacemaker. All Pacemaker daemons are one unit, which stops when Corosync does."""
@@ -249,9 +277,11 @@ class PacemakerStack(SessionStack):
 def _move_constraints(xml: str, resource: str) -> frozenset[str]:
     """Return, as canonical XML, the constraints that ``crm_resource --move`` or ``--ban`` created for ``resource``."""
     names = (f"cli-prefer-{resource}", f"cli-ban-{resource}-on-")
-    return frozenset(ET.canonicalize(ET.tostring(constraint), strip_text=True)
-                     for constraint in ET.fromstring(xml).iter("rsc_location")
-                     if constraint.get("id") == names[0] or constraint.get("id", "").startswith(names[1]))
+    return frozenset(
+        ET.canonicalize(ET.tostring(constraint), strip_text=True)
+        for constraint in ET.fromstring(xml).iter("rsc_location")
+        if constraint.get("id") == names[0] or constraint.get("id", "").startswith(names[1])
+    )
 
 
 def _property_in(crm_config: str, name: str) -> str | None:

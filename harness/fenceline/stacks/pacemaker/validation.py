@@ -21,19 +21,25 @@ def problems(topology: Topology) -> list[str]:
         if "vip-first" in service.mistakes and (service.vip is None or service.vip is service.group[0]):
             messages.append(f"services.{name}.mistakes: vip-first needs a vip that is not the first of its group")
         if "sticky" in service.mistakes and not service.domain.failback:
-            messages.append(f"services.{name}.mistakes: sticky needs domain.failback: true; without failback the service stays anyway")
+            messages.append(
+                f"services.{name}.mistakes: sticky needs domain.failback: true; without failback the service stays anyway"
+            )
         if "not-announced" in service.mistakes and service.vip is None:
             messages.append(f"services.{name}.mistakes: not-announced needs a vip")
     if quorum.policy == "two_node" and len(topology.cluster_nodes) != 2:
-        messages.append(f"stack.quorum.policy: two_node needs two cluster nodes, there are {len(topology.cluster_nodes)}")
+        messages.append(
+            f"stack.quorum.policy: two_node needs two cluster nodes, there are {len(topology.cluster_nodes)}"
+        )
     if quorum.policy == "qdevice":
         if quorum.device is None:
             messages.append("stack.quorum.device: the policy qdevice needs a machine with the role quorum-device")
         elif quorum.device not in topology.nodes:
             messages.append(f"stack.quorum.device: there is no node {quorum.device!r}")
         elif topology.nodes[quorum.device].role != "quorum-device":
-            messages.append(f"stack.quorum.device: {quorum.device!r} has the role "
-                         f"{topology.nodes[quorum.device].role}, not quorum-device")
+            messages.append(
+                f"stack.quorum.device: {quorum.device!r} has the role "
+                f"{topology.nodes[quorum.device].role}, not quorum-device"
+            )
     elif quorum.device is not None:
         messages.append(f"stack.quorum.device: has no meaning with the policy {quorum.policy}")
     return messages
@@ -48,27 +54,40 @@ def _vote_problems(topology: Topology) -> Iterable[str]:
         if choice not in (None, "lowest", "highest", *nodes):
             yield f"{path}.{field}: there is no cluster node {choice!r}; there are lowest, highest, {', '.join(nodes)}"
     if quorum.policy == "qdevice":
-        yield from (f"{path}.{field}: a quorum device excludes it"
-                    for field in ("auto_tie_breaker", "last_man_standing") if getattr(quorum, field))
+        yield from (
+            f"{path}.{field}: a quorum device excludes it"
+            for field in ("auto_tie_breaker", "last_man_standing")
+            if getattr(quorum, field)
+        )
         if weighted:
             yield f"nodes.{weighted[0]}.votes: with a quorum device every node has one vote"
         return
-    yield from (f"{path}.{field}: has no meaning without a quorum device (policy: qdevice)"
-                for field in ("tie_breaker", "device_timeout", "sync_timeout", "connect_timeout", "heuristics")
-                if getattr(quorum, field) != type(quorum).model_fields[field].default)
+    yield from (
+        f"{path}.{field}: has no meaning without a quorum device (policy: qdevice)"
+        for field in ("tie_breaker", "device_timeout", "sync_timeout", "connect_timeout", "heuristics")
+        if getattr(quorum, field) != type(quorum).model_fields[field].default
+    )
     if quorum.policy == "two_node":
         if quorum.auto_tie_breaker:
-            yield (f"{path}.auto_tie_breaker: with two_node both nodes keep quorum and fencing decides; set policy: majority to use a tie-breaker")
+            yield (
+                f"{path}.auto_tie_breaker: with two_node both nodes keep quorum and fencing decides; set policy: majority to use a tie-breaker"
+            )
         if weighted:
             yield f"nodes.{weighted[0]}.votes: with two_node each node has one vote"
     if quorum.last_man_standing and not quorum.wait_for_all:
-        yield Mistake("last-man-without-wait-for-all", f"{path}.last_man_standing: without wait_for_all, a partition that has just booted can gain quorum on its own; set wait_for_all: true")
+        yield Mistake(
+            "last-man-without-wait-for-all",
+            f"{path}.last_man_standing: without wait_for_all, a partition that has just booted can gain quorum on its own; set wait_for_all: true",
+        )
     votes = topology.votes_of(nodes)
     if not votes:
         yield "nodes: no cluster node has a vote"
     elif len(nodes) > 1 and any(2 * topology.nodes[node].votes > votes for node in nodes):
         heaviest = max(nodes, key=lambda node: topology.nodes[node].votes)
-        yield Mistake("one-node-is-quorum", f"nodes.{heaviest}.votes: {topology.nodes[heaviest].votes} of {votes}: no partition has quorum without {heaviest}")
+        yield Mistake(
+            "one-node-is-quorum",
+            f"nodes.{heaviest}.votes: {topology.nodes[heaviest].votes} of {votes}: no partition has quorum without {heaviest}",
+        )
 
 
 def _ping_problems(topology: Topology) -> Iterable[str]:
@@ -82,8 +101,11 @@ def _ping_problems(topology: Topology) -> Iterable[str]:
             yield f"{path}.hosts: {name!r} is a member itself"
         elif ping_address(topology, name) is None:
             yield f"{path}.hosts: {name!r} is in no network that all cluster nodes are in"
-    yield from (f"{path}.services: there is no service {name!r}; there are {', '.join(topology.services)}"
-                for name in ping.services if name not in topology.services)
+    yield from (
+        f"{path}.services: there is no service {name!r}; there are {', '.join(topology.services)}"
+        for name in ping.services
+        if name not in topology.services
+    )
     if ping.least > len(set(ping.hosts)):
         yield f"{path}.least: is {ping.least}, but only {len(set(ping.hosts))} hosts are pinged"
     if ping.timeout % 1:

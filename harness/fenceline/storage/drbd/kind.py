@@ -48,8 +48,10 @@ class DrbdKind(StorageKind):
         resources = self.settings(topology)
         messages = duplicate_problems(self.disks_path, [drbd.name for drbd in resources])
         if len(topology.cluster_nodes) != 2:
-            messages.append(f"{self.disks_path}: DRBD 8.4 mirrors between two cluster nodes, there are "
-                         f"{len(topology.cluster_nodes)}")
+            messages.append(
+                f"{self.disks_path}: DRBD 8.4 mirrors between two cluster nodes, there are "
+                f"{len(topology.cluster_nodes)}"
+            )
         if topology.stack.moves_addresses_only:
             messages.append(f"{self.disks_path}: {topology.stack.kind} promotes nothing")
         for index, drbd in enumerate(resources):
@@ -59,25 +61,38 @@ class DrbdKind(StorageKind):
     def _resource_problems(self, topology: Topology, path: str, drbd: Drbd) -> list[str]:
         messages = []
         if drbd.network is None and not topology.networks_with("storage"):
-            messages.append(f"{path}.network: no network has the role storage; name the network that carries the replication")
+            messages.append(
+                f"{path}.network: no network has the role storage; name the network that carries the replication"
+            )
         elif drbd.network is not None and drbd.network not in topology.networks:
-            messages.append(f"{path}.network: there is no network {drbd.network!r}; there are "
-                         f"{', '.join(topology.networks)}")
+            messages.append(
+                f"{path}.network: there is no network {drbd.network!r}; there are {', '.join(topology.networks)}"
+            )
         else:
             network = self.network(topology, drbd)
-            messages += [f"{path}.network: {node} is not plugged into {network!r}" for node in topology.cluster_nodes
-                      if network not in topology.networks_of(node)]
-        messages += [f"{path}.{name}: {getattr(drbd, name):g} s is not longer than timeout, {drbd.timeout:g} s"
-                  for name in ("connect_int", "ping_int") if getattr(drbd, name) <= drbd.timeout]
+            messages += [
+                f"{path}.network: {node} is not plugged into {network!r}"
+                for node in topology.cluster_nodes
+                if network not in topology.networks_of(node)
+            ]
+        messages += [
+            f"{path}.{name}: {getattr(drbd, name):g} s is not longer than timeout, {drbd.timeout:g} s"
+            for name in ("connect_int", "ping_int")
+            if getattr(drbd, name) <= drbd.timeout
+        ]
         if drbd.size < 4 * 2**20:
             messages.append(f"{path}.size: {drbd.size} bytes is too small; use at least 4M")
         if drbd.fencing != "dont-care" and not topology.stack.manages_resources:
-            messages.append(f"{path}.fencing: {drbd.fencing} needs the stack {stacks_with('manages_resources')}; use dont-care with {topology.stack.kind}")
+            messages.append(
+                f"{path}.fencing: {drbd.fencing} needs the stack {stacks_with('manages_resources')}; use dont-care with {topology.stack.kind}"
+            )
         if drbd.fencing == "resource-and-stonith" and topology.fencing.method == "none":
             messages.append(f"{path}.fencing: resource-and-stonith waits for fencing, but fencing.method is none")
         if drbd.filesystem in CLUSTER_FILESYSTEMS:
             if not drbd.dual_primary:
-                messages.append(f"{path}.dual_primary: must be true, because {drbd.filesystem} is mounted on both nodes at once")
+                messages.append(
+                    f"{path}.dual_primary: must be true, because {drbd.filesystem} is mounted on both nodes at once"
+                )
             messages += journal_problems(path, drbd.size, len(topology.cluster_nodes))
         return messages
 
@@ -94,8 +109,10 @@ class DrbdKind(StorageKind):
         peer is fenced.
         """
         services = services_on(topology, resource)
-        fences_peer = any(drbd.name == resource and drbd.dual_primary and drbd.fencing == "resource-and-stonith"
-                     for drbd in self.settings(topology))
+        fences_peer = any(
+            drbd.name == resource and drbd.dual_primary and drbd.fencing == "resource-and-stonith"
+            for drbd in self.settings(topology)
+        )
         return Impact(disturbed=services, victims=frozenset(topology.cluster_nodes if fences_peer else ()))
 
     def links_lost(self, topology: Topology, links: frozenset[Link]) -> Impact:
@@ -110,14 +127,17 @@ class DrbdKind(StorageKind):
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.drbd.resources import device
+
         return device(topology, name)
 
     def make_disks(self, topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
         from fenceline.storage.drbd import resources
+
         return resources.make_disks(topology, node, folder) if node in topology.cluster_nodes else ()
 
     def seed(self, topology: Topology, node: str, seed: Seed, secret: str) -> None:
         from fenceline.storage.drbd import resources
+
         if node in topology.cluster_nodes:
             resources.seed_node(topology, node, seed, secret)
             seed.add("/usr/lib/fenceline/drbdwatch.py", _WATCH.read_text())
@@ -129,6 +149,7 @@ class DrbdKind(StorageKind):
 
     def boot_commands(self, topology: Topology) -> list[str]:
         from fenceline.storage.drbd import resources
+
         return resources.up_commands(topology)
 
     def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
@@ -137,7 +158,10 @@ class DrbdKind(StorageKind):
 
     def promotables(self, topology: Topology) -> tuple[Promotable, ...]:
         """Return the resources, which run on both nodes and are promoted on one, or on both in dual-primary mode."""
-        return tuple(Promotable(drbd.name, _managed_resource(drbd), 2 if drbd.dual_primary else 1) for drbd in self.settings(topology))
+        return tuple(
+            Promotable(drbd.name, _managed_resource(drbd), 2 if drbd.dual_primary else 1)
+            for drbd in self.settings(topology)
+        )
 
     def health_problems(self, cluster: Any) -> list[str]:
         """Return a problem for each resource that a node does not report as connected and up to date."""
@@ -153,19 +177,28 @@ class DrbdKind(StorageKind):
         return messages
 
     def resync_s(self, cluster: Any) -> float:
-        return sum(drbd.max_resync_s(1024 * state.get("kib", 0))
-                   for drbd in self.settings(cluster.topology) for node in cluster.topology.cluster_nodes
-                   if (state := cluster.agents.drbd_of(node, drbd.name)).get("replication") == "SyncTarget")
+        return sum(
+            drbd.max_resync_s(1024 * state.get("kib", 0))
+            for drbd in self.settings(cluster.topology)
+            for node in cluster.topology.cluster_nodes
+            if (state := cluster.agents.drbd_of(node, drbd.name)).get("replication") == "SyncTarget"
+        )
 
 
 def _managed_resource(drbd: Drbd) -> ManagedResource:
     monitors = (
-        # Pacemaker cannot distinguish two monitors with the same interval.
-        AgentOperation("monitor", drbd.monitor, 20, role="Unpromoted"),
-        AgentOperation("monitor", max(0.5, drbd.monitor - 1), 20, role="Promoted"),
-    ) if drbd.monitor else ()
-    actions = (AgentOperation(name, 0, timeout) for name, timeout in (
-        ("start", 60), ("promote", 60), ("demote", 60), ("stop", 60), ("notify", 60)))
+        (
+            # Pacemaker cannot distinguish two monitors with the same interval.
+            AgentOperation("monitor", drbd.monitor, 20, role="Unpromoted"),
+            AgentOperation("monitor", max(0.5, drbd.monitor - 1), 20, role="Promoted"),
+        )
+        if drbd.monitor
+        else ()
+    )
+    actions = (
+        AgentOperation(name, 0, timeout)
+        for name, timeout in (("start", 60), ("promote", 60), ("demote", 60), ("stop", 60), ("notify", 60))
+    )
     return ManagedResource(f"drbd-{drbd.name}", "ocf:linbit:drbd", (*monitors, *actions), {"drbd_resource": drbd.name})
 
 

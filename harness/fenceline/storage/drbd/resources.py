@@ -30,7 +30,9 @@ def resource(topology: Topology, name: str) -> Drbd:
 def resource_of(topology: Topology, service: str) -> Drbd | None:
     """Return the resource that holds the file system of ``service``, or None."""
     filesystem = topology.services[service].filesystem
-    return next((drbd for drbd in topology.storage.drbd if filesystem is not None and drbd.name == filesystem.drbd), None)
+    return next(
+        (drbd for drbd in topology.storage.drbd if filesystem is not None and drbd.name == filesystem.drbd), None
+    )
 
 
 def minor(topology: Topology, name: str) -> int:
@@ -68,9 +70,13 @@ def make_disks(topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
     for drbd in topology.storage.drbd:
         master = folder / f"drbd-{drbd.name}.raw"
         if not master.exists():
-            make_disk(master, drbd.size - _metadata_size(drbd.size),
-                      None if drbd.filesystem in CLUSTER_FILESYSTEMS else drbd.filesystem, drbd.name,
-                      initial_content(topology, drbd.name, folder))
+            make_disk(
+                master,
+                drbd.size - _metadata_size(drbd.size),
+                None if drbd.filesystem in CLUSTER_FILESYSTEMS else drbd.filesystem,
+                drbd.name,
+                initial_content(topology, drbd.name, folder),
+            )
             with master.open("r+b") as raw:
                 raw.truncate(drbd.size)
         node_image = folder / f"drbd-{drbd.name}-{node}.raw"
@@ -90,9 +96,15 @@ def _metadata_size(size: int) -> int:
 def resource_file(topology: Topology, name: str, secret: str) -> str:
     """Return the text of /etc/drbd.d/NAME.res, which is the same on both nodes."""
     drbd = resource(topology, name)
-    net = [f"protocol {drbd.protocol};", f"after-sb-0pri {drbd.after_sb_0pri};", f"after-sb-1pri {drbd.after_sb_1pri};",
-           f"after-sb-2pri {drbd.after_sb_2pri};", f"timeout {round(drbd.timeout * 10)};",  # tenths of a second
-           f"connect-int {round(drbd.connect_int)};", f"ping-int {round(drbd.ping_int)};"]
+    net = [
+        f"protocol {drbd.protocol};",
+        f"after-sb-0pri {drbd.after_sb_0pri};",
+        f"after-sb-1pri {drbd.after_sb_1pri};",
+        f"after-sb-2pri {drbd.after_sb_2pri};",
+        f"timeout {round(drbd.timeout * 10)};",  # tenths of a second
+        f"connect-int {round(drbd.connect_int)};",
+        f"ping-int {round(drbd.ping_int)};",
+    ]
     if drbd.dual_primary:
         net.append("allow-two-primaries yes;")
     if drbd.shared_secret:
@@ -104,8 +116,12 @@ def resource_file(topology: Topology, name: str, secret: str) -> str:
     sections = [("net", net), ("disk", disk)]
     if drbd.fencing != "dont-care":
         sections.append(("handlers", [f'fence-peer "{_FENCE}";', f'after-resync-target "{_UNFENCE}";']))
-    lines = [f"resource {name} {{", f"    device {device(topology, name)} minor {minor(topology, name)};",
-             f"    disk {backing_disk(name)};", "    meta-disk internal;"]
+    lines = [
+        f"resource {name} {{",
+        f"    device {device(topology, name)} minor {minor(topology, name)};",
+        f"    disk {backing_disk(name)};",
+        "    meta-disk internal;",
+    ]
     for section, settings in sections:
         lines += [f"    {section} {{", *(f"        {line}" for line in settings), "    }"]
     for node in topology.cluster_nodes:
@@ -129,8 +145,9 @@ def seed_node(topology: Topology, node: str, seed: Seed, secret: str) -> None:
             # as the last agreed size, because DRBD marks a device that has grown as entirely out of sync.
             f"if {meta} dump-md 2>&1 | grep -q 'No valid meta'; then {meta} create-md; {meta} dump-md > /run/drbd.md; "
             "o=$(sed -n 's/^# bm_offset //p' /run/drbd.md); "
-            "sed -i \"s/^la-size-sect .*/la-size-sect $((o / 512));/\" /run/drbd.md; "
-            f"{meta} restore-md /run/drbd.md; {meta} apply-al; {meta} set-gi {_FIRST_GENERATION}; fi"]
+            'sed -i "s/^la-size-sect .*/la-size-sect $((o / 512));/" /run/drbd.md; '
+            f"{meta} restore-md /run/drbd.md; {meta} apply-al; {meta} set-gi {_FIRST_GENERATION}; fi",
+        ]
         if drbd.filesystem in CLUSTER_FILESYSTEMS:
             seed.setup += _mkfs_commands(topology, drbd, node == topology.cluster_nodes[0])
 
@@ -144,8 +161,9 @@ def _mkfs_commands(topology: Topology, drbd: Drbd, runs_mkfs: bool) -> list[str]
     # Name the type, because blkid would also recognize the DRBD metadata at the end of the disk.
     has_filesystem = f"blkid -p -n {drbd.filesystem} {backing_disk(drbd.name)} >/dev/null"
     connected = f'[ "$(drbdadm cstate {drbd.name})" = Connected ]'
-    mkfs = clustered_mkfs(topology.name, drbd.name, drbd.filesystem, len(topology.cluster_nodes),
-                          device(topology, drbd.name))
+    mkfs = clustered_mkfs(
+        topology.name, drbd.name, drbd.filesystem, len(topology.cluster_nodes), device(topology, drbd.name)
+    )
     steps = [f"for try in $(seq 300); do {connected} && break; sleep 0.1; done"]
     if runs_mkfs:
         steps += [f"drbdadm primary {drbd.name} && {{ {mkfs}; }}", f"drbdadm secondary {drbd.name}"]

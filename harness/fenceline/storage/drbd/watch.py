@@ -74,8 +74,9 @@ class DrbdState:
 
     def snapshot(self):
         """Return the complete state as events."""
-        events = [(kind, {"resource": name, **data}) for name, kinds in self._known.items()
-                 for kind, data in kinds.items()]
+        events = [
+            (kind, {"resource": name, **data}) for name, kinds in self._known.items() for kind, data in kinds.items()
+        ]
         return events + [("drbd.oos", {"resource": name, "kib": kib}) for name, kib in self._blocks.items()]
 
     def feed(self, line):
@@ -89,7 +90,7 @@ class DrbdState:
             return []
         if subject == "helper":
             # The status is a wait(2) status, with the exit code in its second byte.
-            status = int(fields["status"]) >> 8 & 0xff if action == "response" else None
+            status = int(fields["status"]) >> 8 & 0xFF if action == "response" else None
             return [("drbd.helper", {"resource": name, "helper": fields.get("helper", ""), "status": status})]
         if subject not in _EVENT_FIELDS:
             return []
@@ -125,8 +126,13 @@ class DrbdWatch(threading.Thread):
     def run(self):
         while True:
             try:
-                with subprocess.Popen(self._command, stdout=subprocess.PIPE, stdin=subprocess.DEVNULL,
-                                      stderr=subprocess.DEVNULL, text=True) as process:
+                with subprocess.Popen(
+                    self._command,
+                    stdout=subprocess.PIPE,
+                    stdin=subprocess.DEVNULL,
+                    stderr=subprocess.DEVNULL,
+                    text=True,
+                ) as process:
                     for line in process.stdout:
                         self._report(line)
             except OSError:

@@ -14,8 +14,11 @@ from fenceline.storage.iscsi.model import Lun
 #: The format version that lvmlockd writes into lock_args, before the cluster name.
 _LOCK_ARGS = "1.0.0"
 #: The daemon through which LVM takes its locks from DLM.
-LVMLOCKD = ManagedResource("lvmlockd", "ocf:heartbeat:lvmlockd", (
-    AgentOperation("monitor", 10, 20, on_fail="fence"), AgentOperation("start", 0, 90), AgentOperation("stop", 0, 90)))
+LVMLOCKD = ManagedResource(
+    "lvmlockd",
+    "ocf:heartbeat:lvmlockd",
+    (AgentOperation("monitor", 10, 20, on_fail="fence"), AgentOperation("start", 0, 90), AgentOperation("stop", 0, 90)),
+)
 
 
 def volume_group(lun: str) -> str:
@@ -32,13 +35,15 @@ def creation_commands(topology: Topology, lun: Lun, device: str, mkfs: str) -> l
     """Return shell lines that create the volume group on ``device`` and run ``mkfs`` on its volume, if it is empty."""
     name, backup_path = volume_group(lun.name), f"/run/{volume_group(lun.name)}.txt"
     # The machine sees the disk twice: as the device-mapper device and as the disk beneath it.
-    return ["L='--config devices/filter=[\"a|^/dev/mapper/|\",\"r|.*|\"]'",
-            f"if ! blkid -p {device} >/dev/null; then pvcreate $L -q -y {device}; vgcreate $L -q {name} {device}; "
-            f"lvcreate $L -q -y -Zn -Wn -l 100%FREE -n {lun.name} {name}; {mkfs}; vgchange $L -q -an {name}; "
-            f"vgcfgbackup $L -q -f {backup_path} {name}; "
-            f"sed -i 's/^\\tformat = .*/&\\n\\tlock_type = \"dlm\"\\n\\tlock_args = \"{_LOCK_ARGS}:{topology.name}\"/; "
-            f"s/^\\t\\t\\tcreation_host = .*/&\\n\\t\\t\\tlock_args = \"dlm\"/' {backup_path}; "
-            f"vgcfgrestore $L -q -f {backup_path} {name}; fi"]
+    return [
+        'L=\'--config devices/filter=["a|^/dev/mapper/|","r|.*|"]\'',
+        f"if ! blkid -p {device} >/dev/null; then pvcreate $L -q -y {device}; vgcreate $L -q {name} {device}; "
+        f"lvcreate $L -q -y -Zn -Wn -l 100%FREE -n {lun.name} {name}; {mkfs}; vgchange $L -q -an {name}; "
+        f"vgcfgbackup $L -q -f {backup_path} {name}; "
+        f'sed -i \'s/^\\tformat = .*/&\\n\\tlock_type = "dlm"\\n\\tlock_args = "{_LOCK_ARGS}:{topology.name}"/; '
+        f's/^\\t\\t\\tcreation_host = .*/&\\n\\t\\t\\tlock_args = "dlm"/\' {backup_path}; '
+        f"vgcfgrestore $L -q -f {backup_path} {name}; fi",
+    ]
 
 
 def luns(topology: Topology) -> tuple[Lun, ...]:
@@ -48,9 +53,12 @@ def luns(topology: Topology) -> tuple[Lun, ...]:
 
 def activation(lun: str) -> ManagedResource:
     """Return the resource that activates the logical volume of ``lun`` on each node that mounts it."""
-    return ManagedResource("volume", "ocf:heartbeat:LVM-activate", (
-        AgentOperation("monitor", 30, 90), AgentOperation("start", 0, 90), AgentOperation("stop", 0, 90)), {
-        "vgname": volume_group(lun), "lvname": lun, "vg_access_mode": "lvmlockd", "activation_mode": "shared"})
+    return ManagedResource(
+        "volume",
+        "ocf:heartbeat:LVM-activate",
+        (AgentOperation("monitor", 30, 90), AgentOperation("start", 0, 90), AgentOperation("stop", 0, 90)),
+        {"vgname": volume_group(lun), "lvname": lun, "vg_access_mode": "lvmlockd", "activation_mode": "shared"},
+    )
 
 
 def seed_node(topology: Topology, seed: Seed) -> None:
@@ -59,5 +67,8 @@ def seed_node(topology: Topology, seed: Seed) -> None:
         # libdlm waits for udev to create the lockspace device in /dev/misc. Without udev, /dev/misc must be /dev
         # itself: a link to a single device would be removed with its lockspace, and the group could not be started
         # again.
-        seed.setup += ["modprobe dm-mod", "sed -i 's/^global {/&\\n\\tuse_lvmlockd = 1/' /etc/lvm/lvm.conf",
-                       "[ -d /run/udev ] || { rm -rf /dev/misc; ln -s . /dev/misc; }"]
+        seed.setup += [
+            "modprobe dm-mod",
+            "sed -i 's/^global {/&\\n\\tuse_lvmlockd = 1/' /etc/lvm/lvm.conf",
+            "[ -d /run/udev ] || { rm -rf /dev/misc; ln -s . /dev/misc; }",
+        ]

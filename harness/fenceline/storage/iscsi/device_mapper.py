@@ -30,6 +30,8 @@ def find_disk(number: int) -> str:
 
 def mapping_lines(number: int, name: str) -> list[str]:
     """Return shell lines that map data disk ``number`` as ``name``. They leave the underlying device in $D."""
-    return ["modprobe dm-mod", find_disk(number),
-            f"[ -e {device(name)} ] || {DMSETUP} create {mapping(name)} "
-            '--table "0 $(blockdev --getsz $D) linear $D 0"']
+    return [
+        "modprobe dm-mod",
+        find_disk(number),
+        f'[ -e {device(name)} ] || {DMSETUP} create {mapping(name)} --table "0 $(blockdev --getsz $D) linear $D 0"',
+    ]

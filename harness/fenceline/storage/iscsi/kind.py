@@ -63,23 +63,28 @@ class IscsiKind(StorageKind):
         return {"iscsi"}
 
     def packets_lost(self, topology: Topology) -> Impact:
-        return (storage_lost(topology, services_of(topology, self.host(topology)))
-                | sbd_disks_lost(topology, [disk.name for disk in self.disks(topology)]))
+        return storage_lost(topology, services_of(topology, self.host(topology))) | sbd_disks_lost(
+            topology, [disk.name for disk in self.disks(topology)]
+        )
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.iscsi.target import disk_path
+
         return disk_path(name)
 
     def backing(self, topology: Topology, name: str) -> str:
         from fenceline.storage.iscsi.device_mapper import device
+
         return device(name)
 
     def make_disks(self, topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
         from fenceline.storage.iscsi import target
+
         return target.make_disks(topology, folder) if node == self.host(topology) else ()
 
     def seed(self, topology: Topology, node: str, seed: Seed, secret: str) -> None:
         from fenceline.storage.iscsi import clustered_lvm, target
+
         if node == self.host(topology):
             target.seed_target(topology, seed)
         elif node in topology.cluster_nodes:
@@ -88,32 +93,39 @@ class IscsiKind(StorageKind):
 
     def agent_settings(self, topology: Topology, node: str) -> dict[str, Any]:
         from fenceline.storage.iscsi import target
+
         is_wanted = node == self.host(topology) and SCSI in topology.fencing.devices
         return {"keys": target.watched_keys(topology)} if is_wanted else {}
 
     def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
         from fenceline.storage.iscsi.clustered_lvm import volume_path
+
         lun = self.lun(topology, name)
         assert lun.filesystem is not None  # validation refuses to mount a LUN without one
-        return Mount(volume_path(name) if lun.clustered_lvm else self.device(topology, name), lun.filesystem,
-                     part.options)
+        return Mount(
+            volume_path(name) if lun.clustered_lvm else self.device(topology, name), lun.filesystem, part.options
+        )
 
     def activation(self, topology: Topology, name: str) -> ManagedResource | None:
         from fenceline.storage.iscsi import clustered_lvm
+
         return clustered_lvm.activation(name) if self.lun(topology, name).clustered_lvm else None
 
     def lock_manager_resources(self, topology: Topology) -> tuple[ManagedResource, ...]:
         from fenceline.storage.iscsi import clustered_lvm
+
         return (clustered_lvm.LVMLOCKD,) if clustered_lvm.luns(topology) else ()
 
     def wire_protocol(self, topology: Topology) -> WireProtocol:
         from fenceline.storage.iscsi import target, wire
+
         names = [disk.name for disk in self.disks(topology)]
 
         def written_disk(command: wire.Command) -> str | None:
             if not command.writes:
                 return None
             return names[command.lun] if command.lun < len(names) else f"lun-{command.lun}"
+
         return WireProtocol(target.PORT, wire.Stream, written_disk)
 
     def health_problems(self, cluster: Any) -> list[str]:
@@ -121,8 +133,10 @@ class IscsiKind(StorageKind):
         if SCSI not in cluster.topology.fencing.devices:
             return []
         host = self.host(cluster.topology)
-        return [f"{node} may not write to the LUN {lun}: its key is not registered"
-                for node, lun in cluster.agents.locked_out_nodes(host)]
+        return [
+            f"{node} may not write to the LUN {lun}: its key is not registered"
+            for node, lun in cluster.agents.locked_out_nodes(host)
+        ]
 
 
 STORAGE.register(IscsiKind.name, IscsiKind())

@@ -16,11 +16,20 @@ class Lun(Strict):
     name: Name
     size: Size = 64 * 2**20
     filesystem: Literal["ext3", "ext4", "gfs2", "ocfs2"] | None = Field(
-        "ext4", description="created once, when the disk is new; gfs2 and ocfs2 can be mounted by all nodes at once")
+        "ext4", description="created once, when the disk is new; gfs2 and ocfs2 can be mounted by all nodes at once"
+    )
     files: dict[RelativeGuestPath, str] = Field(
-        default_factory=dict, description="text files that the new file system contains; only for ext3 and ext4")
-    clustered_lvm: bool = Field(False, description="put the cluster file system on a logical volume in a shared volume group (lvmlockd)")
-    journals: int | None = Field(None, ge=1, le=32, description="journals of gfs2 or node slots of ocfs2, which limit how many nodes can mount it; absent: one for each cluster node")
+        default_factory=dict, description="text files that the new file system contains; only for ext3 and ext4"
+    )
+    clustered_lvm: bool = Field(
+        False, description="put the cluster file system on a logical volume in a shared volume group (lvmlockd)"
+    )
+    journals: int | None = Field(
+        None,
+        ge=1,
+        le=32,
+        description="journals of gfs2 or node slots of ocfs2, which limit how many nodes can mount it; absent: one for each cluster node",
+    )
 
 
 class Iscsi(Strict):

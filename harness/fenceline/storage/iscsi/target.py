@@ -47,50 +47,75 @@ def make_disks(topology: Topology, folder: Path) -> tuple[Path, ...]:
     Raises:
         HostError: If mkfs fails.
     """
-    return tuple(make_disk(folder / f"lun-{lun.name}.raw", lun.size,
-                           None if lun.filesystem in CLUSTER_FILESYSTEMS else lun.filesystem, lun.name,
-                           initial_content(topology, lun.name, folder, lun.files)) for lun in topology.storage.iscsi.luns)
+    return tuple(
+        make_disk(
+            folder / f"lun-{lun.name}.raw",
+            lun.size,
+            None if lun.filesystem in CLUSTER_FILESYSTEMS else lun.filesystem,
+            lun.name,
+            initial_content(topology, lun.name, folder, lun.files),
+        )
+        for lun in topology.storage.iscsi.luns
+    )
 
 
 def seed_target(topology: Topology, seed: Seed) -> None:
     """Add to ``seed`` what makes its node the iSCSI target."""
     iscsi = topology.storage.iscsi
     name = target_name(topology)
-    lines = ["modprobe -a target_core_mod target_core_iblock iscsi_target_mod",
-             "mountpoint -q /sys/kernel/config || mount -t configfs configfs /sys/kernel/config",
-             "T=/sys/kernel/config/target",
-             f"G=$T/iscsi/{name}/tpgt_1",
-             # LIO keeps reservations in /var/target/pr. Without it, a registration fails with "not ready".
-             "mkdir -p $T/iscsi $G /var/target/pr"]
+    lines = [
+        "modprobe -a target_core_mod target_core_iblock iscsi_target_mod",
+        "mountpoint -q /sys/kernel/config || mount -t configfs configfs /sys/kernel/config",
+        "T=/sys/kernel/config/target",
+        f"G=$T/iscsi/{name}/tpgt_1",
+        # LIO keeps reservations in /var/target/pr. Without it, a registration fails with "not ready".
+        "mkdir -p $T/iscsi $G /var/target/pr",
+    ]
     for number, lun in enumerate(iscsi.luns):
         backstore = f"$T/core/iblock_{number}/{lun.name}"
         lines += mapping_lines(number, lun.name)
         if lun.filesystem in CLUSTER_FILESYSTEMS:
-            mkfs = clustered_mkfs(topology.name, lun.name, lun.filesystem, lun.journals or len(topology.cluster_nodes),
-                                  clustered_lvm.volume_path(lun.name) if lun.clustered_lvm else device(lun.name))
-            lines += (clustered_lvm.creation_commands(topology, lun, device(lun.name), mkfs) if lun.clustered_lvm else [mkfs])
-        lines += [f"mkdir -p {backstore}",
-                  f"echo udev_path={device(lun.name)} > {backstore}/control",
-                  f"echo 1 > {backstore}/enable",
-                  # LIO drops "force unit access" if the backing disk lacks it, as virtio disks do (bdev_fua in
-                  # target_core_iblock.c). The last ext4 commit would then be lost when the target loses power.
-                  f"echo 0 > {backstore}/attrib/emulate_fua_write",
-                  f"echo fenceline-{lun.name} > {backstore}/wwn/vpd_unit_serial",
-                  f"mkdir -p $G/lun/lun_{number}",
-                  f"ln -s {backstore} $G/lun/lun_{number}/{lun.name}"]
-    lines += ["for a in generate_node_acls=1 cache_dynamic_acls=1 demo_mode_write_protect=0 authentication=0; do "
-              "echo ${a#*=} > $G/attrib/${a%=*}; done",
-              f"mkdir -p $G/np/{portal(topology)}",
-              "echo 1 > $G/enable"]
+            mkfs = clustered_mkfs(
+                topology.name,
+                lun.name,
+                lun.filesystem,
+                lun.journals or len(topology.cluster_nodes),
+                clustered_lvm.volume_path(lun.name) if lun.clustered_lvm else device(lun.name),
+            )
+            lines += (
+                clustered_lvm.creation_commands(topology, lun, device(lun.name), mkfs) if lun.clustered_lvm else [mkfs]
+            )
+        lines += [
+            f"mkdir -p {backstore}",
+            f"echo udev_path={device(lun.name)} > {backstore}/control",
+            f"echo 1 > {backstore}/enable",
+            # LIO drops "force unit access" if the backing disk lacks it, as virtio disks do (bdev_fua in
+            # target_core_iblock.c). The last ext4 commit would then be lost when the target loses power.
+            f"echo 0 > {backstore}/attrib/emulate_fua_write",
+            f"echo fenceline-{lun.name} > {backstore}/wwn/vpd_unit_serial",
+            f"mkdir -p $G/lun/lun_{number}",
+            f"ln -s {backstore} $G/lun/lun_{number}/{lun.name}",
+        ]
+    lines += [
+        "for a in generate_node_acls=1 cache_dynamic_acls=1 demo_mode_write_protect=0 authentication=0; do "
+        "echo ${a#*=} > $G/attrib/${a%=*}; done",
+        f"mkdir -p $G/np/{portal(topology)}",
+        "echo 1 > $G/enable",
+    ]
     seed.setup += lines
 
 
 def watched_keys(topology: Topology) -> dict[str, Any]:
     """Return the settings with which the target's guest agent watches the registered reservation keys."""
     reserved = reserved_disks(topology)
-    return {"disks": {lun.name: f"/sys/kernel/config/target/core/iblock_{number}/{lun.name}/pr"
-                      for number, lun in enumerate(topology.storage.iscsi.luns) if lun.name in reserved},
-            "initiators": {initiator_name(topology, node): node for node in topology.cluster_nodes}}
+    return {
+        "disks": {
+            lun.name: f"/sys/kernel/config/target/core/iblock_{number}/{lun.name}/pr"
+            for number, lun in enumerate(topology.storage.iscsi.luns)
+            if lun.name in reserved
+        },
+        "initiators": {initiator_name(topology, node): node for node in topology.cluster_nodes},
+    }
 
 
 def seed_initiator(topology: Topology, node: str, seed: Seed) -> None:
@@ -100,9 +125,12 @@ def seed_initiator(topology: Topology, node: str, seed: Seed) -> None:
     record = f"/etc/iscsi/nodes/{target_name(topology)}/{portal(topology).replace(':', ',')},1"
     # Install the record that a discovery would write, to save that step at each boot.
     seed.add(f"{record}/default", _node_record(topology, iscsi), 0o600)
-    seed.setup += ["modprobe -a sd_mod iscsi_tcp", "mkdir -p /dev/fenceline",
-                   # open-iscsi uses this path since Debian 13.
-                   "N=/var/lib/iscsi/nodes; [ ! -d ${N%/*} ] || [ -e $N ] || ln -s /etc/iscsi/nodes $N"]
+    seed.setup += [
+        "modprobe -a sd_mod iscsi_tcp",
+        "mkdir -p /dev/fenceline",
+        # open-iscsi uses this path since Debian 13.
+        "N=/var/lib/iscsi/nodes; [ ! -d ${N%/*} ] || [ -e $N ] || ln -s /etc/iscsi/nodes $N",
+    ]
     seed.late += [
         "iscsid",
         f"for try in $(seq 20); do iscsiadm -m node -T {target_name(topology)} --login && break; sleep 0.3; done",
@@ -112,23 +140,33 @@ def seed_initiator(topology: Topology, node: str, seed: Seed) -> None:
         seed.late.append(
             f"for try in $(seq 100); do for d in /sys/class/scsi_device/*:{number}/device/block/*; do "
             f'[ -b "/dev/${{d##*/}}" ] && ln -sfn /dev/${{d##*/}} {disk_path(lun.name)} && break 2; done; '
-            "sleep 0.05; done")
+            "sleep 0.05; done"
+        )
 
 
 def _node_record(topology: Topology, iscsi: Iscsi) -> str:
     host, port = portal(topology).split(":")
     settings = {
-        "node.name": target_name(topology), "node.tpgt": "1", "node.startup": "manual",
-        "node.leading_login": "No", "iface.iscsi_ifacename": "default", "iface.transport_name": "tcp",
-        "node.discovery_address": host, "node.discovery_port": port, "node.discovery_type": "send_targets",
+        "node.name": target_name(topology),
+        "node.tpgt": "1",
+        "node.startup": "manual",
+        "node.leading_login": "No",
+        "iface.iscsi_ifacename": "default",
+        "iface.transport_name": "tcp",
+        "node.discovery_address": host,
+        "node.discovery_port": port,
+        "node.discovery_type": "send_targets",
         "node.session.initial_login_retry_max": "30",
         "node.session.timeo.replacement_timeout": f"{iscsi.replacement_timeout:.0f}",
-        "node.conn[0].address": host, "node.conn[0].port": port,
+        "node.conn[0].address": host,
+        "node.conn[0].port": port,
         "node.conn[0].startup": "manual",
-        "node.conn[0].timeo.login_timeout": "3", "node.conn[0].timeo.logout_timeout": "3",
+        "node.conn[0].timeo.login_timeout": "3",
+        "node.conn[0].timeo.logout_timeout": "3",
         "node.conn[0].timeo.noop_out_interval": f"{iscsi.noop_interval:.0f}",
         "node.conn[0].timeo.noop_out_timeout": f"{iscsi.noop_timeout:.0f}",
-        "node.session.err_timeo.abort_timeout": "5", "node.session.err_timeo.lu_reset_timeout": "5",
+        "node.session.err_timeo.abort_timeout": "5",
+        "node.session.err_timeo.lu_reset_timeout": "5",
         "node.session.err_timeo.tgt_reset_timeout": "5",
     }
     lines = [f"{key} = {value}" for key, value in settings.items()]

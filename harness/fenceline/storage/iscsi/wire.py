@@ -42,8 +42,13 @@ class Stream(StreamParser):
 
     def _is_message_start(self, data: bytes) -> bool:
         """Return whether ``data`` starts an initiator's PDU: a known opcode, a plausible length and no reserved bit."""
-        return (len(data) >= 8 and not data[0] & 0x80 and data[0] & 0x3F in _INITIATOR_OPCODES
-                and int.from_bytes(data[5:8]) < _DATA_LENGTH_LIMIT - 1 and data[4] < 64)
+        return (
+            len(data) >= 8
+            and not data[0] & 0x80
+            and data[0] & 0x3F in _INITIATOR_OPCODES
+            and int.from_bytes(data[5:8]) < _DATA_LENGTH_LIMIT - 1
+            and data[4] < 64
+        )
 
     def _header_length(self, head: bytes) -> int:
         return HEADER

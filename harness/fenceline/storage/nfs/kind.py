@@ -37,8 +37,9 @@ class NfsKind(StorageKind):
         return "nfs"
 
     def problems(self, topology: Topology) -> list[str]:
-        return (host_problems(topology, self)
-                + duplicate_problems(self.disks_path, [export.name for export in self.settings(topology).exports]))
+        return host_problems(topology, self) + duplicate_problems(
+            self.disks_path, [export.name for export in self.settings(topology).exports]
+        )
 
     def offers(self, topology: Topology) -> Iterable[str]:
         return {"nfs"}
@@ -48,14 +49,17 @@ class NfsKind(StorageKind):
 
     def device(self, topology: Topology, name: str) -> str:
         from fenceline.storage.nfs.server import device
+
         return device(topology, name)
 
     def make_disks(self, topology: Topology, node: str, folder: Path) -> tuple[Path, ...]:
         from fenceline.storage.nfs import server
+
         return server.make_disks(topology, folder) if node == self.host(topology) else ()
 
     def seed(self, topology: Topology, node: str, seed: Seed, secret: str) -> None:
         from fenceline.storage.nfs import server
+
         if node == self.host(topology):
             server.seed_server(topology, seed)
         elif node in topology.cluster_nodes:
@@ -63,10 +67,12 @@ class NfsKind(StorageKind):
 
     def mount(self, topology: Topology, part: Filesystem, name: str) -> Mount:
         from fenceline.storage.nfs.server import mount_options
+
         return Mount(self.device(topology, name), "nfs", mount_options(self.settings(topology), part.options))
 
     def wire_protocol(self, topology: Topology) -> WireProtocol:
         from fenceline.storage.nfs import server, wire
+
         exports = server.fsids(self.settings(topology))
         return WireProtocol(server.PORT, wire.Stream, lambda change: exports.get(change.fsid, f"export-{change.fsid}"))
 

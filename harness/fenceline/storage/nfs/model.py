@@ -27,4 +27,8 @@ class Nfs(Strict):
     hard: bool = Field(True, description="I/O waits while the server is down; otherwise it fails after timeo x retrans")
     timeo: Duration = Field(5.0, ge=0.1, description="time until a request is repeated")
     retrans: int = Field(2, ge=0)
-    grace: Duration = Field(10.0, ge=10, description="how long a restarted server accepts only clients that reclaim their state; also the lease time")
+    grace: Duration = Field(
+        10.0,
+        ge=10,
+        description="how long a restarted server accepts only clients that reclaim their state; also the lease time",
+    )

@@ -32,8 +32,12 @@ def fsids(nfs: Nfs) -> dict[int, str]:
 def mount_options(nfs: Nfs, options: str) -> str:
     """Return ``options`` followed by the nfs(5) options for the version and for a server that is down."""
     all_options = [options] if options else []
-    all_options += [f"vers={nfs.version}", "hard" if nfs.hard else "soft", f"timeo={round(nfs.timeo * 10)}",
-              f"retrans={nfs.retrans}"]
+    all_options += [
+        f"vers={nfs.version}",
+        "hard" if nfs.hard else "soft",
+        f"timeo={round(nfs.timeo * 10)}",
+        f"retrans={nfs.retrans}",
+    ]
     if nfs.version == "3":
         all_options.append("nolock")  # no statd runs on the nodes
     return ",".join(all_options)
@@ -45,9 +49,16 @@ def make_disks(topology: Topology, folder: Path) -> tuple[Path, ...]:
     Raises:
         HostError: If mkfs fails.
     """
-    return tuple(make_disk(folder / f"export-{export.name}.raw", export.size, "ext4", export.name,
-                           initial_content(topology, export.name, folder))
-                 for export in topology.storage.nfs.exports)
+    return tuple(
+        make_disk(
+            folder / f"export-{export.name}.raw",
+            export.size,
+            "ext4",
+            export.name,
+            initial_content(topology, export.name, folder),
+        )
+        for export in topology.storage.nfs.exports
+    )
 
 
 #: nfsd treats a client that connects in the first second after boot as expired, because its cl_time is 0
@@ -58,15 +69,24 @@ _AWAIT_FIRST_SECOND = 'until read -r up _ </proc/uptime && [ "${up%%.*}" -ge 1 ]
 def seed_server(topology: Topology, seed: Seed) -> None:
     """Add to ``seed`` what makes its node the NFS server."""
     nfs = topology.storage.nfs
-    seed.add("/etc/exports", "".join(
-        f"{path(name)} {export_options(topology, name, number)}\n" for number, name in fsids(nfs).items()))
+    seed.add(
+        "/etc/exports",
+        "".join(f"{path(name)} {export_options(topology, name, number)}\n" for number, name in fsids(nfs).items()),
+    )
     for number, export in enumerate(nfs.exports):
         letter = chr(ord(FIRST_DISK) + number)
-        seed.setup += [f"D=/dev/ubd{letter}; [ -b $D ] || D=/dev/vd{letter}",
-                       f"mkdir -p {path(export.name)}", f"mount -o noatime $D {path(export.name)}"]
+        seed.setup += [
+            f"D=/dev/ubd{letter}; [ -b $D ] || D=/dev/vd{letter}",
+            f"mkdir -p {path(export.name)}",
+            f"mount -o noatime $D {path(export.name)}",
+        ]
     grace = round(nfs.grace)
-    seed.setup += ["modprobe nfsd", "mountpoint -q /proc/fs/nfsd || mount -t nfsd nfsd /proc/fs/nfsd",
-                   f"echo {grace} > /proc/fs/nfsd/nfsv4gracetime", f"echo {grace} > /proc/fs/nfsd/nfsv4leasetime"]
+    seed.setup += [
+        "modprobe nfsd",
+        "mountpoint -q /proc/fs/nfsd || mount -t nfsd nfsd /proc/fs/nfsd",
+        f"echo {grace} > /proc/fs/nfsd/nfsv4gracetime",
+        f"echo {grace} > /proc/fs/nfsd/nfsv4leasetime",
+    ]
     is_v3 = nfs.version == "3"
     seed.late += [
         *(["rpcbind -w", "rpc.statd"] if is_v3 else []),
@@ -76,7 +96,8 @@ def seed_server(topology: Topology, seed: Seed) -> None:
         "exportfs -ra",
         f"rpc.mountd {'' if is_v3 else '-N 2 -N 3'}",
         _AWAIT_FIRST_SECOND,
-        start_command(nfs)]
+        start_command(nfs),
+    ]
 
 
 def start_command(nfs: Nfs) -> str:

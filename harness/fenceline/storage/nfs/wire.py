@@ -41,7 +41,7 @@ class _XdrReader:
     def number(self) -> int:
         if self._at + 4 > len(self._data):
             raise IndexError
-        value, = struct.unpack_from("!I", self._data, self._at)
+        (value,) = struct.unpack_from("!I", self._data, self._at)
         self._at += 4
         return value
 
@@ -54,7 +54,7 @@ class _XdrReader:
         self._at += -(-size // 4) * 4
         if self._at > len(self._data):
             raise IndexError
-        return self._data[begin:begin + size]
+        return self._data[begin : begin + size]
 
 
 class Stream(StreamParser):
@@ -123,7 +123,7 @@ def _compound_changes(reader: _XdrReader) -> list[Change]:
 def _open_creates(reader: _XdrReader) -> bool:
     """Return whether the arguments of OPEN create or truncate a file."""
     reader.skip(12)  # seqid, share_access, share_deny
-    reader.skip(8)   # client
+    reader.skip(8)  # client
     reader.opaque()  # owner
     return reader.number() == 1
 

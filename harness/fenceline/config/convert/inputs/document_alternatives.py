@@ -15,8 +15,10 @@ from fenceline.config.formats.source import DocumentExcerpt, Source
 
 _ALTERNATIVE_NOUN = r"(?:option|variante?|method|approach|scenario|solution|set-?up|cluster|pair)"
 #: Headings that introduce one of several alternatives.
-_ALTERNATIVE_HEADING = re.compile(rf"(?:\W|\d+\.)*(?:(?i:(?:the\s+)?(?:first|second|third|other)\s+{_ALTERNATIVE_NOUN}|alternative(?:ly)?|or)\b|"
-                     rf"(?i:{_ALTERNATIVE_NOUN})\s*#?(?:\d+|[A-Z])\b)(?!\W+(?i:node|member|server|machine|director))")
+_ALTERNATIVE_HEADING = re.compile(
+    rf"(?:\W|\d+\.)*(?:(?i:(?:the\s+)?(?:first|second|third|other)\s+{_ALTERNATIVE_NOUN}|alternative(?:ly)?|or)\b|"
+    rf"(?i:{_ALTERNATIVE_NOUN})\s*#?(?:\d+|[A-Z])\b)(?!\W+(?i:node|member|server|machine|director))"
+)
 _HEADING_MARKS = {"md": re.compile(r"\s{0,3}(#{1,6})\s+(\S.*)"), "adoc": re.compile(r"(={1,6})\s+(\S.*)")}
 _HTML = re.compile(r"<h([1-6])\b[^>]*>(.*?)</h", re.IGNORECASE)
 _UNDERLINE = re.compile(r"([=\-~^+*#\"'`.:_])\1{2,}\s*$")
@@ -36,9 +38,17 @@ def find_headings(page: Source) -> list[tuple[int, int, str]]:
         title, text = previous.strip(), line.strip()
         if match := _UNDERLINE.match(line) if not fence else None:
             length_difference = abs(len(title) - len(text))
-            is_title = title[:1] not in ("", ".", "[", "|") and re.search(r"\w", title) and (
-                length_difference <= 1 + (len(text) > 4) and not before_previous.strip(" ") if dialect == "adoc" else
-                len(text) >= len(title) if dialect == "rst" else match[1] in order and not before_previous.strip())
+            is_title = (
+                title[:1] not in ("", ".", "[", "|")
+                and re.search(r"\w", title)
+                and (
+                    length_difference <= 1 + (len(text) > 4) and not before_previous.strip(" ")
+                    if dialect == "adoc"
+                    else len(text) >= len(title)
+                    if dialect == "rst"
+                    else match[1] in order and not before_previous.strip()
+                )
+            )
             if is_title:
                 order += match[1] if match[1] not in order else ""
                 headings.append((number, order.index(match[1]) + 1, title))
@@ -65,8 +75,9 @@ class AlternativeDetector:
         """Return a phrase that names the lines of two ``excerpts`` from different clusters, or "" if there are none."""
         extractors: tuple[Callable[[DocumentExcerpt], set[str]], ...] = (_addresses, _router_ids, _nodes)
         for first, second in combinations(excerpts, 2):
-            if any(extract(first) and extract(second) and not extract(first) & extract(second) for extract in extractors) or (
-                    self._alternative_heading(first) != self._alternative_heading(second)):
+            if any(
+                extract(first) and extract(second) and not extract(first) & extract(second) for extract in extractors
+            ) or (self._alternative_heading(first) != self._alternative_heading(second)):
                 return f"for example at lines {first.start_lines[0]} and {second.start_lines[0]}"
         return ""
 
@@ -82,8 +93,12 @@ class AlternativeDetector:
 
 
 def _addresses(excerpt: DocumentExcerpt) -> set[str]:
-    return {line.split()[0].partition("/")[0] for block in _ADDRESSES.findall(excerpt.text) for line in block.splitlines()
-            if line.split() and line.strip()[0] not in "#!"}
+    return {
+        line.split()[0].partition("/")[0]
+        for block in _ADDRESSES.findall(excerpt.text)
+        for line in block.splitlines()
+        if line.split() and line.strip()[0] not in "#!"
+    }
 
 
 def _router_ids(excerpt: DocumentExcerpt) -> set[str]:

@@ -1,5 +1,4 @@
-"""Extract cluster files and commands from the code blocks of Markdown, reStructuredText, AsciiDoc and HTML documents.
-"""
+"""Extract cluster files and commands from the code blocks of Markdown, reStructuredText, AsciiDoc and HTML documents."""
 
 from __future__ import annotations
 
@@ -26,10 +25,14 @@ _PRE = re.compile(r"<(pre|code|syntaxhighlight)\b[^>]*>(.*?)</\1>", re.DOTALL | 
 #: The start of an English sentence, as opposed to a command or configuration.
 _SENTENCE = re.compile(r"\s*[A-Z][a-z]*,?\s+[a-z]+\b(?!\s*[={])")
 #: A line that continues the pcs or crm configuration of an earlier block.
-_CONTINUATION = {"pcs": re.compile(r"\s*(?:sudo\s+)?pcs\s+(?:-\S+\s+)*\w+\s+\w"),
-         "crm": re.compile(r"\s*(?:(?:sudo\s+)?crm\s+(?:-\S+\s+)*configure\s+\w|"
-                           r"(?:node|group|clone|ms|location|order|colocation|"
-                           r"property|rsc_defaults|op_defaults|fencing_topology)\s+\S)")}
+_CONTINUATION = {
+    "pcs": re.compile(r"\s*(?:sudo\s+)?pcs\s+(?:-\S+\s+)*\w+\s+\w"),
+    "crm": re.compile(
+        r"\s*(?:(?:sudo\s+)?crm\s+(?:-\S+\s+)*configure\s+\w|"
+        r"(?:node|group|clone|ms|location|order|colocation|"
+        r"property|rsc_defaults|op_defaults|fencing_topology)\s+\S)"
+    ),
+}
 
 
 def extract_code_blocks(sources: Sequence[Source]) -> list[Source]:
@@ -42,7 +45,11 @@ def extract_code_blocks(sources: Sequence[Source]) -> list[Source]:
     given = [kind for source in others if (kind := _cluster_file_kind(source)) is not None]
     if not pages or any(kind.read for kind in given):
         return list(sources)
-    return [expanded for source in sources for expanded in (_cluster_excerpts(source, given) if source in pages else [source])]
+    return [
+        expanded
+        for source in sources
+        for expanded in (_cluster_excerpts(source, given) if source in pages else [source])
+    ]
 
 
 def _cluster_file_kind(source: Source) -> FileKind | None:
@@ -60,36 +67,60 @@ def _cluster_excerpts(page: Source, given: Sequence[FileKind]) -> list[Source]:
     All pcs or crm blocks are merged, since no single block is complete. The page itself is returned if it shows no
     cluster, or several.
     """
-    blocks = [(excerpt, _cluster_file_kind(excerpt)) for block in map(strip_session, _code_blocks(page)) if block for excerpt in _block_excerpts(page, block)]
+    blocks = [
+        (excerpt, _cluster_file_kind(excerpt))
+        for block in map(strip_session, _code_blocks(page))
+        if block
+        for excerpt in _block_excerpts(page, block)
+    ]
     kinds = {kind for _, kind in blocks if kind}
-    clusters = {candidate for candidate in kinds if candidate.read} or {candidate for candidate in kinds if candidate.read_alone}
-    clusters = {candidate for candidate in clusters if not any(candidate.name in other.companions for other in clusters)}
+    clusters = {candidate for candidate in kinds if candidate.read} or {
+        candidate for candidate in kinds if candidate.read_alone
+    }
+    clusters = {
+        candidate for candidate in clusters if not any(candidate.name in other.companions for other in clusters)
+    }
     if len(clusters) != 1:
         return [page]
     if evidence := AlternativeDetector(page).find_conflict([excerpt for excerpt, kind in blocks if kind in clusters]):
         return [UnusableDocument(page.name, page.text, f"shows several clusters, {evidence}")]
     cluster = next(iter(clusters))
     shell = cluster if cluster.name in _CONTINUATION else None
-    command_blocks = [excerpt for excerpt, kind in blocks if shell and (kind is shell or (
-        kind is None and any(map(_CONTINUATION[shell.name].match, excerpt.text.splitlines()))))]
+    command_blocks = [
+        excerpt
+        for excerpt, kind in blocks
+        if shell
+        and (kind is shell or (kind is None and any(map(_CONTINUATION[shell.name].match, excerpt.text.splitlines()))))
+    ]
     excerpts = [_merge_excerpts(command_blocks)] if command_blocks else []
-    excerpts += [excerpt for excerpt, kind in blocks if kind is not None and kind not in (shell, *given)
-              and kind.name in (cluster.name, *cluster.companions)]
+    excerpts += [
+        excerpt
+        for excerpt, kind in blocks
+        if kind is not None and kind not in (shell, *given) and kind.name in (cluster.name, *cluster.companions)
+    ]
     return list({excerpt.text: excerpt for excerpt in excerpts}.values()) or [page]
 
 
 def _block_excerpts(page: Source, block: Block) -> list[DocumentExcerpt]:
     """Return ``block``, or the files that it writes, or both if it also has Pacemaker commands."""
-    excerpt = DocumentExcerpt(page.at(block[0][0]), "".join(f"{text}\n" for _, text in block),
-                 tuple(page.at(number) for number, _ in block), page.name, (block[0][0],))
+    excerpt = DocumentExcerpt(
+        page.at(block[0][0]),
+        "".join(f"{text}\n" for _, text in block),
+        tuple(page.at(number) for number, _ in block),
+        page.name,
+        (block[0][0],),
+    )
     written = [file for _, file in files_written_by(excerpt) if isinstance(file, DocumentExcerpt)]
     return written if written and _cluster_file_kind(excerpt) is None else [excerpt, *written]
 
 
 def _merge_excerpts(excerpts: Sequence[DocumentExcerpt]) -> DocumentExcerpt:
-    return replace(excerpts[0], text="".join(excerpt.text for excerpt in excerpts),
-                   locations=tuple(location for excerpt in excerpts for location in excerpt.locations),
-                   start_lines=tuple(line for excerpt in excerpts for line in excerpt.start_lines))
+    return replace(
+        excerpts[0],
+        text="".join(excerpt.text for excerpt in excerpts),
+        locations=tuple(location for excerpt in excerpts for location in excerpt.locations),
+        start_lines=tuple(line for excerpt in excerpts for line in excerpt.start_lines),
+    )
 
 
 def _code_blocks(page: Source) -> Iterator[Block]:
@@ -122,8 +153,11 @@ def _count_item_code_lines(lines: Block, item_indent: int) -> int:
             continue
         starts_paragraph = index == 0 or not lines[index - 1][1].strip()
         indent = len(line) - len(line.lstrip())
-        if indent < 4 or (starts_paragraph and (_SENTENCE.match(line) or _ITEM.match(line) or _FENCE.match(line))) or (
-                index == 0 and indent >= item_indent + 4):
+        if (
+            indent < 4
+            or (starts_paragraph and (_SENTENCE.match(line) or _ITEM.match(line) or _FENCE.match(line)))
+            or (index == 0 and indent >= item_indent + 4)
+        ):
             break
         size = index + 1
     return size
@@ -146,10 +180,14 @@ def _markup_blocks(page: Source) -> Iterator[Block]:
         if (item_start := _ITEM.match(line)) or line[:1].strip():
             item_indent = len(item_start[0]) if item_start else 0
         if fence := fence_of(line):
-            closing_fence = re.compile(r"\s*\{%\s*end" if fence[1].startswith("{") else rf"\s*{re.escape(fence[1])}\s*$")
-            size = next((index for index, (_, candidate) in enumerate(lines) if closing_fence.match(candidate)), len(lines))
+            closing_fence = re.compile(
+                r"\s*\{%\s*end" if fence[1].startswith("{") else rf"\s*{re.escape(fence[1])}\s*$"
+            )
+            size = next(
+                (index for index, (_, candidate) in enumerate(lines) if closing_fence.match(candidate)), len(lines)
+            )
             yield lines[:size]
-            del lines[:size + 1]
+            del lines[: size + 1]
         elif not is_rst and item_indent and not line.strip() and (size := _count_item_code_lines(lines, item_indent)):
             yield lines[:size]
             del lines[:size]
@@ -157,7 +195,10 @@ def _markup_blocks(page: Source) -> Iterator[Block]:
             # An indented block. Markdown requires four spaces and a preceding blank line.
             min_indent = len(line) - len(line.lstrip()) + 1 if is_rst else item_indent + 4
             body = []
-            while lines and not fence_of(lines[0][1]) and (
-                    not lines[0][1].strip() or len(lines[0][1]) - len(lines[0][1].lstrip()) >= min_indent):
+            while (
+                lines
+                and not fence_of(lines[0][1])
+                and (not lines[0][1].strip() or len(lines[0][1]) - len(lines[0][1].lstrip()) >= min_indent)
+            ):
                 body.append(lines.pop(0))
             yield [entry for entry in body if not re.match(r"\s*:[\w-]+:", entry[1])] if is_rst else body

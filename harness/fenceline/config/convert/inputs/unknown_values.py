@@ -71,16 +71,22 @@ class _UnknownValueFilter:
             if match[1] in ("name", "domain", "ref", "device"):
                 return f" {match[1]}={substitute_names(match[2], match[1])}"
             return self._note(number, match[1], names)
+
         if self._is_xml:
             return _ATTRIBUTE.sub(attribute, text)
         if self._is_haresources:
             preferred_node, *rest = text.split()
             for resource in filter(has_unknown, rest):
                 self._note(number, resource.partition("::")[0] if "::" in resource else "a resource", names)
-            return " ".join([substitute_names(preferred_node, "node"), *(resource for resource in rest if not has_unknown(resource))])
+            return " ".join(
+                [
+                    substitute_names(preferred_node, "node"),
+                    *(resource for resource in rest if not has_unknown(resource)),
+                ]
+            )
         if match := re.search(r"\{([^{}]*)\}", text):  # a block in one line
             inner = substitute_names(match[1], key) if _NAME_KEYS.match(key) else self._note(number, key, names)
-            return f"{text[:match.start()]}{{ {inner} }}{text[match.end():]}"
+            return f"{text[: match.start()]}{{ {inner} }}{text[match.end() :]}"
         block = self._blocks[-1] if self._blocks else ""
         if "{" in text or _NAME_KEYS.match(key) or _NAME_KEYS.match(block) and len(text.split()) == 1:
             return substitute_names(text, block if key.startswith("$") else key)

@@ -23,7 +23,7 @@ class _WrittenFiles(dict[str, list[tuple[int, str]]]):
 
     def __setitem__(self, path: str, lines: list[tuple[int, str]]) -> None:
         before = self.get(path, [])
-        if lines[:len(before)] != before:
+        if lines[: len(before)] != before:
             super().__setitem__(f"{path}-{len(self)}", before)
         super().__setitem__(path, lines)
 
@@ -50,8 +50,16 @@ def add_written_files(sources: Sequence[Source]) -> list[Source]:
     The locations in a written file refer to the script.
     """
     given = {PurePosixPath(source.name).name for source in sources}
-    return [*sources, *(written for source in sources if not is_document(source) for name, written in files_written_by(source)
-                        if name not in given)]
+    return [
+        *sources,
+        *(
+            written
+            for source in sources
+            if not is_document(source)
+            for name, written in files_written_by(source)
+            if name not in given
+        ),
+    ]
 
 
 def files_written_by(script: Source) -> Iterator[tuple[str, Source]]:

@@ -21,15 +21,56 @@ from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
 #: Global definitions that do not affect which director is master.
-_IRRELEVANT_GLOBALS = frozenset({"notification_email", "notification_email_from", "smtp_server", "smtp_connect_timeout",
-                     "smtp_alert", "router_id", "lvs_id", "enable_script_security", "script_user",
-                     "vrrp_skip_check_adv_addr", "vrrp_version"})
-_KNOWN_OPTIONS = frozenset({"state", "interface", "virtual_router_id", "priority", "advert_int", "nopreempt", "preempt",
-                   "virtual_ipaddress", "unicast_peer", "unicast_src_ip", "mcast_src_ip", "track_script",
-                   "authentication", "track_interface", "preempt_delay", "track_process"})
+_IRRELEVANT_GLOBALS = frozenset(
+    {
+        "notification_email",
+        "notification_email_from",
+        "smtp_server",
+        "smtp_connect_timeout",
+        "smtp_alert",
+        "router_id",
+        "lvs_id",
+        "enable_script_security",
+        "script_user",
+        "vrrp_skip_check_adv_addr",
+        "vrrp_version",
+    }
+)
+_KNOWN_OPTIONS = frozenset(
+    {
+        "state",
+        "interface",
+        "virtual_router_id",
+        "priority",
+        "advert_int",
+        "nopreempt",
+        "preempt",
+        "virtual_ipaddress",
+        "unicast_peer",
+        "unicast_src_ip",
+        "mcast_src_ip",
+        "track_script",
+        "authentication",
+        "track_interface",
+        "preempt_delay",
+        "track_process",
+    }
+)
 #: Options that normally differ between directors. The differences are converted, or irrelevant.
-_PER_DIRECTOR_OPTIONS = frozenset({"state", "priority", "nopreempt", "interface", "unicast_src_ip", "unicast_peer", "mcast_src_ip",
-                  "authentication", "global_defs", "preempt_delay"})
+_PER_DIRECTOR_OPTIONS = frozenset(
+    {
+        "state",
+        "priority",
+        "nopreempt",
+        "interface",
+        "unicast_src_ip",
+        "unicast_peer",
+        "mcast_src_ip",
+        "authentication",
+        "global_defs",
+        "preempt_delay",
+    }
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +83,11 @@ class _Director:
 
     def instances(self) -> Iterator[Directive]:
         """Return its ``vrrp_instance`` blocks."""
-        return (directive for directive in self.root.all("vrrp_instance") if directive.body is not None and len(directive.words) > 1)
+        return (
+            directive
+            for directive in self.root.all("vrrp_instance")
+            if directive.body is not None and len(directive.words) > 1
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,11 +117,15 @@ def import_keepalived(draft: Draft, sources: Sequence[Source]) -> Draft:
     names = dict.fromkeys(directive.words[1] for director in directors for directive in director.instances())
     if not names:
         includes = ", ".join(directive.value for directive in first.root.all(*INCLUDES))
-        raise FencelineError(f"{first.source.name} has no vrrp_instance, and so no floating address{includes and f'. It includes {includes}: give that as well'}")
+        raise FencelineError(
+            f"{first.source.name} has no vrrp_instance, and so no floating address{includes and f'. It includes {includes}: give that as well'}"
+        )
     draft.raw["stack"] = {"kind": "keepalived"}
     services = {name: _import_instance(draft, directors, name, number) for number, name in enumerate(names)}
     if not draft.raw["services"]:
-        raise draft.error_with_notes(f"{first.source.name}: no vrrp_instance has a virtual_ipaddress that can be expressed")
+        raise draft.error_with_notes(
+            f"{first.source.name}: no vrrp_instance has a virtual_ipaddress that can be expressed"
+        )
     _import_sync_groups(draft, first, services)
     for director in directors:
         _note_unconverted(draft, director)
@@ -89,15 +138,21 @@ def import_keepalived(draft: Draft, sources: Sequence[Source]) -> Draft:
 def _align_instance_names(draft: Draft, first: _Director, other: _Director) -> None:
     """Rename the instances of ``other`` to match ``first``. Only the ``virtual_router_id`` identifies an instance."""
     names = {instance.words[1] for instance in first.instances()}
-    ids = {identity.value: instance.words[1] for instance in first.instances() if (identity := instance.last("virtual_router_id"))}
+    ids = {
+        identity.value: instance.words[1]
+        for instance in first.instances()
+        if (identity := instance.last("virtual_router_id"))
+    }
     other_names = {instance.words[1] for instance in other.instances()}
     for instance in other.instances():
         identity, name = instance.last("virtual_router_id"), instance.words[1]
         matching_name = ids.get(identity.value) if identity else None
         if identity and name not in names and matching_name is not None and matching_name not in other_names:
             instance.words = (instance.name, matching_name)
-            draft.note(other.source.at(instance.line), f"{name} is {matching_name} of {first.name}: both have the "
-                                                  f"virtual_router_id {identity.value}")
+            draft.note(
+                other.source.at(instance.line),
+                f"{name} is {matching_name} of {first.name}: both have the virtual_router_id {identity.value}",
+            )
 
 
 def _add_directors(draft: Draft, parsed: list[tuple[Source, Directive]], names: Sequence[str]) -> list[_Director]:
@@ -107,7 +162,9 @@ def _add_directors(draft: Draft, parsed: list[tuple[Source, Directive]], names: 
     """
     ids = []
     for (_source, root), name in zip(parsed, names, strict=True):
-        router_ids = [directive.value for block in root.all("global_defs") for directive in block.all("router_id", "lvs_id")]
+        router_ids = [
+            directive.value for block in root.all("global_defs") for directive in block.all("router_id", "lvs_id")
+        ]
         # Shorten a qualified name. An address is not usable as a name.
         short = router_ids[-1].split(".")[0] if router_ids else name
         ids.append("" if short.isdigit() else identifier(short, ""))
@@ -118,10 +175,19 @@ def _add_directors(draft: Draft, parsed: list[tuple[Source, Directive]], names: 
         directors.append(_Director(name, source, root))
     if len(parsed) == 1:
         source, root = parsed[0]
-        peers = max((len(block.body or ()) for directive in root.all("vrrp_instance") for block in directive.all("unicast_peer")),
-                    default=0)
+        peers = max(
+            (
+                len(block.body or ())
+                for directive in root.all("vrrp_instance")
+                for block in directive.all("unicast_peer")
+            ),
+            default=0,
+        )
         others = [draft.node(f"lb{number}", source.at(1)) for number in range(2, 2 + max(peers, 1))]
-        draft.note(source.at(1), f"only one director's file was given: {', '.join(others)} {'is' if len(others) == 1 else 'are'} assumed to be the same, with a lower priority (or a higher one, if the file says BACKUP)")
+        draft.note(
+            source.at(1),
+            f"only one director's file was given: {', '.join(others)} {'is' if len(others) == 1 else 'are'} assumed to be the same, with a lower priority (or a higher one, if the file says BACKUP)",
+        )
     return directors
 
 
@@ -132,7 +198,9 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
         definitions = [item for item in director.instances() if item.words[1] == name]
         instances += [_Instance(director.root, first, director) for first in definitions[:1]]
         for item in definitions[1:]:
-            draft.note(director.source.at(item.line), f"vrrp_instance {name} is defined twice: the first definition is used")
+            draft.note(
+                director.source.at(item.line), f"vrrp_instance {name} is defined twice: the first definition is used"
+            )
     director, instance = instances[0].director, instances[0].block
     location = director.source.at(instance.line)
     group: list[dict[str, Any]] = []
@@ -140,9 +208,17 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
     servers: dict[str, list[Directive]] = {}
     for item in virtual_servers(director.root):
         servers.setdefault(item.words[1], []).append(item)
-    ranks = sorted(((configured.priority, configured.effective_nopreempt is not None) for configured in instances), reverse=True)
-    proxy = import_proxy(draft, director.source, director.root, instance,
-                         any(item.name.split("/")[0] in servers for item in addresses), ranks)
+    ranks = sorted(
+        ((configured.priority, configured.effective_nopreempt is not None) for configured in instances), reverse=True
+    )
+    proxy = import_proxy(
+        draft,
+        director.source,
+        director.root,
+        instance,
+        any(item.name.split("/")[0] in servers for item in addresses),
+        ranks,
+    )
     # Load-balanced addresses come first, since a service keeps only one.
     addresses.sort(key=lambda item: item.name.split("/")[0] not in servers)
     for item in addresses:
@@ -166,7 +242,10 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
         for block in configured.block.all("authentication"):
             draft.note(configured.at(block), "authentication: VRRP version 3 has none")
         for (line, _), reason in advert_mismatches(instances[0], configured):
-            draft.note(configured.at(line), f"{name}: {reason}: the directors reject each other's adverts, and both hold the address: in the topology they accept them")
+            draft.note(
+                configured.at(line),
+                f"{name}: {reason}: the directors reject each other's adverts, and both hold the address: in the topology they accept them",
+            )
     return service
 
 
@@ -180,7 +259,9 @@ def _import_sync_groups(draft: Draft, director: _Director, services: dict[str, s
         if len(members) < 2:
             draft.note(location, f"vrrp_sync_group {group.value}: fewer than two of its services are left")
         elif any(raw[member]["domain"] != raw[members[0]]["domain"] for member in members):
-            draft.note(location, f"vrrp_sync_group {group.value}: left out, as its instances prefer different directors")
+            draft.note(
+                location, f"vrrp_sync_group {group.value}: left out, as its instances prefer different directors"
+            )
         else:
             name = identifier(group.value, "front")
             draft.raw["stack"].setdefault("sync_groups", {})[name] = members
@@ -198,23 +279,41 @@ def _preference_order(draft: Draft, instances: list[_Instance], names: list[str]
         rank, line = entry.priority, entry.block.last("priority")
         ranks[entry.director.name] = rank
         if line and draft.parse_number(line.value, entry.at(line)) != rank:
-            draft.note(entry.at(line), f"priority {line.value}: the range is 1 to {OWNER_PRIORITY}: keepalived uses {rank}")
-    masters = [entry.at(entry.block) for entry in instances if isinstance(entry.director.source, DocumentExcerpt)
-               and any(state.value == "MASTER" for state in entry.block.all("state"))]
+            draft.note(
+                entry.at(line), f"priority {line.value}: the range is 1 to {OWNER_PRIORITY}: keepalived uses {rank}"
+            )
+    masters = [
+        entry.at(entry.block)
+        for entry in instances
+        if isinstance(entry.director.source, DocumentExcerpt)
+        and any(state.value == "MASTER" for state in entry.block.all("state"))
+    ]
     if len(instances) > 2 and len(masters) > 1:
-        raise FencelineError(f"{' and '.join(masters)} are each the MASTER: the document shows several clusters: copy the configuration of one cluster into separate files")
+        raise FencelineError(
+            f"{' and '.join(masters)} are each the MASTER: the document shows several clusters: copy the configuration of one cluster into separate files"
+        )
     order = sorted(ranks, key=lambda name: -ranks[name])
     equal = [name for name in order[1:] if ranks[name] == ranks[order[0]]]
     if equal:
         other = next(entry for entry in instances if entry.director.name == equal[0])
-        draft.note(other.at(other.block.last("priority") or other.block),
-                   f"{' and '.join([order[0], *equal])} have the same priority {ranks[order[0]]}: the higher address wins, and neither preempts the other; in the topology {order[0]} is the first, without failback")
+        draft.note(
+            other.at(other.block.last("priority") or other.block),
+            f"{' and '.join([order[0], *equal])} have the same priority {ranks[order[0]]}: the higher address wins, and neither preempts the other; in the topology {order[0]} is the first, without failback",
+        )
     for predecessor, successor in pairwise(order):
         if ranks[predecessor] == ranks[successor] != ranks[order[0]]:
-            draft.note(instances[0].at(instances[0].block), f"{predecessor} and {successor} have the same priority {ranks[predecessor]}: the higher address wins; in the topology {predecessor} comes first")
+            draft.note(
+                instances[0].at(instances[0].block),
+                f"{predecessor} and {successor} have the same priority {ranks[predecessor]}: the higher address wins; in the topology {predecessor} comes first",
+            )
     others = [name for name in draft.cluster_nodes if name not in ranks]
     best = _preferred(instances)
-    if len(names) == 1 and best.option("state", "MASTER") != "MASTER" and best.effective_nopreempt is None and best.priority != OWNER_PRIORITY:
+    if (
+        len(names) == 1
+        and best.option("state", "MASTER") != "MASTER"
+        and best.effective_nopreempt is None
+        and best.priority != OWNER_PRIORITY
+    ):
         order = [*others, *order]
     else:
         order += others
@@ -224,7 +323,10 @@ def _preference_order(draft: Draft, instances: list[_Instance], names: list[str]
             cause = "the state MASTER" if best.is_master else f"the priority {OWNER_PRIORITY}"
             draft.note(entry.at(nopreempt), f"nopreempt has no effect with {cause}: it preempts")
         elif nopreempt is not None and best.nopreempt is None:
-            draft.note(entry.at(nopreempt), f"nopreempt of {entry.director.name}: without effect, as {best.director.name} is preferred and preempts")
+            draft.note(
+                entry.at(nopreempt),
+                f"nopreempt of {entry.director.name}: without effect, as {best.director.name} is preferred and preempts",
+            )
     return order, best.effective_nopreempt is None and not equal
 
 
@@ -243,8 +345,10 @@ def _import_preempt_delay(draft: Draft, instances: Sequence[_Instance]) -> None:
             continue
         setting = f"preempt_delay {delay.value}"
         if instance is not best:
-            draft.note(instance.at(delay), f"{setting} of {instance.director.name}: without effect, as {best.director.name} is "
-                                     "preferred")
+            draft.note(
+                instance.at(delay),
+                f"{setting} of {instance.director.name}: without effect, as {best.director.name} is preferred",
+            )
         elif best.is_master or best.effective_nopreempt:
             cause = "the state MASTER" if best.is_master else "nopreempt"
             draft.note(instance.at(delay), f"{setting} has no effect with {cause}")
@@ -261,11 +365,15 @@ def _import_stack(draft: Draft, director: _Director, instance: Directive, number
     interval = draft.parse_seconds(advert.value, source.at(advert.line)) if advert else 1.0
     interface = instance.last("interface")
     device = interface.value if interface else ""
-    devices = {address.words[address.words.index("dev") + 1] if "dev" in address.words[:-1] else device
-               for address in instance.inside("virtual_ipaddress")}
-    settings = {"advert_interval": format_duration(interval),
-            "transport": "unicast" if instance.last("unicast_peer") else "multicast",
-            "adverts_on": "heartbeat" if devices and device not in devices else "service"}
+    devices = {
+        address.words[address.words.index("dev") + 1] if "dev" in address.words[:-1] else device
+        for address in instance.inside("virtual_ipaddress")
+    }
+    settings = {
+        "advert_interval": format_duration(interval),
+        "transport": "unicast" if instance.last("unicast_peer") else "multicast",
+        "adverts_on": "heartbeat" if devices and device not in devices else "service",
+    }
     for key, value in settings.items():
         if stack.setdefault(key, value) != value:
             draft.note(source.at(instance.line), f"{key} {value}: it is {stack[key]} for all instances")
@@ -276,8 +384,10 @@ def _import_stack(draft: Draft, director: _Director, instance: Directive, number
     if not number and 1 <= router_id <= 200:
         stack["router_id_first"] = router_id
     elif stack.get("router_id_first", 51) + number != router_id:
-        draft.note(source.at(identity.line), f"virtual_router_id {router_id}: ids are counted from "
-                                             f"{stack.get('router_id_first', 51)}")
+        draft.note(
+            source.at(identity.line),
+            f"virtual_router_id {router_id}: ids are counted from {stack.get('router_id_first', 51)}",
+        )
 
 
 def _note_differences(draft: Draft, first: _Director, other: _Director) -> None:
@@ -288,8 +398,11 @@ def _note_differences(draft: Draft, first: _Director, other: _Director) -> None:
             # otherwise its enclosing block has a note
             if path not in known and (path[:-1] in known or len(path) == 1):
                 is_read = len(path) < 2 or path[0][0] != "vrrp_instance" or path[1][0] in _KNOWN_OPTIONS
-                draft.note(director.source.at(directive.line), f"{' '.join(directive.words)}: only {director.name} has it" + (
-                    f"; the topology follows {first.name}" if is_read else ""))
+                draft.note(
+                    director.source.at(directive.line),
+                    f"{' '.join(directive.words)}: only {director.name} has it"
+                    + (f"; the topology follows {first.name}" if is_read else ""),
+                )
 
 
 def _shared_directives(block: Directive, ancestors: tuple[Any, ...]) -> Iterator[tuple[tuple[Any, ...], Directive]]:
@@ -304,14 +417,27 @@ def _shared_directives(block: Directive, ancestors: tuple[Any, ...]) -> Iterator
 def _note_unconverted(draft: Draft, director: _Director) -> None:
     """Add notes for the top-level directives that were not converted."""
     source = director.source
-    balanced = {directive.name.split("/")[0] for instance in director.instances()
-                for directive in instance.inside("virtual_ipaddress")}
-    tracked = {directive.name for block in director.root.children for directive in block.inside("track_script", "track_process")}
+    balanced = {
+        directive.name.split("/")[0]
+        for instance in director.instances()
+        for directive in instance.inside("virtual_ipaddress")
+    }
+    tracked = {
+        directive.name
+        for block in director.root.children
+        for directive in block.inside("track_script", "track_process")
+    }
     for directive in director.root.children:
         location = source.at(directive.line)
         if directive.name in ("vrrp_script", *PROCESS_TRACKERS) and directive.value not in tracked:
             draft.note(location, f"{directive.name} {directive.value}: no instance tracks it")
-        if directive.name in ("vrrp_instance", "vrrp_script", *PROCESS_TRACKERS, "vrrp_sync_group", "virtual_server_group"):
+        if directive.name in (
+            "vrrp_instance",
+            "vrrp_script",
+            *PROCESS_TRACKERS,
+            "vrrp_sync_group",
+            "virtual_server_group",
+        ):
             continue
         if directive.name == "virtual_server":
             servers = virtual_servers(Directive((), 1, [directive, *director.root.all("virtual_server_group")]))
@@ -325,8 +451,16 @@ def _note_unconverted(draft: Draft, director: _Director) -> None:
             draft.note(location, f"{' '.join(directive.words)}: not expressed")
 
 
-register_file_kind(FileKind(
-    name="keepalived.conf", order=40, allows_several=True,
-    read=lambda draft, files: import_keepalived(draft, files["keepalived.conf"]),
-    pattern=re.compile(r"^\s*(@\^?\w+\s+)?(global_defs|bfd_instance|garp_group|"
-                     r"(vrrp|virtual|static|track)_\w+|real_server)\b(?!\s*=|:)", re.MULTILINE)))
+register_file_kind(
+    FileKind(
+        name="keepalived.conf",
+        order=40,
+        allows_several=True,
+        read=lambda draft, files: import_keepalived(draft, files["keepalived.conf"]),
+        pattern=re.compile(
+            r"^\s*(@\^?\w+\s+)?(global_defs|bfd_instance|garp_group|"
+            r"(vrrp|virtual|static|track)_\w+|real_server)\b(?!\s*=|:)",
+            re.MULTILINE,
+        ),
+    )
+)

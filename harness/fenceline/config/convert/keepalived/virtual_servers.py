@@ -15,8 +15,19 @@ from fenceline.model.units import format_duration
 _ALGORITHMS = get_args(VirtualServer.model_fields["algorithm"].annotation)
 _CHECKS = {"HTTP_GET": "http", "SSL_GET": "http", "TCP_CHECK": "tcp"}
 _OTHER_CHECKS = ("MISC_CHECK", "SMTP_CHECK", "DNS_CHECK", "UDP_CHECK", "PING_CHECK", "BFD_CHECK", "FILE_CHECK")
-_KNOWN_OPTIONS = frozenset({"delay_loop", "lb_algo", "lvs_sched", "lb_kind", "lvs_method", "protocol", "real_server",
-                   "connect_timeout", "retry"})
+_KNOWN_OPTIONS = frozenset(
+    {
+        "delay_loop",
+        "lb_algo",
+        "lvs_sched",
+        "lb_kind",
+        "lvs_method",
+        "protocol",
+        "real_server",
+        "connect_timeout",
+        "retry",
+    }
+)
 _KNOWN_REAL_SERVER_OPTIONS = frozenset({*_CHECKS, *_OTHER_CHECKS, "weight", "connect_timeout", "retry"})
 
 
@@ -38,7 +49,10 @@ def import_first_virtual_server(draft: Draft, source: Source, servers: list[Dire
     for server in servers:
         if resource:
             protocol = server.last("protocol")
-            draft.note(source.at(server.line), f"{' '.join(server.words)}{f' ({protocol.value})' if protocol else ''}: left out: a topology has one virtual server per address, and keeps that on port {resource['port']}")
+            draft.note(
+                source.at(server.line),
+                f"{' '.join(server.words)}{f' ({protocol.value})' if protocol else ''}: left out: a topology has one virtual server per address, and keeps that on port {resource['port']}",
+            )
         else:
             resource = import_virtual_server(draft, source, server)
     return resource
@@ -63,17 +77,26 @@ def import_virtual_server(draft: Draft, source: Source, block: Directive) -> dic
     if not port:
         draft.note(location, "a virtual_server for every port: left out, only single ports are supported")
         return None
-    resource: dict[str, Any] = {"kind": "virtual-server", "port": port, "real_servers": [],
-                            "algorithm": "wlc", "forwarding": "nat"}  # keepalived's own defaults
+    resource: dict[str, Any] = {
+        "kind": "virtual-server",
+        "port": port,
+        "real_servers": [],
+        "algorithm": "wlc",
+        "forwarding": "nat",
+    }  # keepalived's own defaults
     for server in servers:
         name = draft.helper_node(identifier(f"rs-{server.words[1]}", "rs"), "real-server")
         if name not in resource["real_servers"]:
             resource["real_servers"].append(name)
         if len(server.words) > 2 and server.words[2] != block.words[2]:
-            draft.note(source.at(server.line), f"port {server.words[2]}: the topology uses the virtual server's port, {port}")
+            draft.note(
+                source.at(server.line), f"port {server.words[2]}: the topology uses the virtual server's port, {port}"
+            )
         weight = server.last("weight")
         if weight and weight.value != "1":
-            draft.note(source.at(weight.line), f"weight {weight.value}: all real servers have the same weight in the topology")
+            draft.note(
+                source.at(weight.line), f"weight {weight.value}: all real servers have the same weight in the topology"
+            )
         draft.note_unknown(source, server, _KNOWN_REAL_SERVER_OPTIONS)
     algorithm = block.last("lb_algo", "lvs_sched")
     if algorithm and algorithm.value in _ALGORITHMS:
@@ -90,7 +113,10 @@ def import_virtual_server(draft: Draft, source: Source, block: Directive) -> dic
     resource.update(_convert_check(draft, source, servers[0], block))
     for server in servers[1:]:
         if _checks(server) != _checks(servers[0]):
-            draft.note(source.at(server.line), f"{' '.join(server.words)}: its health check is replaced by that of {servers[0].words[1]}")
+            draft.note(
+                source.at(server.line),
+                f"{' '.join(server.words)}: its health check is replaced by that of {servers[0].words[1]}",
+            )
     draft.note_unknown(source, block, _KNOWN_OPTIONS)
     return resource
 
@@ -113,12 +139,16 @@ def _convert_check(draft: Draft, source: Source, server: Directive, block: Direc
         return {"check": "tcp"}
     for directive in server.all(*_CHECKS, *_OTHER_CHECKS):
         if directive is not check:
-            draft.note(source.at(directive.line), f"{directive.name}: not expressed: only one check is kept, {check.name}")
+            draft.note(
+                source.at(directive.line), f"{directive.name}: not expressed: only one check is kept, {check.name}"
+            )
     if check.name == "SSL_GET":
         draft.note(source.at(check.line), "SSL_GET: the real servers speak HTTP; replaced by HTTP_GET")
     fields: dict[str, Any] = {"check": _CHECKS[check.name]}
-    timeout, retry = (next((setting for directive in (check, server, block) if (setting := directive.last(*keys))), None)
-                      for keys in (("connect_timeout",), ("retry", "nb_get_retry")))
+    timeout, retry = (
+        next((setting for directive in (check, server, block) if (setting := directive.last(*keys))), None)
+        for keys in (("connect_timeout",), ("retry", "nb_get_retry"))
+    )
     fields["timeout"] = _at_least_a_second(draft, source, timeout) if timeout else "5s"  # keepalived's default
     if retry:
         fields["retries"] = max(draft.parse_number(retry.value, source.at(retry.line)), 0)

@@ -6,7 +6,9 @@ from collections.abc import Iterable, Iterator
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import (
-    canonical_property, merged_section, NODE_STATES,
+    canonical_property,
+    merged_section,
+    NODE_STATES,
     Settings,
     node_attribute_note,
     convert_duration,
@@ -30,19 +32,37 @@ from fenceline.config.formats.cib.tags import expand_tags
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
-_HANDLED_PROPERTIES = frozenset({"cluster-infrastructure", "cluster-name", "dc-version", "have-watchdog", "last-lrm-refresh",
-                     "symmetric-cluster", "stonith-enabled", "default-resource-stickiness", "expected-quorum-votes",
-                     "priority-fencing-delay"})
+_HANDLED_PROPERTIES = frozenset(
+    {
+        "cluster-infrastructure",
+        "cluster-name",
+        "dc-version",
+        "have-watchdog",
+        "last-lrm-refresh",
+        "symmetric-cluster",
+        "stonith-enabled",
+        "default-resource-stickiness",
+        "expected-quorum-votes",
+        "priority-fencing-delay",
+    }
+)
 #: Pacemaker's default property values, which need no note.
-_DEFAULTS = {("startup-fencing", "true"), ("stop-all-resources", "false"), ("stop-orphan-resources", "true"),
-             ("stop-orphan-actions", "true"), ("remove-after-stop", "false"), ("placement-strategy", "default"),
-             ("enable-acl", "false"), ("batch-limit", "0"), ("node-health-strategy", "none"),
-             ("stonith-watchdog-timeout", "0")}
+_DEFAULTS = {
+    ("startup-fencing", "true"),
+    ("stop-all-resources", "false"),
+    ("stop-orphan-resources", "true"),
+    ("stop-orphan-actions", "true"),
+    ("remove-after-stop", "false"),
+    ("placement-strategy", "default"),
+    ("enable-acl", "false"),
+    ("batch-limit", "0"),
+    ("node-health-strategy", "none"),
+    ("stonith-watchdog-timeout", "0"),
+}
 _SECTIONS = ("crm_config", "nodes", "resources", "constraints", "rsc_defaults", "op_defaults")
 
 
-def import_cib(draft: Draft, source: Source, root: Element,
-               corosync: tuple[Source, Directive] | None = None) -> Draft:
+def import_cib(draft: Draft, source: Source, root: Element, corosync: tuple[Source, Directive] | None = None) -> Draft:
     """Convert the CIB ``root``, parsed from ``source``, into ``draft``.
 
     Raises:
@@ -62,29 +82,45 @@ def import_cib(draft: Draft, source: Source, root: Element,
             draft.note(source.name, f"the CIB lists no node: using the nodes that {evidence} name: {', '.join(names)}")
             draft.node(name, source.at(line) if line else source.name)
     for name, key, value, line in transient_node_states(root):
-        draft.note(source.at(line), f"attribute {key}={value} of the node {name}, until it restarts: not expressed: {NODE_STATES[key]} in the source, but not in the topology")
+        draft.note(
+            source.at(line),
+            f"attribute {key}={value} of the node {name}, until it restarts: not expressed: {NODE_STATES[key]} in the source, but not in the topology",
+        )
     links = import_corosync(draft, *corosync, ids) if corosync else 1
     if not draft.cluster_nodes:
-        raise draft.error_with_notes(f"{source.name} names no node: export it from a running cluster (cibadmin --query), or also give a corosync.conf with a nodelist")
+        raise draft.error_with_notes(
+            f"{source.name} names no node: export it from a running cluster (cibadmin --query), or also give a corosync.conf with a nodelist"
+        )
     raw_properties = read_settings(draft, source, merged_section(configuration, "crm_config"), "cluster_property_set")
     spelling = {canonical_property(name): name for name in raw_properties}
     properties = {key: raw_properties[name] for key, name in spelling.items()}
-    defaults = {name.replace("_", "-"): setting for name, setting in read_settings(
-        draft, source, merged_section(configuration, "rsc_defaults"), "meta_attributes").items()}
+    defaults = {
+        name.replace("_", "-"): setting
+        for name, setting in read_settings(
+            draft, source, merged_section(configuration, "rsc_defaults"), "meta_attributes"
+        ).items()
+    }
     _import_properties(draft, properties, defaults, spelling)
     if corosync is None:
         quorum = draft.raw["stack"].setdefault("quorum", {})
         quorum["policy"] = "two_node" if len(draft.cluster_nodes) == 2 else "majority"
-        draft.note(source.name, f"a CIB does not define votes, timing and links: quorum {quorum['policy']}, token 1s, one heartbeat network (also give corosync.conf)")
+        draft.note(
+            source.name,
+            f"a CIB does not define votes, timing and links: quorum {quorum['policy']}, token 1s, one heartbeat network (also give corosync.conf)",
+        )
     ResourceConverter(draft, source, configuration, defaults, properties).convert()
     if not draft.raw["services"]:
         raise draft.error_with_notes(f"{source.name}: none of its resources can be converted")
     for section in configuration.children:
         is_converted = section.tag == "fencing-topology" and draft.raw["fencing"]["method"] == "levels"
         if section.tag not in _SECTIONS and not is_converted:
-            for element in (element for element in section.children if element.tag != "tag" or element.get("id") not in used_tags):
+            for element in (
+                element for element in section.children if element.tag != "tag" or element.get("id") not in used_tags
+            ):
                 draft.note(source.at(element.line), f"<{section.tag}>: {_describe(element)}: not expressed")
-    for name, (value, location) in read_settings(draft, source, merged_section(configuration, "op_defaults"), "meta_attributes").items():
+    for name, (value, location) in read_settings(
+        draft, source, merged_section(configuration, "op_defaults"), "meta_attributes"
+    ).items():
         if not is_default(DEFAULT_SETTINGS, name, value):
             draft.note(location, f"op_defaults {name}={value}: not expressed: operations use Fenceline's defaults")
     return draft.finish(links)
@@ -94,7 +130,11 @@ def _describe(element: Element) -> str:
     """Return a short description of an element, for a note."""
     if element.tag != "fencing-level":
         return element.get("id") or element.tag
-    nodes = element.get("target") or element.get("target-pattern") or f"{element.get('target-attribute')}={element.get('target-value')}"
+    nodes = (
+        element.get("target")
+        or element.get("target-pattern")
+        or f"{element.get('target-attribute')}={element.get('target-value')}"
+    )
     return f"level {element.get('index')} of {nodes}: {element.get('devices')}"
 
 
@@ -102,8 +142,12 @@ def _import_nodes(draft: Draft, source: Source, configuration: Element) -> dict[
     """Add the cluster members to ``draft``, and return {node id: node}."""
     ids = {}
     # Attributes that rules test are converted to the services' placement.
-    tested_by_rules = {element.get("attribute") for block in configuration.all("constraints") for element in block.walk()
-             if element.tag == "expression"}
+    tested_by_rules = {
+        element.get("attribute")
+        for block in configuration.all("constraints")
+        for element in block.walk()
+        if element.tag == "expression"
+    }
     for node in (element for block in configuration.all("nodes") for element in block.all("node")):
         name = node.get("uname")
         if node.get("type") in ("remote", "ping"):
@@ -128,14 +172,33 @@ def infer_members(configuration: Element, hosts: Iterable[str], expected_count: 
     Returns:
         (a description of the evidence, {name: its line, or 0}), or ("", {}).
     """
-    constrained = {name: element.line for block in configuration.all("constraints") for element in block.walk() for name in (
-        element.get("node"), element.get("value") if element.get("attribute") == "#uname" else "") if name}
-    fenced = {name: element.line for block in configuration.all("resources") for element in block.walk()
-              if element.tag == "primitive" and element.get("class") == "stonith" for name in device_targets(element)}
-    replicas = {name: element.line for block in configuration.all("resources") for element in block.walk()
-                if element.tag == "nvpair" and element.get("name") == "node_list" for name in element.get("value").split()}
-    for evidence, candidates in (("DRBD's files", dict.fromkeys(hosts, 0)), ("its constraints", constrained),
-                       ("its fencing devices", fenced), ("its databases", replicas)):
+    constrained = {
+        name: element.line
+        for block in configuration.all("constraints")
+        for element in block.walk()
+        for name in (element.get("node"), element.get("value") if element.get("attribute") == "#uname" else "")
+        if name
+    }
+    fenced = {
+        name: element.line
+        for block in configuration.all("resources")
+        for element in block.walk()
+        if element.tag == "primitive" and element.get("class") == "stonith"
+        for name in device_targets(element)
+    }
+    replicas = {
+        name: element.line
+        for block in configuration.all("resources")
+        for element in block.walk()
+        if element.tag == "nvpair" and element.get("name") == "node_list"
+        for name in element.get("value").split()
+    }
+    for evidence, candidates in (
+        ("DRBD's files", dict.fromkeys(hosts, 0)),
+        ("its constraints", constrained),
+        ("its fencing devices", fenced),
+        ("its databases", replicas),
+    ):
         if len(candidates) == expected_count if expected_count else len(candidates) > 1:
             return evidence, dict(sorted(candidates.items())) if expected_count else candidates
     return "", {}
@@ -145,8 +208,11 @@ def transient_node_states(root: Element) -> Iterator[tuple[str, str, str, int]]:
     """Yield (node, "standby" or "maintenance", value, line) for the transient node states in the status section."""
     for state in (state for block in root.all("status") for state in block.all("node_state")):
         for element in state.walk():
-            if element.tag == "nvpair" and element.get("name") in NODE_STATES and is_true(
-                    {"it": (element.get("value"), "")}, "it", False):
+            if (
+                element.tag == "nvpair"
+                and element.get("name") in NODE_STATES
+                and is_true({"it": (element.get("value"), "")}, "it", False)
+            ):
                 yield state.get("uname"), element.get("name"), element.get("value"), element.line
 
 
@@ -180,13 +246,23 @@ def _import_resource_defaults(draft: Draft, properties: Settings, defaults: Sett
     stack = draft.raw["stack"]
     for name, (value, location) in defaults.items():
         if name == "migration-threshold":
-            stack["migration_threshold"] = 0 if value.upper().endswith("INFINITY") else draft.parse_number(value, location)
+            stack["migration_threshold"] = (
+                0 if value.upper().endswith("INFINITY") else draft.parse_number(value, location)
+            )
             if value.strip() == "0":
-                draft.note(location, "migration-threshold=0: a failed start is retried on the same node forever: the topology retries on another node")
+                draft.note(
+                    location,
+                    "migration-threshold=0: a failed start is retried on the same node forever: the topology retries on another node",
+                )
         elif (name, value.lower()) == ("target-role", "stopped"):
-            draft.note(location, "rsc_defaults: resources are stopped by default (target-role): the topology starts them")
-        elif name != "resource-stickiness" and not is_default(DEFAULT_SETTINGS, name, value) and not (
-                name == "priority" and "priority-fencing-delay" in properties):
+            draft.note(
+                location, "rsc_defaults: resources are stopped by default (target-role): the topology starts them"
+            )
+        elif (
+            name != "resource-stickiness"
+            and not is_default(DEFAULT_SETTINGS, name, value)
+            and not (name == "priority" and "priority-fencing-delay" in properties)
+        ):
             draft.note(location, f"rsc_defaults {name}={value}: not expressed")
 
 
@@ -210,5 +286,13 @@ def _convert_files(draft: Draft, files: Files) -> None:
     import_cib(draft, source, upgrade_cib(parse_xml(source)), corosync)
 
 
-register_file_kind(FileKind(name="cib", order=60, label="a CIB (cibadmin --query)", tags=("cib", "configuration"), read=_convert_files,
-                   companions=COMPANION_KINDS))
+register_file_kind(
+    FileKind(
+        name="cib",
+        order=60,
+        label="a CIB (cibadmin --query)",
+        tags=("cib", "configuration"),
+        read=_convert_files,
+        companions=COMPANION_KINDS,
+    )
+)

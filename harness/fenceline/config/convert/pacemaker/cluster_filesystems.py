@@ -15,13 +15,18 @@ _LOCK_AGENTS = frozenset({"controld", "o2cb", "clvm", "lvmlockd", "lvm-activate"
 
 def mounts_cluster_filesystem(clone: Element) -> bool:
     """Return whether ``clone`` mounts a cluster file system."""
-    return any(_parameter(primitive, "fstype").lower() in CLUSTER_FILESYSTEMS for primitive in _primitives(clone) if primitive.get("type") == "Filesystem")
+    return any(
+        _parameter(primitive, "fstype").lower() in CLUSTER_FILESYSTEMS
+        for primitive in _primitives(clone)
+        if primitive.get("type") == "Filesystem"
+    )
 
 
 def is_lock_clone(clone: Element, configuration: Element) -> bool:
     """Return whether ``clone`` only provides the locks of a cluster file system."""
     return {primitive.get("type").lower() for primitive in _primitives(clone)} <= _LOCK_AGENTS and any(
-        mounts_cluster_filesystem(other) for block in configuration.all("resources") for other in block.all("clone"))
+        mounts_cluster_filesystem(other) for block in configuration.all("resources") for other in block.all("clone")
+    )
 
 
 def service_primitives(clone: Element) -> list[Element]:
@@ -34,16 +39,23 @@ def preceding_clones(clone: Element, configuration: Element) -> list[str]:
     clones = {item.get("id") for item in configuration.walk() if item.tag in ("clone", "master")}
     predecessors: dict[str, None] = {}
     for order in (item for item in configuration.walk() if item.tag == "rsc_order"):
-        names = [order.get("first"), order.get("then"), *(item.get("id") for item in order.walk()
-                                                          if item.tag == "resource_ref")]
+        names = [
+            order.get("first"),
+            order.get("then"),
+            *(item.get("id") for item in order.walk() if item.tag == "resource_ref"),
+        ]
         if clone.get("id") in names:
-            predecessors |= dict.fromkeys(item for item in names[:names.index(clone.get("id"))] if item in clones)
+            predecessors |= dict.fromkeys(item for item in names[: names.index(clone.get("id"))] if item in clones)
     return list(predecessors)
 
 
 def volume_group_primitives(clone: Element) -> list[Element]:
     """Return the primitives in ``clone`` that manage a shared volume group, which a topology does not have."""
-    return [primitive for primitive in _primitives(clone) if primitive.get("type").lower() in ("clvm", "lvm", "lvm-activate")]
+    return [
+        primitive
+        for primitive in _primitives(clone)
+        if primitive.get("type").lower() in ("clvm", "lvm", "lvm-activate")
+    ]
 
 
 def require_freeze(draft: Draft, location: str) -> None:
@@ -60,5 +72,12 @@ def _primitives(clone: Element) -> list[Element]:
 
 
 def _parameter(primitive: Element, name: str) -> str:
-    return next((pair.get("value") for block in primitive.all("instance_attributes") for pair in block.all("nvpair")
-                 if pair.get("name") == name), "")
+    return next(
+        (
+            pair.get("value")
+            for block in primitive.all("instance_attributes")
+            for pair in block.all("nvpair")
+            if pair.get("name") == name
+        ),
+        "",
+    )

@@ -36,8 +36,9 @@ class Constraints:
     #: {"must" or "prefer": the resources with such a connectivity rule}
     pinged: dict[str, list[str]] = field(default_factory=dict)
 
-    def merge_units(self, units: Sequence[str], kinds: Mapping[str, Collection[str]],
-               alone: Collection[str] = ()) -> list[list[str]]:
+    def merge_units(
+        self, units: Sequence[str], kinds: Mapping[str, Collection[str]], alone: Collection[str] = ()
+    ) -> list[list[str]]:
         """Group the colocated ``units`` into services, each in start order.
 
         Two units are not merged if they share one of their ``kinds``, of which a service has only one, or if either is
@@ -69,25 +70,41 @@ class Constraints:
         pairs += [("after", then, first) for first, then in self.ordered]
         for relation, dependent, target in pairs:
             service, target_service = services.get(dependent), services.get(target)
-            location = (self.order_locations if relation == "after" else self.colocation_locations).get((dependent, target), file)
+            location = (self.order_locations if relation == "after" else self.colocation_locations).get(
+                (dependent, target), file
+            )
             if service == target_service and service is not None:
                 if relation == "apart_from":
-                    draft.note(location, f"{dependent} apart from {target}: not expressed: they are together in {service}")
+                    draft.note(
+                        location, f"{dependent} apart from {target}: not expressed: they are together in {service}"
+                    )
                 continue
             if service is None or target_service is None:
-                draft.note(location, f"{dependent} {relation.replace('_', ' ')} {target}: not expressed: one of them is left out")
+                draft.note(
+                    location,
+                    f"{dependent} {relation.replace('_', ' ')} {target}: not expressed: one of them is left out",
+                )
                 continue
-            everywhere = [name for name, service_name in ((dependent, service), (target, target_service))
-                          if draft.raw["services"][service_name].get("active") == "all"]
+            everywhere = [
+                name
+                for name, service_name in ((dependent, service), (target, target_service))
+                if draft.raw["services"][service_name].get("active") == "all"
+            ]
             if dependent in everywhere or (everywhere and relation == "apart_from"):
-                draft.note(location, f"{dependent} {relation.replace('_', ' ')} {target}: not expressed: {everywhere[0]} is on every "
-                                  "node")
+                draft.note(
+                    location,
+                    f"{dependent} {relation.replace('_', ' ')} {target}: not expressed: {everywhere[0]} is on every "
+                    "node",
+                )
                 continue
             if relation == "colocated_with" and service in reachable_services(draft.raw["services"], target_service):
                 continue  # they are already colocated in the other direction
             if relation == "after" and service in reachable_services(draft.raw["services"], target_service, "after"):
                 # different resources of one service may start before and after another service
-                draft.note(location, f"{dependent} after {target}: not expressed: {target_service} starts after {service} already")
+                draft.note(
+                    location,
+                    f"{dependent} after {target}: not expressed: {target_service} starts after {service} already",
+                )
                 continue
             related = draft.raw["services"][service].setdefault(relation, [])
             if target_service not in related:
@@ -119,8 +136,11 @@ class Constraints:
         """Sort ``members`` by their order constraints, and otherwise keep the order of the file."""
         remaining, ordered = list(members), []
         while remaining:
-            ready = [name for name in remaining
-                     if not any(then == name and first in remaining and first != name for first, then in self.ordered)]
+            ready = [
+                name
+                for name in remaining
+                if not any(then == name and first in remaining and first != name for first, then in self.ordered)
+            ]
             ordered.append((ready or remaining)[0])
             remaining.remove(ordered[-1])
         return ordered
@@ -130,10 +150,11 @@ class Constraints:
         colocated = list(members)
         for name in colocated:  # the list grows during the loop
             colocated += [unit for pair in self.together if name in pair for unit in pair if unit not in colocated]
-        return colocated[len(members):]
+        return colocated[len(members) :]
 
-    def domain(self, draft: Draft, location: str, members: Sequence[str], stickiness: int,
-               opt_in: bool) -> dict[str, Any] | None:
+    def domain(
+        self, draft: Draft, location: str, members: Sequence[str], stickiness: int, opt_in: bool
+    ) -> dict[str, Any] | None:
         """Return the failover domain of a service, or None if no node may run it.
 
         With ``opt_in`` (symmetric-cluster=false), it may run only where a location constraint allows it.
@@ -151,27 +172,38 @@ class Constraints:
                     total[node] = min(total.get(node, 0) + score, INFINITY)
         banned = {node for node, score in total.items() if score < 0}  # any negative score is a ban
         if opt_in:
-            banned |= {node for node in draft.cluster_nodes
-                       if not all(node in self.scores.get(member, {}) for member in members)}
+            banned |= {
+                node
+                for node in draft.cluster_nodes
+                if not all(node in self.scores.get(member, {}) for member in members)
+            }
         nodes = [node for node in draft.cluster_nodes if node not in banned]
         if not nodes:
             return None
         nodes.sort(key=lambda node: -total.get(node, 0))
         scores = [total.get(node, 0) for node in nodes]
         if stickiness < 0:
-            draft.note(location, f"{members[0]}: resource-stickiness {stickiness}: it leaves its node whenever another node may run it: in the topology it stays")
+            draft.note(
+                location,
+                f"{members[0]}: resource-stickiness {stickiness}: it leaves its node whenever another node may run it: in the topology it stays",
+            )
             stickiness = 0
         # The second node takes over, so failback depends on the first node's lead over the second.
         lead, worst = scores[0] - scores[min(1, len(scores) - 1)], scores[-1]
         domain: dict[str, Any] = {"nodes": nodes, "ordered": scores[0] > worst, "failback": lead > stickiness}
         if not domain["failback"] and scores[0] - worst > stickiness:
-            draft.note(location, f"{members[0]}: when a better node returns, it fails back from {nodes[-1]} but not from {nodes[1]}: in the topology it stays where it is")
+            draft.note(
+                location,
+                f"{members[0]}: when a better node returns, it fails back from {nodes[-1]} but not from {nodes[1]}: in the topology it stays where it is",
+            )
         if banned:
             domain["restricted"] = True
         return domain
 
 
-def reachable_services(services: Mapping[str, Mapping[str, Any]], name: str, relation: str = "colocated_with") -> list[str]:
+def reachable_services(
+    services: Mapping[str, Mapping[str, Any]], name: str, relation: str = "colocated_with"
+) -> list[str]:
     """Return the service ``name`` and all services that it reaches through ``relation``."""
     reached = [name]
     for service in reached:  # the list grows during the loop

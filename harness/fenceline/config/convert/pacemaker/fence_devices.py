@@ -5,7 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from fenceline.config.formats.cib.fencing import IPMI_AGENTS, DUMMY_AGENTS, TEST_ONLY_AGENTS, CONNECTION_PARAMETERS, parse_targets
+from fenceline.config.formats.cib.fencing import (
+    IPMI_AGENTS,
+    DUMMY_AGENTS,
+    TEST_ONLY_AGENTS,
+    CONNECTION_PARAMETERS,
+    parse_targets,
+)
 from fenceline.config.formats.cib.values import Settings, convert_duration, is_default, read_settings, format_pair
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, note_operation_settings
@@ -13,11 +19,18 @@ from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.model.units import parse_duration
 
-_KNOWN_PARAMETERS = CONNECTION_PARAMETERS | {"pcmk_host_list", "pcmk_host_map", "pcmk_host_check", "pcmk_delay_base", "delay"}
+_KNOWN_PARAMETERS = CONNECTION_PARAMETERS | {
+    "pcmk_host_list",
+    "pcmk_host_map",
+    "pcmk_host_check",
+    "pcmk_delay_base",
+    "delay",
+}
 
 
-def import_stonith(draft: Draft, source: Source, devices: Sequence[Element], enabled: bool, watchdog: str,
-                   has_levels: bool = False) -> None:
+def import_stonith(
+    draft: Draft, source: Source, devices: Sequence[Element], enabled: bool, watchdog: str, has_levels: bool = False
+) -> None:
     """Convert the fence ``devices`` of a CIB: their action, delays and monitoring.
 
     Args:
@@ -35,29 +48,41 @@ def import_stonith(draft: Draft, source: Source, devices: Sequence[Element], ena
         enabled, reason = False, "it reports a node as off without switching it off: the topology has no fencing either"
         draft.raw["fencing"]["method"] = "none"
     parameters = [read_settings(draft, source, device, "instance_attributes") for device in devices]
-    converted = {"pcmk_reboot_action"} if parameters and all(
-        values.get("pcmk_reboot_action", ("",))[0].lower() in ("off", "poweroff") for values in parameters) else set()
+    converted = (
+        {"pcmk_reboot_action"}
+        if parameters
+        and all(values.get("pcmk_reboot_action", ("",))[0].lower() in ("off", "poweroff") for values in parameters)
+        else set()
+    )
     if converted:  # the devices switch off, whatever action Pacemaker requests
         draft.raw["fencing"]["action"] = "off"
     max_delays = {values.get("pcmk_delay_max", ("0", ""))[0] for values in parameters}
     if enabled and len(max_delays) == 1 and max_delays != {"0"}:  # all devices have the same maximum delay
         converted.add("pcmk_delay_max")
-        draft.raw["fencing"]["delay_max"] = convert_duration(draft, max_delays.pop(), parameters[0]["pcmk_delay_max"][1])
+        draft.raw["fencing"]["delay_max"] = convert_duration(
+            draft, max_delays.pop(), parameters[0]["pcmk_delay_max"][1]
+        )
     if enabled:
         _import_monitoring(draft, source, devices)
         _note_unfenced_nodes(draft, source, devices)
     for device, values in zip(devices, parameters, strict=True):
         location, name = source.at(device.line), device.get("id")
         if enabled and device.get("type") not in IPMI_AGENTS and not has_levels:
-            draft.note(location, f"{name}: {device.get('type')}: replaced by a virtual BMC per node and fence_ipmilan"
-                              + stronger_fencing_remark(device.get("type")))
+            draft.note(
+                location,
+                f"{name}: {device.get('type')}: replaced by a virtual BMC per node and fence_ipmilan"
+                + stronger_fencing_remark(device.get("type")),
+            )
         _import_delays(draft, name, values)
         for key, (value, value_location) in values.items():
             if key not in _KNOWN_PARAMETERS | converted:
                 draft.note(value_location, f"{name}: {format_pair(key, value)}: not expressed")
         for key, (value, value_location) in read_settings(draft, source, device, "meta_attributes").items():
             if (key, value.lower()) == ("target-role", "stopped"):
-                draft.note(value_location, f"{name} is stopped (target-role), so Pacemaker does not fence with it: the topology does")
+                draft.note(
+                    value_location,
+                    f"{name} is stopped (target-role), so Pacemaker does not fence with it: the topology does",
+                )
             elif not is_default(DEFAULT_SETTINGS, key, value):
                 draft.note(value_location, f"{name}: {key}={value}: not expressed")
         if not enabled:
@@ -69,11 +94,16 @@ def import_stonith(draft: Draft, source: Source, devices: Sequence[Element], ena
 def _note_no_device(draft: Draft, source: Source, watchdog: str) -> None:
     """Note what replaces the fencing of a cluster that has it enabled but has no device."""
     if re.search(r"[1-9]", watchdog):
-        draft.note(source.name, "diskless SBD, where a lost node is reset by its watchdog: replaced by a virtual BMC per node")
+        draft.note(
+            source.name, "diskless SBD, where a lost node is reset by its watchdog: replaced by a virtual BMC per node"
+        )
     elif any("stonith" in note and "not read" in note for note in draft.notes):
         draft.note(source.name, "the fencing devices that are not read are replaced by a virtual BMC per node")
     else:
-        draft.note(source.name, "stonith-enabled without a device: Pacemaker would start no resource; the topology has a virtual BMC per node")
+        draft.note(
+            source.name,
+            "stonith-enabled without a device: Pacemaker would start no resource; the topology has a virtual BMC per node",
+        )
 
 
 def stronger_fencing_remark(agent: str) -> str:
@@ -88,21 +118,33 @@ def _note_unfenced_nodes(draft: Draft, source: Source, devices: Sequence[Element
         return
     fenced = {draft.known_node(host) for device_hosts in hosts for host in device_hosts}
     if unfenced := [node for node in draft.cluster_nodes if node not in fenced]:
-        draft.note(source.at(devices[0].line), f"no fencing device is for {' and '.join(unfenced)}: in the topology each node has one")
+        draft.note(
+            source.at(devices[0].line),
+            f"no fencing device is for {' and '.join(unfenced)}: in the topology each node has one",
+        )
 
 
 def _import_monitoring(draft: Draft, source: Source, devices: Sequence[Element]) -> None:
     """Convert the monitor interval of the devices. The topology uses the shortest for all."""
-    ops = [(source.at(op.line), device.get("id"), op) for device in devices for block in device.all("operations")
-           for op in block.all("op")]
-    monitors = [(convert_duration(draft, op.get("interval", "0"), location), name, location) for location, name, op in ops
-             if op.get("name") == "monitor" and not is_default({("enabled", "false")}, "enabled", op.get("enabled"))]
+    ops = [
+        (source.at(op.line), device.get("id"), op)
+        for device in devices
+        for block in device.all("operations")
+        for op in block.all("op")
+    ]
+    monitors = [
+        (convert_duration(draft, op.get("interval", "0"), location), name, location)
+        for location, name, op in ops
+        if op.get("name") == "monitor" and not is_default({("enabled", "false")}, "enabled", op.get("enabled"))
+    ]
     shortest = min((monitor[0] for monitor in monitors if parse_duration(monitor[0])), key=parse_duration, default="")
     if shortest:
         draft.raw["fencing"]["watch"] = shortest
     for interval, name, location in monitors:
         if shortest and interval != shortest:
-            draft.note(location, f"{name}: monitor interval {interval}: replaced by {shortest}, as for the other devices")
+            draft.note(
+                location, f"{name}: monitor interval {interval}: replaced by {shortest}, as for the other devices"
+            )
     for location, name, op in ops:
         note_operation_settings(draft, source, op)
         if op.get("timeout"):
@@ -115,7 +157,9 @@ def _import_delays(draft: Draft, name: str, values: Settings) -> None:
     if not text:
         return
     if "pcmk_delay_base" in values and "delay" in values:
-        draft.note(values["delay"][1], f"{name}: delay={values['delay'][0]}: in addition to pcmk_delay_base: not expressed")
+        draft.note(
+            values["delay"][1], f"{name}: delay={values['delay'][0]}: in addition to pcmk_delay_base: not expressed"
+        )
     if ":" in text:  # a delay for each node (Pacemaker 2.1.2 and later)
         for entry in re.split(r"[;,\s]+", text.strip()):
             host, _, delay = entry.partition(":")
@@ -126,8 +170,12 @@ def _import_delays(draft: Draft, name: str, values: Settings) -> None:
     if len(hosts) == 1:
         _set_delay(draft, name, hosts[0], convert_duration(draft, text, location), location)
     elif parse_duration(convert_duration(draft, text, location)):
-        draft.note(location, f"{name}: its delay is for {len(hosts)} nodes: not expressed" if hosts else
-                   f"{name}: its delay {text} is for nodes that it does not name: not expressed")
+        draft.note(
+            location,
+            f"{name}: its delay is for {len(hosts)} nodes: not expressed"
+            if hosts
+            else f"{name}: its delay {text} is for nodes that it does not name: not expressed",
+        )
 
 
 def _targets_in_settings(values: Settings) -> list[str]:
@@ -136,8 +184,13 @@ def _targets_in_settings(values: Settings) -> list[str]:
 
 def device_targets(device: Element) -> list[str]:
     """Return the hosts that ``device`` is configured to fence."""
-    return _targets_in_parameters({pair.get("name"): pair.get("value") for block in device.all("instance_attributes")
-                   for pair in block.all("nvpair")})
+    return _targets_in_parameters(
+        {
+            pair.get("name"): pair.get("value")
+            for block in device.all("instance_attributes")
+            for pair in block.all("nvpair")
+        }
+    )
 
 
 def _targets_in_parameters(values: Mapping[str, str]) -> list[str]:
@@ -153,5 +206,8 @@ def _set_delay(draft: Draft, device: str, host: str, delay: str, location: str) 
         delays = draft.raw["fencing"].setdefault("delay", {})
         if delays.setdefault(node, delay) != delay:
             longer = max(delays[node], delay, key=parse_duration)
-            draft.note(location, f"{device}: delay {delay} for {node}: another device has a different delay; the topology uses {longer}")
+            draft.note(
+                location,
+                f"{device}: delay {delay} for {node}: another device has a different delay; the topology uses {longer}",
+            )
             delays[node] = longer

@@ -18,10 +18,14 @@ from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 
-_BMC = re.compile(r"fence_(ipmilan\w*|idrac|ilo\w*|drac\w*|imm|redfish|rsa\w*|xvm|virt|vmware\w*)|"
-                  r"external/(ipmi|riloe|drac\w*|ibmrsa\w*|libvirt)")
-_PDU = re.compile(r"fence_(apc|apc_snmp|eaton\w*|raritan\w*|wti|cyberpower\w*|tripplite\w*|emerson|netio|rackpdu)|"
-                   r"external/rackpdu|apcmaster\w*|apcsmart")
+_BMC = re.compile(
+    r"fence_(ipmilan\w*|idrac|ilo\w*|drac\w*|imm|redfish|rsa\w*|xvm|virt|vmware\w*)|"
+    r"external/(ipmi|riloe|drac\w*|ibmrsa\w*|libvirt)"
+)
+_PDU = re.compile(
+    r"fence_(apc|apc_snmp|eaton\w*|raritan\w*|wti|cyberpower\w*|tripplite\w*|emerson|netio|rackpdu)|"
+    r"external/rackpdu|apcmaster\w*|apcsmart"
+)
 _MAX_OUTLETS = 48
 
 
@@ -39,8 +43,7 @@ Levels = Mapping[str, Sequence[Sequence[FenceDevice]]]
 
 
 def convert_levels(draft: Draft, levels: Levels) -> dict[str, Any] | None:
-    """Return the ``fencing`` settings for each node's ``levels``, or None if a topology cannot express them as levels.
-    """
+    """Return the ``fencing`` settings for each node's ``levels``, or None if a topology cannot express them as levels."""
     depths = {len(node_levels) for node_levels in levels.values()}
     if set(levels) != set(draft.cluster_nodes) or len(depths) != 1 or min(depths) < 2:
         return None
@@ -65,9 +68,14 @@ def convert_levels(draft: Draft, levels: Levels) -> dict[str, Any] | None:
         if _kind(device) == "unit" and device.agent != "fence_apc_snmp":
             draft.note(device.location, f"{device.name}: {device.agent}: replaced by a virtual PDU and fence_apc_snmp")
         elif _kind(device) == "bmc" and device.agent not in IPMI_AGENTS:
-            draft.note(device.location, f"{device.name}: {device.agent}: replaced by a virtual BMC per node and fence_ipmilan")
-    return {"method": "levels", "levels": level_names,
-            "pdus": {name: {"outlets": outlets} for name, outlets in pdus.items()}}
+            draft.note(
+                device.location, f"{device.name}: {device.agent}: replaced by a virtual BMC per node and fence_ipmilan"
+            )
+    return {
+        "method": "levels",
+        "levels": level_names,
+        "pdus": {name: {"outlets": outlets} for name, outlets in pdus.items()},
+    }
 
 
 def read_levels(draft: Draft, source: Source, configuration: Element, devices: Sequence[Element]) -> Levels:
@@ -85,19 +93,27 @@ def read_levels(draft: Draft, source: Source, configuration: Element, devices: S
 
 
 def _device(draft: Draft, source: Source, primitive: Element, target: str) -> FenceDevice:
-    parameters = {name: value for name, (value, _) in read_settings(draft, source, primitive, "instance_attributes").items()}
-    mapped = dict(re.split(r"[:=]", pair, maxsplit=1) for pair in re.split(r"[;\s]+", parameters.get("pcmk_host_map", ""))
-                  if re.search(r"[:=]", pair))
+    parameters = {
+        name: value for name, (value, _) in read_settings(draft, source, primitive, "instance_attributes").items()
+    }
+    mapped = dict(
+        re.split(r"[:=]", pair, maxsplit=1)
+        for pair in re.split(r"[;\s]+", parameters.get("pcmk_host_map", ""))
+        if re.search(r"[:=]", pair)
+    )
     outlets = mapped.get(target, "")
     if not outlets and len(parse_targets(parameters.get("pcmk_host_list", ""), "")) == 1:
         outlets = parameters.get("port") or parameters.get("plug", "")
-    return FenceDevice(primitive.get("id"), primitive.get("type"), tuple(filter(None, outlets.split(","))),
-                  source.at(primitive.line))
+    return FenceDevice(
+        primitive.get("id"), primitive.get("type"), tuple(filter(None, outlets.split(","))), source.at(primitive.line)
+    )
 
 
 def _kind(device: FenceDevice) -> str:
     """Return "bmc", "unit" (a PDU), or "" for a device that a topology does not support."""
     if _BMC.fullmatch(device.agent):
         return "bmc"
-    has_outlets = device.outlets and all(outlet.isdigit() and 1 <= int(outlet) <= _MAX_OUTLETS for outlet in device.outlets)
+    has_outlets = device.outlets and all(
+        outlet.isdigit() and 1 <= int(outlet) <= _MAX_OUTLETS for outlet in device.outlets
+    )
     return "unit" if has_outlets and _PDU.fullmatch(device.agent) else ""

@@ -13,11 +13,20 @@ from fenceline.config.formats.xml_tree import Element
 from fenceline.model.units import parse_duration
 
 #: Settings of resources and operations that match the default behaviour, and so need no note.
-DEFAULT_SETTINGS = {*(("target-role", role) for role in ("started", "master", "promoted", "slave", "unpromoted", "#default")),
-         ("is-managed", "true"), ("maintenance", "false"), ("record-pending", "true"), ("allow-migrate", "false"),
-         ("priority", "0"), ("critical", "true"),
-         ("multiple-active", "stop_start"), ("on-fail", "restart"), ("enabled", "true"), ("start-delay", "0"),
-         ("start-delay", "0s")}
+DEFAULT_SETTINGS = {
+    *(("target-role", role) for role in ("started", "master", "promoted", "slave", "unpromoted", "#default")),
+    ("is-managed", "true"),
+    ("maintenance", "false"),
+    ("record-pending", "true"),
+    ("allow-migrate", "false"),
+    ("priority", "0"),
+    ("critical", "true"),
+    ("multiple-active", "stop_start"),
+    ("on-fail", "restart"),
+    ("enabled", "true"),
+    ("start-delay", "0"),
+    ("start-delay", "0s"),
+}
 
 
 def import_operations(draft: Draft, source: Source, primitive: Element, resource: dict[str, Any]) -> None:
@@ -32,7 +41,10 @@ def import_operations(draft: Draft, source: Source, primitive: Element, resource
             interval = convert_duration(draft, op.get("interval", "0"), location)
             if booleans.PACEMAKER.is_false(op.get("enabled")):
                 interval = "0s"
-                draft.note(location, f"{primitive.get('id')}: its monitor is off (enabled={op.get('enabled')}): a failure goes unnoticed, also in the topology")
+                draft.note(
+                    location,
+                    f"{primitive.get('id')}: its monitor is off (enabled={op.get('enabled')}): a failure goes unnoticed, also in the topology",
+                )
                 op = replace(op, attributes={**op.attributes, "enabled": ""})
             elif not parse_duration(interval):
                 note_operation_settings(draft, source, op)  # interval 0 is only the initial probe
@@ -42,16 +54,25 @@ def import_operations(draft: Draft, source: Source, primitive: Element, resource
                 if resource["kind"] == "filesystem":
                     resource["monitor_depth"] = int(depth) if depth in ("10", "20") else 0
             elif interval != resource["monitor"]:
-                draft.note(location, f"{primitive.get('id')}: a second monitor, every {interval}{f', OCF_CHECK_LEVEL {depth}' if depth else ''}: not expressed")
+                draft.note(
+                    location,
+                    f"{primitive.get('id')}: a second monitor, every {interval}{f', OCF_CHECK_LEVEL {depth}' if depth else ''}: not expressed",
+                )
             seen.add("monitor")
         elif op.get("role").lower() == "stopped":
             draft.note(location, f"{primitive.get('id')}: a monitor for the Stopped role: not expressed")
         note_operation_settings(draft, source, op)
     if "monitor" not in seen:
         resource["monitor"] = "0s"
-        draft.note(source.at(primitive.line), f"{primitive.get('id')} has no monitor operation: a failure goes unnoticed, also in the topology")
+        draft.note(
+            source.at(primitive.line),
+            f"{primitive.get('id')} has no monitor operation: a failure goes unnoticed, also in the topology",
+        )
     if has_timeouts:
-        draft.note(source.at(primitive.line), f"{primitive.get('id')}: timeouts of operations are replaced by Fenceline's defaults: 20 s for monitor, 40 s for start and stop")
+        draft.note(
+            source.at(primitive.line),
+            f"{primitive.get('id')}: timeouts of operations are replaced by Fenceline's defaults: 20 s for monitor, 40 s for start and stop",
+        )
 
 
 def note_operation_settings(draft: Draft, source: Source, op: Element) -> None:
@@ -60,7 +81,10 @@ def note_operation_settings(draft: Draft, source: Source, op: Element) -> None:
         if not op.get(key) or is_default(DEFAULT_SETTINGS, key, op.get(key)):
             continue
         draft.note(source.at(op.line), f"{op.get('name')} {key}={op.get(key)}: not expressed")
-    settings = {**read_settings(draft, source, op, "instance_attributes"), **read_settings(draft, source, op, "meta_attributes")}
+    settings = {
+        **read_settings(draft, source, op, "instance_attributes"),
+        **read_settings(draft, source, op, "meta_attributes"),
+    }
     for name, (value, location) in settings.items():
         if name != "OCF_CHECK_LEVEL":
             draft.note(location, f"{op.get('name')} {format_pair(name, value)}: not expressed")

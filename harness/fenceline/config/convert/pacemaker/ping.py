@@ -33,21 +33,28 @@ def ping_attribute(draft: Draft, source: Source, ping: Element) -> str:
     return read_settings(draft, source, ping, "instance_attributes").get("name", ("pingd", ""))[0]
 
 
-def import_ping(draft: Draft, source: Source, clone: Element, constraints: Constraints,
-                services: Mapping[str, str | None]) -> None:
+def import_ping(
+    draft: Draft, source: Source, clone: Element, constraints: Constraints, services: Mapping[str, str | None]
+) -> None:
     """Convert the ping resource in ``clone`` for the services that have a connectivity rule.
 
     A rule on a DRBD clone applies to the service that runs where it is promoted. ``services`` is {unit: its service}.
     """
     stack = draft.raw["stack"]
     for rule, names in constraints.pinged.items():
-        units = [unit for name in names for unit in ([name] if name in services else
-                                                     constraints.colocated_with_promoted(name)[:1])]
+        units = [
+            unit
+            for name in names
+            for unit in ([name] if name in services else constraints.colocated_with_promoted(name)[:1])
+        ]
         affected = list(dict.fromkeys(service for unit in units if (service := services.get(unit))))
         if affected and "ping" not in stack:
             stack["ping"] = {**_ping_settings(draft, source, require_ping(clone)), "rule": rule, "services": affected}
         elif affected:
-            draft.note(source.at(clone.line), f"{', '.join(affected)}: the rule {rule}: not expressed: only one kind of rule is supported")
+            draft.note(
+                source.at(clone.line),
+                f"{', '.join(affected)}: the rule {rule}: not expressed: only one kind of rule is supported",
+            )
     if "ping" not in stack:
         draft.note(source.at(clone.line), f"{clone.get('id')}: not expressed: no service has a connectivity rule")
 

@@ -11,8 +11,14 @@ from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 
-_COMPARISONS = {"lt": operator.lt, "lte": operator.le, "gt": operator.gt, "gte": operator.ge, "eq": operator.eq,
-             "ne": operator.ne}
+_COMPARISONS = {
+    "lt": operator.lt,
+    "lte": operator.le,
+    "gt": operator.gt,
+    "gte": operator.ge,
+    "eq": operator.eq,
+    "ne": operator.ne,
+}
 _NUMBER = re.compile(r"[+-]?\d{1,9}(\.\d{1,9})?")
 _SCORE = re.compile(r"[+-]?(\d{1,9}|INF(INITY)?)", re.IGNORECASE)
 #: {permanent node attribute: {node: value}}
@@ -29,15 +35,20 @@ def matching_nodes(draft: Draft, rule: Element, attributes: Attributes) -> set[s
                 return None
             matches.append(nested)
             continue
-        if child.tag != "expression" or child.get("operation") not in (*_COMPARISONS, "defined", "not_defined") or (
-                child.get("value-source", "literal") != "literal"):
+        if (
+            child.tag != "expression"
+            or child.get("operation") not in (*_COMPARISONS, "defined", "not_defined")
+            or (child.get("value-source", "literal") != "literal")
+        ):
             return None
         values = attributes.get(child.get("attribute"))
         if child.get("attribute") == "#kind":
             values = dict.fromkeys(nodes, "cluster")
         elif child.get("attribute") == "#uname" and child.get("operation") in ("eq", "ne"):
             # a node may have aliases
-            values = {name: child.get("value") if name == draft.known_node(child.get("value")) else "" for name in nodes}
+            values = {
+                name: child.get("value") if name == draft.known_node(child.get("value")) else "" for name in nodes
+            }
         if values is None:
             return None
         matches.append({name for name in nodes if _holds(child, values.get(name))})
@@ -62,7 +73,9 @@ def _holds(expression: Element, value: str | None) -> bool:
     return _COMPARISONS[operation](*(operand.lower() for operand in operands))
 
 
-def rule_scores(draft: Draft, source: Source, rule: Element, attributes: Attributes) -> list[tuple[set[str], int]] | None:
+def rule_scores(
+    draft: Draft, source: Source, rule: Element, attributes: Attributes
+) -> list[tuple[set[str], int]] | None:
     """Return [(nodes, the score that ``rule`` gives them)], or None if that cannot be determined."""
     nodes, score_attribute = matching_nodes(draft, rule, attributes), rule.get("score-attribute")
     if nodes is None or not (score_attribute or rule.get("score")):
@@ -79,11 +92,16 @@ def format_rule(rule: Element) -> str:
     """Return ``rule`` in crm shell syntax."""
     parts = []
     for child in rule.children:
-        words = [child.get(key) for key in ("attribute", "operation", "value", "start", "end", "text") if child.get(key)]
-        words += [f"{key}={value}" for inner in child.children for key, value in inner.attributes.items()
-                  if key != "id"]
+        words = [
+            child.get(key) for key in ("attribute", "operation", "value", "start", "end", "text") if child.get(key)
+        ]
+        words += [
+            f"{key}={value}" for inner in child.children for key, value in inner.attributes.items() if key != "id"
+        ]
         is_date = child.tag == "date_expression"
-        parts.append(f"({format_rule(child)})" if child.tag == "rule" else " ".join(["date", *words] if is_date else words))
+        parts.append(
+            f"({format_rule(child)})" if child.tag == "rule" else " ".join(["date", *words] if is_date else words)
+        )
     score = rule.get("score") or rule.get("score-attribute")
     return (f"{score}: " if score else "") + f" {rule.get('boolean-op', 'and')} ".join(parts)
 
@@ -92,8 +110,12 @@ def connectivity_rule(draft: Draft, source: Source, location: Element, attribute
     """Return how ``location`` uses the ping ``attribute``: "must" (ban without connectivity), "prefer", or ""."""
     rules = list(location.all("rule"))
     expressions = [expression for rule in rules for expression in rule.children]
-    if len(rules) != 1 or location.get("node") or not expressions or any(
-            expression.tag != "expression" or expression.get("attribute") != attribute for expression in expressions):
+    if (
+        len(rules) != 1
+        or location.get("node")
+        or not expressions
+        or any(expression.tag != "expression" or expression.get("attribute") != attribute for expression in expressions)
+    ):
         return ""
     rule, comparisons = rules[0], {expression.get("operation"): expression.get("value") for expression in expressions}
     if rule.get("score-attribute") == attribute and set(comparisons) == {"defined"}:
@@ -101,4 +123,6 @@ def connectivity_rule(draft: Draft, source: Source, location: Element, attribute
     upper_bounds = [operation for operation in comparisons if operation in ("lt", "lte", "eq")]
     is_either = len(expressions) == 1 or rule.get("boolean-op").lower() == "or"
     is_ban = rule.get("score") and parse_score(draft, rule.get("score"), source.at(rule.line)) <= -INFINITY
-    return "must" if upper_bounds and is_ban and is_either and set(comparisons) <= {*upper_bounds, "not_defined"} else ""
+    return (
+        "must" if upper_bounds and is_ban and is_either and set(comparisons) <= {*upper_bounds, "not_defined"} else ""
+    )

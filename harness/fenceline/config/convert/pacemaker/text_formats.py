@@ -19,14 +19,25 @@ def _convert_crm(draft: Draft, files: Files) -> None:
     import_cib(draft, source, parse_crm(draft, source), corosync)
 
 
-register_file_kind(FileKind(
-    name="crm", order=70, label="crm shell text (crm configure show)", precedence=1, read=_convert_crm, companions=COMPANION_KINDS,
-    concatenates=True,
-    pattern=re.compile(rf"^\s*({HISTORY_PREFIX}(?=(sudo\s+)?crm\s)|"
-                     r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*(?=(sudo\s+)?(/\S*/)?crm\s))?"
-                     r"(crm\([^)\n]*\)\w*#\s*)?(sudo\s+)?((/\S*/)?crm\s+(-F\s+)?configure\s+)?"
-                     r"((?<=configure )[\"']?\$[@*{]|(primitive|rsc_template)\s+\S+\s+\S+|"
-                     r"property\s+(\$id=\S+\s+)?(cib-bootstrap-options:|\w+-[\w-]+=))", re.MULTILINE)))
+register_file_kind(
+    FileKind(
+        name="crm",
+        order=70,
+        label="crm shell text (crm configure show)",
+        precedence=1,
+        read=_convert_crm,
+        companions=COMPANION_KINDS,
+        concatenates=True,
+        pattern=re.compile(
+            rf"^\s*({HISTORY_PREFIX}(?=(sudo\s+)?crm\s)|"
+            r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*(?=(sudo\s+)?(/\S*/)?crm\s))?"
+            r"(crm\([^)\n]*\)\w*#\s*)?(sudo\s+)?((/\S*/)?crm\s+(-F\s+)?configure\s+)?"
+            r"((?<=configure )[\"']?\$[@*{]|(primitive|rsc_template)\s+\S+\s+\S+|"
+            r"property\s+(\$id=\S+\s+)?(cib-bootstrap-options:|\w+-[\w-]+=))",
+            re.MULTILINE,
+        ),
+    )
+)
 
 
 def _convert_pcs(draft: Draft, files: Files) -> None:
@@ -37,12 +48,24 @@ def _convert_pcs(draft: Draft, files: Files) -> None:
     import_cib(draft, source, root, corosync)
 
 
-register_file_kind(FileKind(
-    name="pcs", order=80, label="a script of pcs commands", precedence=2, read=_convert_pcs, companions=COMPANION_KINDS, concatenates=True,
-    pattern=re.compile(rf"^\s*({HISTORY_PREFIX}|"
-                     r"\[[^\]\n]*\][#$]\s*|[\w.@~:/-]*[#$]\s+|(ssh|docker|timeout)\s[^\n#]*?[\s'\"]|"
-                     r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*)?(sudo\s+)?(/\S*/)?pcs\s+(-\S+\s+)?(\S+\s+)?"
-                     r"((cluster|resource|stonith|property|constraint|quorum|node)\b|[\"']?\$[@*{])", re.MULTILINE)))
+register_file_kind(
+    FileKind(
+        name="pcs",
+        order=80,
+        label="a script of pcs commands",
+        precedence=2,
+        read=_convert_pcs,
+        companions=COMPANION_KINDS,
+        concatenates=True,
+        pattern=re.compile(
+            rf"^\s*({HISTORY_PREFIX}|"
+            r"\[[^\]\n]*\][#$]\s*|[\w.@~:/-]*[#$]\s+|(ssh|docker|timeout)\s[^\n#]*?[\s'\"]|"
+            r"[^\n#]*?(\b(do|then|else)\s|[;{(&|])\s*)?(sudo\s+)?(/\S*/)?pcs\s+(-\S+\s+)?(\S+\s+)?"
+            r"((cluster|resource|stonith|property|constraint|quorum|node)\b|[\"']?\$[@*{])",
+            re.MULTILINE,
+        ),
+    )
+)
 
 
 def _convert_pcs_config(draft: Draft, files: Files) -> None:
@@ -50,13 +73,25 @@ def _convert_pcs_config(draft: Draft, files: Files) -> None:
     root, quorum_conf = parse_pcs_config(draft, source)
     if quorum_conf is not None and corosync is None:
         corosync = (source, quorum_conf)
-        quorum_conf.body = [*(quorum_conf.body or ()), Directive(("totem",), 0, [Directive(("token", "1000"), 0),
-                                                                     Directive(("token_coefficient", "0"), 0)])]
-        draft.note(source.name, "pcs config does not show timing and links: token 1s, one heartbeat network (also give "
-                                "corosync.conf)")
+        quorum_conf.body = [
+            *(quorum_conf.body or ()),
+            Directive(("totem",), 0, [Directive(("token", "1000"), 0), Directive(("token_coefficient", "0"), 0)]),
+        ]
+        draft.note(
+            source.name,
+            "pcs config does not show timing and links: token 1s, one heartbeat network (also give corosync.conf)",
+        )
     import_cib(draft, source, root, corosync)
 
 
-register_file_kind(FileKind(
-    name="pcs config", order=85, label="the output of pcs config", precedence=3, read=_convert_pcs_config, companions=COMPANION_KINDS,
-    pattern=re.compile(r"^Pacemaker Nodes:\s*$", re.MULTILINE)))
+register_file_kind(
+    FileKind(
+        name="pcs config",
+        order=85,
+        label="the output of pcs config",
+        precedence=3,
+        read=_convert_pcs_config,
+        companions=COMPANION_KINDS,
+        pattern=re.compile(r"^Pacemaker Nodes:\s*$", re.MULTILINE),
+    )
+)

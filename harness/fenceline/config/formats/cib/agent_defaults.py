@@ -81,22 +81,45 @@ ADVISED_TIMEOUTS_S: dict[str, dict[str, float]] = {
     "ocf:heartbeat:vdo-vol": {"start": 60, "stop": 20, "monitor": 20},
     "ocf:heartbeat:zabbixserver": {"start": 20, "stop": 20, "monitor": 20},
     # the lowest values in the vendors' guides
-    **dict.fromkeys(("ocf:suse:SAPHana", "ocf:heartbeat:SAPHana", "ocf:suse:SAPHanaController",
-                     "ocf:heartbeat:SAPHanaController"), {"start": 1800, "stop": 600, "promote": 320}),
+    **dict.fromkeys(
+        ("ocf:suse:SAPHana", "ocf:heartbeat:SAPHana", "ocf:suse:SAPHanaController", "ocf:heartbeat:SAPHanaController"),
+        {"start": 1800, "stop": 600, "promote": 320},
+    ),
     "systemd": {"start": 100, "stop": 100, "monitor": 100},
 }
 #: {agent type: {role: advised monitor interval in seconds}}, for agents that do not advise 10 s.
 _MONITOR_INTERVALS_S: dict[str, dict[str, float]] = {
     **dict.fromkeys(("Filesystem", "asterisk", "garbd", "rsyslog", "ldirectord"), {"": 20}),
     **dict.fromkeys(("LVM-activate", "clvm", "docker", "lvmlockd", "named", "nfsnotify", "podman"), {"": 30}),
-    **dict.fromkeys(("docker-compose", "dovecot", "lxc", "minio", "mysql-proxy", "postfix", "rsyncd", "slapd",
-                     "symlink", "syslog-ng", "vsftpd", "proftpd"), {"": 60}),
+    **dict.fromkeys(
+        (
+            "docker-compose",
+            "dovecot",
+            "lxc",
+            "minio",
+            "mysql-proxy",
+            "postfix",
+            "rsyncd",
+            "slapd",
+            "symlink",
+            "syslog-ng",
+            "vsftpd",
+            "proftpd",
+        ),
+        {"": 60},
+    ),
     **dict.fromkeys(("SAPDatabase", "iscsi", "oracle"), {"": 120}),
     **dict.fromkeys(("galera", "mariadb", "mysql"), {"": 20, "Promoted": 10, "Unpromoted": 30}),
-    "aws-vpc-route53": {"": 300}, **dict.fromkeys(("IPaddr", "ZFS"), {"": 5}), "IPv6addr": {"": 15},
-    "SAPInstance": {"": 120, "Promoted": 119, "Unpromoted": 121}, "conntrackd": {"Promoted": 10, "Unpromoted": 20},
-    "db2": {"": 20, "Promoted": 22}, "drbd": {"Promoted": 10, "Unpromoted": 20}, "pgsql": {"": 30, "Promoted": 29},
-    "redis": {"": 45, "Promoted": 20, "Unpromoted": 60}}
+    "aws-vpc-route53": {"": 300},
+    **dict.fromkeys(("IPaddr", "ZFS"), {"": 5}),
+    "IPv6addr": {"": 15},
+    "SAPInstance": {"": 120, "Promoted": 119, "Unpromoted": 121},
+    "conntrackd": {"Promoted": 10, "Unpromoted": 20},
+    "db2": {"": 20, "Promoted": 22},
+    "drbd": {"Promoted": 10, "Unpromoted": 20},
+    "pgsql": {"": 30, "Promoted": 29},
+    "redis": {"": 45, "Promoted": 20, "Unpromoted": 60},
+}
 
 
 def advised_timeout_s(agent: str, action: str) -> float | None:

@@ -53,7 +53,9 @@ class CibBuilder:
         if len(inner) != len(names) or not inner:
             return None
         outer = Element(tag, {"id": name}, line, inner)
-        resources.children = [element for element in resources.children if not any(element is member for member in inner)]
+        resources.children = [
+            element for element in resources.children if not any(element is member for member in inner)
+        ]
         resources.children.append(outer)
         return outer
 
@@ -104,7 +106,9 @@ def add_agent(parent: Element, tag: str, name: str, agent: str, line: int) -> El
     rest = fields[1:] if len(fields) > 1 and fields[0] in _CLASSES else fields
     if agent_class in ("ocf",):
         provider = rest[0] if len(rest) > 1 else "heartbeat"
-        return add_element(parent, tag, line, id=name, **{"class": agent_class}, provider=provider, type=":".join(rest[1:] or rest))
+        return add_element(
+            parent, tag, line, id=name, **{"class": agent_class}, provider=provider, type=":".join(rest[1:] or rest)
+        )
     return add_element(parent, tag, line, id=name, **{"class": agent_class}, type=":".join(rest))
 
 
@@ -120,8 +124,13 @@ def add_operation(primitive: Element, words: Iterable[str], line: int) -> Elemen
 
 def split_pairs(words: Iterable[str]) -> list[tuple[str, str]]:
     """Split each ``name=value``. A word without ``=`` gets an empty value."""
-    return [(Word(word.partition("=")[0], word.line) if isinstance(word, Word) else word.partition("=")[0],
-             word.partition("=")[2]) for word in words]
+    return [
+        (
+            Word(word.partition("=")[0], word.line) if isinstance(word, Word) else word.partition("=")[0],
+            word.partition("=")[2],
+        )
+        for word in words
+    ]
 
 
 def add_rule(parent: Element, words: Sequence[str], score: str, role: str, line: int) -> None:
@@ -167,7 +176,7 @@ def split_statement(source: Source, start_line: int, text: str) -> list[str]:
     """
     located: list[str] = []
     try:
-        for number, line in enumerate(source.text.splitlines()[start_line - 1:], start_line):
+        for number, line in enumerate(source.text.splitlines()[start_line - 1 :], start_line):
             stripped = line.rstrip()
             is_continued = stripped.endswith("\\")
             located += (Word(word, number) for word in shlex.split(stripped[:-1] if is_continued else stripped))
@@ -177,7 +186,11 @@ def split_statement(source: Source, start_line: int, text: str) -> list[str]:
         pass  # a quoted word spans two lines
     statement_words = shlex.split(text)
     # In a shell command such as `crm configure primitive ...`, only the last words are the statement.
-    return located[len(located) - len(statement_words):] if statement_words and located[-len(statement_words):] == statement_words else statement_words
+    return (
+        located[len(located) - len(statement_words) :]
+        if statement_words and located[-len(statement_words) :] == statement_words
+        else statement_words
+    )
 
 
 def logical_lines(source: Source) -> list[tuple[int, str]]:

@@ -13,9 +13,30 @@ DUMMY_AGENTS = ("null", "fence_dummy", "external/nothing")
 #: Agents that are suitable only for testing: the dummies, and those that need a person or a responsive node.
 TEST_ONLY_AGENTS = (*DUMMY_AGENTS, "external/ssh", "ssh", "fence_ssh", "meatware", "fence_manual", "suicide")
 #: Connection parameters of a BMC. The virtual BMCs have their own.
-CONNECTION_PARAMETERS = frozenset({"hostname", "hostlist", "nodename", "ip", "ipaddr", "username", "login", "userid", "password",
-                        "passwd", "password_script", "passwd_script", "lanplus", "interface", "auth",
-                        "cipher", "passwd_method", "ipport", "port", "plug"})
+CONNECTION_PARAMETERS = frozenset(
+    {
+        "hostname",
+        "hostlist",
+        "nodename",
+        "ip",
+        "ipaddr",
+        "username",
+        "login",
+        "userid",
+        "password",
+        "passwd",
+        "password_script",
+        "passwd_script",
+        "lanplus",
+        "interface",
+        "auth",
+        "cipher",
+        "passwd_method",
+        "ipport",
+        "port",
+        "plug",
+    }
+)
 
 
 def level_devices(level: Element) -> list[str]:

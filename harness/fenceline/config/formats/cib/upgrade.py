@@ -9,9 +9,23 @@ from fenceline.config.formats.xml_tree import Element
 
 _SETS = ("instance_attributes", "meta_attributes", "cluster_property_set")
 #: Meta attributes that the old schema kept among a resource's parameters.
-_META = frozenset({"resource_stickiness", "resource_failure_stickiness", "allow_migrate", "globally_unique",
-                   "target_role", "is_managed", "clone_max", "clone_node_max", "master_max", "master_node_max",
-                   "notify", "ordered", "interleave"})
+_META = frozenset(
+    {
+        "resource_stickiness",
+        "resource_failure_stickiness",
+        "allow_migrate",
+        "globally_unique",
+        "target_role",
+        "is_managed",
+        "clone_max",
+        "clone_node_max",
+        "master_max",
+        "master_node_max",
+        "notify",
+        "ordered",
+        "interleave",
+    }
+)
 _RESOURCES = ("primitive", "group", "clone", "master")
 _RESOURCE_ATTRIBUTES = ("id", "class", "provider", "type", "description")
 
@@ -19,34 +33,56 @@ _RESOURCE_ATTRIBUTES = ("id", "class", "provider", "type", "description")
 def upgrade_cib(root: Element) -> Element:
     """Upgrade ``root`` in place if it uses the old schema, and return it. Elements keep their lines."""
     elements = list(root.walk())
-    if not any(element.tag in ("attributes", "master_slave") or (element.tag in ("rsc_order", "rsc_colocation") and "from" in
-                                                            element.attributes) for element in elements):
+    if not any(
+        element.tag in ("attributes", "master_slave")
+        or (element.tag in ("rsc_order", "rsc_colocation") and "from" in element.attributes)
+        for element in elements
+    ):
         return root
     for element in elements:
         if element.tag in _SETS:
-            element.children = [item for child in element.children
-                            for item in (child.children if child.tag == "attributes" else [child])]
+            element.children = [
+                item
+                for child in element.children
+                for item in (child.children if child.tag == "attributes" else [child])
+            ]
         element.tag = "master" if element.tag == "master_slave" else element.tag
         _upgrade_constraint(element)
-        element.attributes = {"requires" if key == "prereq" else key if element.tag == "cib" else key.replace("_", "-"): value
-                          for key, value in element.attributes.items()}
+        element.attributes = {
+            "requires" if key == "prereq" else key if element.tag == "cib" else key.replace("_", "-"): value
+            for key, value in element.attributes.items()
+        }
         if "disabled" in element.attributes:
-            element.attributes["enabled"] = "false" if booleans.PACEMAKER.is_true(element.attributes.pop("disabled")) else "true"
+            element.attributes["enabled"] = (
+                "false" if booleans.PACEMAKER.is_true(element.attributes.pop("disabled")) else "true"
+            )
         if element.tag != "node" and re.match(r"\d", element.get("id")):
             element.attributes["id"] = f"{element.tag}-{element.get('id')}"
     for element in elements:
         if element.tag in _RESOURCES:
             _upgrade_resource(element)
         elif element.tag == "crm_config" and not any(
-                pair.get("name").replace("_", "-") == "stonith-enabled" for pair in element.walk()):
-            element.children.append(Element("cluster_property_set", {"id": "as-heartbeat-had-it"}, element.line, [Element(
-                "nvpair", {"id": "stonith-was-off", "name": "stonith-enabled", "value": "false"}, element.line)]))
+            pair.get("name").replace("_", "-") == "stonith-enabled" for pair in element.walk()
+        ):
+            element.children.append(
+                Element(
+                    "cluster_property_set",
+                    {"id": "as-heartbeat-had-it"},
+                    element.line,
+                    [
+                        Element(
+                            "nvpair",
+                            {"id": "stonith-was-off", "name": "stonith-enabled", "value": "false"},
+                            element.line,
+                        )
+                    ],
+                )
+            )
     return root
 
 
 def _upgrade_constraint(constraint: Element) -> None:
-    """Rename ``from`` and ``to``. In an order constraint, ``from`` starts after ``to`` unless the type is ``before``.
-    """
+    """Rename ``from`` and ``to``. In an order constraint, ``from`` starts after ``to`` unless the type is ``before``."""
     attributes = constraint.attributes
     if "from" not in attributes:
         return
@@ -68,8 +104,15 @@ def _upgrade_constraint(constraint: Element) -> None:
 
 def _upgrade_resource(resource: Element) -> None:
     """Move the XML attributes of a resource, and some of its parameters, to its meta attributes."""
-    moved = [Element("nvpair", {"id": f"{resource.get('id')}-{key}", "name": key, "value": resource.attributes.pop(key)},
-                     resource.line) for key in list(resource.attributes) if key not in _RESOURCE_ATTRIBUTES]
+    moved = [
+        Element(
+            "nvpair",
+            {"id": f"{resource.get('id')}-{key}", "name": key, "value": resource.attributes.pop(key)},
+            resource.line,
+        )
+        for key in list(resource.attributes)
+        if key not in _RESOURCE_ATTRIBUTES
+    ]
     for block in resource.all("instance_attributes"):
         moved += [pair for pair in block.children if pair.get("name") in _META]
         block.children = [pair for pair in block.children if pair.get("name") not in _META]
@@ -77,4 +120,6 @@ def _upgrade_resource(resource: Element) -> None:
         if pair.tag == "nvpair":
             pair.attributes["name"] = pair.get("name").replace("_", "-")
     if moved:
-        resource.children.insert(0, Element("meta_attributes", {"id": f"{resource.get('id')}-of-old"}, resource.line, moved))
+        resource.children.insert(
+            0, Element("meta_attributes", {"id": f"{resource.get('id')}-of-old"}, resource.line, moved)
+        )

@@ -18,8 +18,20 @@ INFINITY = 1_000_000
 _MAX_ELEMENTS = 300_000
 #: {name: (value, location)}
 Settings = dict[str, tuple[str, str]]
-_UNITS = {"ms": 0.001, "msec": 0.001, "us": 1e-6, "usec": 1e-6, "s": 1, "sec": 1, "": 1, "m": 60, "min": 60, "h": 3600,
-          "hr": 3600, "d": 86400}
+_UNITS = {
+    "ms": 0.001,
+    "msec": 0.001,
+    "us": 1e-6,
+    "usec": 1e-6,
+    "s": 1,
+    "sec": 1,
+    "": 1,
+    "m": 60,
+    "min": 60,
+    "h": 3600,
+    "hr": 3600,
+    "d": 86400,
+}
 _ISO_8601_DURATION = re.compile(r"p(?:(\d{1,4})d)?t?(?:(\d{1,5})h)?(?:(\d{1,6})m)?(?:(\d{1,9})s)?")
 #: Node attributes that set a state, and the effect of each.
 NODE_STATES = {"standby": "the node runs no resources", "maintenance": "resources are unmanaged"}
@@ -39,6 +51,7 @@ def resolve_references(notes: NoteCollector, source: Source, configuration: Elem
         for inner in element.walk():
             allowance.spend(1, source.at(inner.line))
             yield inner
+
     elements = list(configuration.walk())
     by_id = {(node.tag, node.get("id")): node for node in elements if node.get("id") and not node.get("id-ref")}
     for node in elements:
@@ -55,14 +68,19 @@ def resolve_references(notes: NoteCollector, source: Source, configuration: Elem
         if template is not None:
             node.attributes = {**template.attributes, **node.attributes, "template": ""}
             overridden = {_operation_key(op) for block in node.all("operations") for op in block.all("op")}
-            node.children = node.children + [replace(block, children=[
-                op for op in block.children if _operation_key(op) not in overridden]) if block.tag == "operations" else block
-                for block in template.children]
+            node.children = node.children + [
+                replace(block, children=[op for op in block.children if _operation_key(op) not in overridden])
+                if block.tag == "operations"
+                else block
+                for block in template.children
+            ]
     for outer in reversed([node for node in elements if node.tag in ("group", "clone", "master")]):  # innermost first
         for parameters in outer.all("instance_attributes"):
             for node in (node for node in walk(outer) if node.tag == "primitive"):
                 # The primitive's own parameters take precedence over inherited ones.
-                node.children.append(Element(parameters.tag, {"score": "-INFINITY"}, parameters.line, parameters.children))
+                node.children.append(
+                    Element(parameters.tag, {"score": "-INFINITY"}, parameters.line, parameters.children)
+                )
     for _ in walk(configuration):  # every later reader walks the expanded tree
         pass
 
@@ -76,8 +94,10 @@ def _operation_key(op: Element) -> tuple[str, str]:
 def read_settings(notes: NoteCollector, source: Source, element: Element, tag: str) -> Settings:
     """Merge the ``tag`` sets of ``element``. The set with the highest score wins, then the first."""
     merged: Settings = {}
-    blocks = sorted(element.all(tag), key=lambda block: (block.get("id") != "cib-bootstrap-options",
-                                                        -score_or_zero(block.get("score"))))
+    blocks = sorted(
+        element.all(tag),
+        key=lambda block: (block.get("id") != "cib-bootstrap-options", -score_or_zero(block.get("score"))),
+    )
     for block in blocks:
         rule = block.first("rule")
         for pair in block.all("nvpair"):

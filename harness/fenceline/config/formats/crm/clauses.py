@@ -9,14 +9,34 @@ from fenceline.config.formats.cib.builder import add_element, add_operation, add
 from fenceline.config.formats.xml_tree import Element
 
 #: {keyword of a clause: tag of the set that it becomes}
-SET_KEYWORDS = {"params": "instance_attributes", "meta": "meta_attributes", "attributes": "instance_attributes",
-        "utilization": "utilization"}
+SET_KEYWORDS = {
+    "params": "instance_attributes",
+    "meta": "meta_attributes",
+    "attributes": "instance_attributes",
+    "utilization": "utilization",
+}
 _OPERATION_SETS = {"op_params": "instance_attributes", "op_meta": "meta_attributes"}
 _SCORES = {"mandatory": "INFINITY", "advisory": "0", "inf": "INFINITY", "-inf": "-INFINITY"}
 
 #: Keys that belong to a rule's condition, not to the set.
-_RULE_KEYS = frozenset({"role", "start", "end", "duration", "hours", "years", "months", "weeks", "days", "monthdays",
-                      "weekdays", "yeardays", "weekyears", "moon"})
+_RULE_KEYS = frozenset(
+    {
+        "role",
+        "start",
+        "end",
+        "duration",
+        "hours",
+        "years",
+        "months",
+        "weeks",
+        "days",
+        "monthdays",
+        "weekdays",
+        "yeardays",
+        "weekyears",
+        "moon",
+    }
+)
 
 
 def parse_clauses(element: Element, words: list[str], line: int) -> None:
@@ -47,9 +67,9 @@ def _parse_clause(element: Element, keyword: str, arguments: list[str], line: in
 def _parse_operation(element: Element, words: list[str], line: int) -> None:
     """Parse ``NAME ATTRIBUTE=VALUE... [op_params ...] [op_meta ...]``."""
     marks = [*(index for index, word in enumerate(words) if word in _OPERATION_SETS), len(words)]
-    op = add_operation(element, words[:marks[0]], line)
+    op = add_operation(element, words[: marks[0]], line)
     for mark, end in pairwise(marks):
-        parse_value_set(op, _OPERATION_SETS[words[mark]], words[mark + 1:end], line)
+        parse_value_set(op, _OPERATION_SETS[words[mark]], words[mark + 1 : end], line)
 
 
 def parse_value_set(parent: Element, tag: str, words: list[str], line: int) -> None:
@@ -62,8 +82,10 @@ def parse_value_set(parent: Element, tag: str, words: list[str], line: int) -> N
     if words[:1] == ["rule"]:
         add_element(block, "rule", line)
         words = [word for word in words if "=" in word and word[0] != "$" and word.partition("=")[0] not in _RULE_KEYS]
-    block.children += [Element("nvpair", {"name": str(name), "value": value}, line_of(name, line))
-                      for name, value in split_pairs(words)]
+    block.children += [
+        Element("nvpair", {"name": str(name), "value": value}, line_of(name, line))
+        for name, value in split_pairs(words)
+    ]
 
 
 def cib_score(word: str) -> str:

@@ -29,8 +29,14 @@ from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
 #: The CIB section of each element that is neither a resource nor a constraint.
-_SECTIONS = {"node": "nodes", "cluster_property_set": "crm_config", "tag": "tags", "alert": "alerts",
-             "fencing-level": "fencing-topology", **dict.fromkeys(("acl_role", "acl_target", "acl_user"), "acls")}
+_SECTIONS = {
+    "node": "nodes",
+    "cluster_property_set": "crm_config",
+    "tag": "tags",
+    "alert": "alerts",
+    "fencing-level": "fencing-topology",
+    **dict.fromkeys(("acl_role", "acl_target", "acl_user"), "acls"),
+}
 _ORDER_KINDS = ("mandatory", "optional", "serialize")
 
 
@@ -58,20 +64,37 @@ class _Parser:
         self._notes, self._source = notes, source
         self.builder = CibBuilder()
         self._statements: dict[str, Callable[[list[str], int], None]] = {
-            "node": self._node, "primitive": self._primitive, "rsc_template": self._primitive, "group": self._group,
-            "clone": self._clone, "ms": self._clone, "master": self._clone, "location": self._location,
-            "colocation": self._colocation, "collocation": self._colocation, "order": self._order,
-            "property": self._options, "rsc_defaults": self._options, "op_defaults": self._options,
-            "monitor": self._monitor, "alert": self._alert, "fencing_topology": self._fencing_topology,
-            "fencing-topology": self._fencing_topology, "modgroup": self._modgroup, "set": self._set_value,
-            "rsc_ticket": self._ticket, "tag": self._tag_statement, "crm": self._state_command}
+            "node": self._node,
+            "primitive": self._primitive,
+            "rsc_template": self._primitive,
+            "group": self._group,
+            "clone": self._clone,
+            "ms": self._clone,
+            "master": self._clone,
+            "location": self._location,
+            "colocation": self._colocation,
+            "collocation": self._colocation,
+            "order": self._order,
+            "property": self._options,
+            "rsc_defaults": self._options,
+            "op_defaults": self._options,
+            "monitor": self._monitor,
+            "alert": self._alert,
+            "fencing_topology": self._fencing_topology,
+            "fencing-topology": self._fencing_topology,
+            "modgroup": self._modgroup,
+            "set": self._set_value,
+            "rsc_ticket": self._ticket,
+            "tag": self._tag_statement,
+            "crm": self._state_command,
+        }
 
     def has_forward_reference(self, words: list[str]) -> bool:
         """Return whether this group or clone refers to a resource that is not defined yet."""
         if words[0] not in ("group", "clone", "ms", "master"):
             return False
         cut = next((index for index, word in enumerate(words) if word in SET_KEYWORDS), len(words))
-        return any(self.builder.find(name) is None for name in words[2:cut if words[0] == "group" else 3])
+        return any(self.builder.find(name) is None for name in words[2 : cut if words[0] == "group" else 3])
 
     def statement(self, line: int, text: str) -> None:
         """Parse one statement."""
@@ -96,7 +119,9 @@ class _Parser:
         try:
             element = parse_xml(Source(self._source.name, "\n" * (line - 1) + text))
         except FencelineError:
-            self._notes.note(self._source.at(line), f"xml {text.split()[0]}: not expressed: it is not a complete element")
+            self._notes.note(
+                self._source.at(line), f"xml {text.split()[0]}: not expressed: it is not a complete element"
+            )
             return
         section = _SECTIONS.get(element.tag) or ("constraints" if element.tag.startswith("rsc_") else "resources")
         self.builder.section(section).children.append(element)
@@ -112,8 +137,14 @@ class _Parser:
         if not names:
             raise self._error(line, "it needs a name")
         name, _, kind = names[0].partition(":")
-        node = add_element(self.builder.section("nodes"), "node", line, id=node_id, uname=name,
-                   type={"normal": "", "member": ""}.get(kind, kind))
+        node = add_element(
+            self.builder.section("nodes"),
+            "node",
+            line,
+            id=node_id,
+            uname=name,
+            type={"normal": "", "member": ""}.get(kind, kind),
+        )
         parse_clauses(node, names[1:], line)
 
     def _primitive(self, words: list[str], line: int) -> None:
@@ -145,8 +176,12 @@ class _Parser:
         element = self.builder.wrap(names, tag, name, line)
         if element is None:
             missing = [member for member in names if self.builder.find(member) is None]
-            raise self._error(line, f"there is no resource {', '.join(missing)}" if missing else
-                            f"{' '.join(names)}: one of them is in another group or clone")
+            raise self._error(
+                line,
+                f"there is no resource {', '.join(missing)}"
+                if missing
+                else f"{' '.join(names)}: one of them is in another group or clone",
+            )
         return element
 
     def _monitor(self, words: list[str], line: int) -> None:
@@ -155,8 +190,16 @@ class _Parser:
         if primitive is None or len(words) < 2:
             raise self._error(line, "it needs a resource and an interval")
         interval, _, timeout = words[1].partition(":")
-        add_operation(primitive, ["monitor", f"interval={interval}", *([f"timeout={timeout}"] if timeout else []),
-                                  *([f"role={role}"] if role else [])], line)
+        add_operation(
+            primitive,
+            [
+                "monitor",
+                f"interval={interval}",
+                *([f"timeout={timeout}"] if timeout else []),
+                *([f"role={role}"] if role else []),
+            ],
+            line,
+        )
 
     def _modgroup(self, words: list[str], line: int) -> None:
         """Parse ``GROUP add|remove RESOURCE [after|before RESOURCE]``."""
@@ -169,8 +212,14 @@ class _Parser:
         if resource is None:
             raise self._error(line, f"{words[2]} was not found")
         origin.children = [child for child in origin.children if child is not resource]
-        anchor = next((index for index, child in enumerate(destination.children) if len(words) == 5
-                      and child.get("id") == words[4]), None)
+        anchor = next(
+            (
+                index
+                for index, child in enumerate(destination.children)
+                if len(words) == 5 and child.get("id") == words[4]
+            ),
+            None,
+        )
         position = len(destination.children) if anchor is None else anchor + (words[3] == "after")
         destination.children.insert(position, resource)
 
@@ -189,15 +238,20 @@ class _Parser:
             self._notes.note(self._source.at(line), f"crm {words[0]}: the name is missing")
             return
         level, name, pair = words
-        target = self.builder.find(name) if level == "resource" else next(
-            (node for node in self.builder.section("nodes").all("node") if node.get("uname") == name), None)
+        target = (
+            self.builder.find(name)
+            if level == "resource"
+            else next((node for node in self.builder.section("nodes").all("node") if node.get("uname") == name), None)
+        )
         if target is None and level == "node":  # another file lists the nodes
             if note := node_attribute_note(name, *pair.split("=", 1)):
                 self._notes.note(self._source.at(line), note)
         elif target is None:
             self._notes.note(self._source.at(line), f"{pair}: there is no {level} {name}")
         else:
-            add_pairs(target, "meta_attributes" if level == "resource" else "instance_attributes", split_pairs([pair]), line)
+            add_pairs(
+                target, "meta_attributes" if level == "resource" else "instance_attributes", split_pairs([pair]), line
+            )
 
     def _ticket(self, words: list[str], line: int) -> None:
         """Parse ``ID TICKET: RESOURCE[:ROLE]... [loss-policy=...]``."""
@@ -232,7 +286,13 @@ class _Parser:
                 selected = next(element.all("select"), None) or add_element(element, "select", line_of(word, line))
                 add_element(selected, f"select_{word}", line_of(word, line))
             elif keyword == "to" and word not in ("{", "}"):
-                add_element(element, "recipient", line_of(word, line), id=f"{words[0]}-to-{len(element.children) + 1}", value=word)
+                add_element(
+                    element,
+                    "recipient",
+                    line_of(word, line),
+                    id=f"{words[0]}-to-{len(element.children) + 1}",
+                    value=word,
+                )
 
     def _fencing_topology(self, words: list[str], line: int) -> None:
         """Parse ``[NODE:] DEVICES...``. Each word is one level of comma-separated devices; no node means all nodes."""
@@ -256,9 +316,11 @@ class _Parser:
                 level.attributes.update(target)
 
     def _options(self, words: list[str], line: int) -> None:
-        section, tag = {"property": ("crm_config", "cluster_property_set"),
-                        "rsc_defaults": ("rsc_defaults", "meta_attributes"),
-                        "op_defaults": ("op_defaults", "meta_attributes")}[self._tag]
+        section, tag = {
+            "property": ("crm_config", "cluster_property_set"),
+            "rsc_defaults": ("rsc_defaults", "meta_attributes"),
+            "op_defaults": ("op_defaults", "meta_attributes"),
+        }[self._tag]
         assignments = [word for word in words if not word.startswith("$id=") and not word.endswith(":")]
         if "rule" in assignments:
             parse_value_set(self.builder.section(section), tag, words, line)
@@ -271,9 +333,14 @@ class _Parser:
         name, resource, *rest = words
         names: list[str] = []
         if resource == "{" and "}" in rest:
-            names, rest = rest[:rest.index("}")], rest[rest.index("}") + 1:]
-        settings = dict(split_pairs(word for word in rest if "=" in word and not word.startswith("$")
-                              and word.split("=")[0] in ("role", "resource-discovery")))
+            names, rest = rest[: rest.index("}")], rest[rest.index("}") + 1 :]
+        settings = dict(
+            split_pairs(
+                word
+                for word in rest
+                if "=" in word and not word.startswith("$") and word.split("=")[0] in ("role", "resource-discovery")
+            )
+        )
         rest = [word for word in rest if word.split("=")[0] not in settings]
         element = self.builder.constraint("rsc_location", name, line, rsc="" if names else resource)
         element.attributes.update(settings)
@@ -331,7 +398,9 @@ class _Parser:
         score = ""
         if rest and rest[0].endswith(":"):
             # This word is a kind in an order constraint, and otherwise a score.
-            score = rest[0][:-1] if self._tag == "order" and rest[0][:-1].lower() in _ORDER_KINDS else cib_score(rest[0])
+            score = (
+                rest[0][:-1] if self._tag == "order" and rest[0][:-1].lower() in _ORDER_KINDS else cib_score(rest[0])
+            )
             rest = rest[1:]
         if len(rest) < 2:
             raise self._error(line, "it needs a name and two resources")
@@ -348,8 +417,15 @@ class _Parser:
         names: list[str] = []
         set_options: dict[str, str] = {}
         brackets = ""
-        for word in (*" ".join(resources).replace("(", " ( ").replace(")", " ) ").replace("[", " [ ")
-                     .replace("]", " ] ").split(), ""):
+        for word in (
+            *" ".join(resources)
+            .replace("(", " ( ")
+            .replace(")", " ) ")
+            .replace("[", " [ ")
+            .replace("]", " ] ")
+            .split(),
+            "",
+        ):
             if word in ("(", ")", "[", "]", ""):
                 if names:
                     block = self._set(parent, names, qualifier_key, line)

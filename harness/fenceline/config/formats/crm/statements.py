@@ -21,29 +21,70 @@ from fenceline.config.formats.shell.variables import UNKNOWN, Status, is_known
 from fenceline.config.formats.source import JoinedSource, Source
 
 #: Commands of the crm shell that do not describe the configuration.
-_SESSION_COMMANDS = ("commit", "exit", "quit", "bye", "end", "up", "cd", "configure", "verify", "show", "save", "load", "erase",
-          "edit", "refresh", "upgrade", "cib", "ptest", "simulate", "status", "schema")
+_SESSION_COMMANDS = (
+    "commit",
+    "exit",
+    "quit",
+    "bye",
+    "end",
+    "up",
+    "cd",
+    "configure",
+    "verify",
+    "show",
+    "save",
+    "load",
+    "erase",
+    "edit",
+    "refresh",
+    "upgrade",
+    "cib",
+    "ptest",
+    "simulate",
+    "status",
+    "schema",
+)
 _OPTIONS_WITH_VALUE = ("-c", "-D", "--cib", "--display", "-H")
 _CRM_CALL = re.compile(rf"^\s*{HISTORY_PREFIX}?(?:sudo\s+(?:-\w+\s+)*)?(?:/\S*/)?crm\s", re.MULTILINE)
 _PROMPT = re.compile(r"crm\([^)]*\)\w*#\s*")
-_STATEMENT_PREFIX = re.compile(r"crm\([^)]*\)\w*#\s*|(?:\S*[\w~\]:/ ]*[#$]\s+)?(?:sudo\s+)?(?:/\S*/)?crm\s+(?=configure\b)")
-_STATEMENT = re.compile(r"(?:node|primitive|rsc_template|group|modgroup|clone|ms|master|bundle|location|colocation|"
-                        r"order|property|rsc_defaults|op_defaults|monitor|alert|fencing_topology|rsc_ticket|tag|set)\s")
+_STATEMENT_PREFIX = re.compile(
+    r"crm\([^)]*\)\w*#\s*|(?:\S*[\w~\]:/ ]*[#$]\s+)?(?:sudo\s+)?(?:/\S*/)?crm\s+(?=configure\b)"
+)
+_STATEMENT = re.compile(
+    r"(?:node|primitive|rsc_template|group|modgroup|clone|ms|master|bundle|location|colocation|"
+    r"order|property|rsc_defaults|op_defaults|monitor|alert|fencing_topology|rsc_ticket|tag|set)\s"
+)
 #: crm commands that only query, or that start and stop things.
-_QUERY = re.compile(r"(?:status|ra|cluster|history|report|help|options|site|corosync|script|"
-                    r"resource\s+(?:status|list|show|cleanup|refresh|start|restart|clear|unmove|unmigrate|unban|trace|"
-                    r"locate|constraints|scores)|node\s+(?:list|show|status|online|ready|attribute|utilization)|"
-                    r"cib\s+\w+|configure\s+(?:show|verify|save|edit|schema|erase))\b|$")
+_QUERY = re.compile(
+    r"(?:status|ra|cluster|history|report|help|options|site|corosync|script|"
+    r"resource\s+(?:status|list|show|cleanup|refresh|start|restart|clear|unmove|unmigrate|unban|trace|"
+    r"locate|constraints|scores)|node\s+(?:list|show|status|online|ready|attribute|utilization)|"
+    r"cib\s+\w+|configure\s+(?:show|verify|save|edit|schema|erase))\b|$"
+)
 #: Commands of the node and resource levels that set an attribute.
-_STATE_COMMANDS = {"node": {"standby": "standby=on", "online": "standby=off", "maintenance": "maintenance=on",
-                  "ready": "maintenance=off"},
-         "resource": {"stop": "target-role=Stopped", "start": "target-role=Started", "manage": "is-managed=true",
-                      "unmanage": "is-managed=false", "maintenance": "maintenance=true"}}
+_STATE_COMMANDS = {
+    "node": {
+        "standby": "standby=on",
+        "online": "standby=off",
+        "maintenance": "maintenance=on",
+        "ready": "maintenance=off",
+    },
+    "resource": {
+        "stop": "target-role=Stopped",
+        "start": "target-role=Started",
+        "manage": "is-managed=true",
+        "unmanage": "is-managed=false",
+        "maintenance": "maintenance=true",
+    },
+}
 #: Statements that remain meaningful if one of their options is dropped.
 _WITH_PAIRS = ("primitive", "rsc_template", *OPTION_STATEMENTS)
 #: Commands of the resource level that create a constraint.
-_MOVES = {"move": ("cli-prefer-{0}", "inf"), "migrate": ("cli-prefer-{0}", "inf"),
-          "ban": ("cli-ban-{0}-on-{1}", "-inf")}
+_MOVES = {
+    "move": ("cli-prefer-{0}", "inf"),
+    "migrate": ("cli-prefer-{0}", "inf"),
+    "ban": ("cli-ban-{0}-on-{1}", "-inf"),
+}
 
 
 def _is_shell_script(source: Source) -> bool:
@@ -74,7 +115,7 @@ def extract_statements(source: Source, notes: NoteCollector | None = None) -> li
         return sorted(collector.statements, key=lambda statement: statement[0])
     for number, text in logical_lines(source):
         match = _STATEMENT_PREFIX.match(text)
-        collector.add_statement(number, text[match.end():] if match else text)
+        collector.add_statement(number, text[match.end() :] if match else text)
     return collector.statements
 
 
@@ -95,12 +136,24 @@ def merge_statements(statements: Sequence[tuple[int, str]]) -> list[tuple[int, s
         clause = ""
         if tag in OPTION_STATEMENTS:
             name = rest[0] if rest[0].endswith(":") or rest[0].startswith("$id=") else ""
-            position = next((index for index, (_, other) in enumerate(merged) if other.split()[0] == tag and (
-                not name or name in other.split()[1:2])), None)
+            position = next(
+                (
+                    index
+                    for index, (_, other) in enumerate(merged)
+                    if other.split()[0] == tag and (not name or name in other.split()[1:2])
+                ),
+                None,
+            )
             text = text.partition(name or tag)[2].strip() if position is not None else text
         elif tag == "crm":
-            position = next((index for index, (_, other) in enumerate(merged) if words[2] in (
-                other.split()[1:3] if words[1] == "node" else other.split()[1:2])), None)
+            position = next(
+                (
+                    index
+                    for index, (_, other) in enumerate(merged)
+                    if words[2] in (other.split()[1:3] if words[1] == "node" else other.split()[1:2])
+                ),
+                None,
+            )
             clause, text = {"node": " attributes", "resource": " meta"}[words[1]], words[3]
             if position is None:
                 continue
@@ -129,9 +182,12 @@ class _StatementCollector:
     def command(self, line: int, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
         """Handle one call of crm, including the commands on its standard input."""
         words = _without_options(words[1:])
-        if words[:1] == ["?"] or words[:2] == ["configure", "show"] or words[:2] in (["resource", "status"],
-                                                                                     ["resource", "show"]):
-            name = next((word for word in words[1 if words[0] == "?" else 2:] if not word.startswith("-")), "")
+        if (
+            words[:1] == ["?"]
+            or words[:2] == ["configure", "show"]
+            or words[:2] in (["resource", "status"], ["resource", "show"])
+        ):
+            name = next((word for word in words[1 if words[0] == "?" else 2 :] if not word.startswith("-")), "")
             exists = any(name in text.split()[1:2] for _, text in self.statements)
             return Status.SUCCESS if exists or not name else Status.FAILURE
         if words[:2] == ["configure", "load"] and (text or words[-1] in self.files):
@@ -169,8 +225,10 @@ class _StatementCollector:
             for pair in dropped:
                 self._note(number, f"{' '.join(words[:2])}: {pair}: unknown variable: not read")
         if not is_known(text):
-            self._note(number, f"{show_unknown(' '.join(words[:2]))}: the variable {UNKNOWN.findall(text)[0]} is not "
-                               "known: not read")
+            self._note(
+                number,
+                f"{show_unknown(' '.join(words[:2]))}: the variable {UNKNOWN.findall(text)[0]} is not known: not read",
+            )
         elif words[:1] == ["configure"] and len(words) > 1:
             self.add_statement(number, text.partition("configure")[2].strip())
         elif words[:1] == ["set"] and len(words) == 3 and "." in words[1]:
@@ -183,7 +241,7 @@ class _StatementCollector:
     def skipped(self, line: int, text: str, reason: str) -> None:
         """Add a note for a skipped command, unless it is only a query."""
         words = text.split()
-        if not _QUERY.match(" ".join(words[words.index("crm") + 1:] if "crm" in words else words)):
+        if not _QUERY.match(" ".join(words[words.index("crm") + 1 :] if "crm" in words else words)):
             shown = itertools.takewhile(lambda word: "=" not in word and not word.startswith("-"), words[:6])
             self._note(line, f"{' '.join(shown)} ...: not read: {reason}; write it out")
 

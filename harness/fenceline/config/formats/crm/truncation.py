@@ -5,11 +5,34 @@ from __future__ import annotations
 #: Keywords that are followed by ``name=value`` pairs.
 _PAIR_KEYWORDS = ("params", "meta", "utilization", "attributes", "op_params", "op_meta")
 OPTION_STATEMENTS = ("property", "rsc_defaults", "op_defaults")
-_OPERATIONS = ("start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload",
-               "status", "probe", "recover", "validate-all", "meta-data")
+_OPERATIONS = (
+    "start",
+    "stop",
+    "monitor",
+    "promote",
+    "demote",
+    "notify",
+    "migrate_to",
+    "migrate_from",
+    "reload",
+    "status",
+    "probe",
+    "recover",
+    "validate-all",
+    "meta-data",
+)
 #: {statement: its minimum number of words}
-_MIN_WORDS = {"primitive": 3, "group": 3, "clone": 3, "ms": 3, "location": 4, "colocation": 4, "order": 4, "rsc_ticket": 4,
-          "role": 3}
+_MIN_WORDS = {
+    "primitive": 3,
+    "group": 3,
+    "clone": 3,
+    "ms": 3,
+    "location": 4,
+    "colocation": 4,
+    "order": 4,
+    "rsc_ticket": 4,
+    "role": 3,
+}
 
 
 def is_truncated(statement: str) -> bool:
@@ -32,5 +55,9 @@ def is_truncated(statement: str) -> bool:
     if section in _PAIR_KEYWORDS:
         return word_count == 0 or ("=" not in words[-1] and words[-1][:1] not in "\"'$@" and '"' not in words[-1])
     if section == "op":
-        return word_count == 0 or (word_count == 1 and words[-1] not in _OPERATIONS) or (word_count > 1 and "=" not in words[-1])
+        return (
+            word_count == 0
+            or (word_count == 1 and words[-1] not in _OPERATIONS)
+            or (word_count > 1 and "=" not in words[-1])
+        )
     return False

@@ -27,12 +27,20 @@ INCLUDES = ("include", "includer", "includem", "includew", "includeb", "includea
 def expand_includes(sources: Sequence[Source]) -> list[Source]:
     """Expand the includes among ``sources``, and return the files that no other file includes."""
     included_names = {included_file.name for source in sources for included_file in _included_files(source, sources)}
-    return [splice_lines(source, _expanded_lines(source, sources, (source.name,))) for source in sources if source.name not in included_names]
+    return [
+        splice_lines(source, _expanded_lines(source, sources, (source.name,)))
+        for source in sources
+        if source.name not in included_names
+    ]
 
 
 def _included_files(source: Source, sources: Sequence[Source]) -> list[Source]:
-    return [included_file for line in source.text.splitlines() if (match := _INCLUDE.match(line))
-            for included_file in _resolve_include(match[2], source, sources)]
+    return [
+        included_file
+        for line in source.text.splitlines()
+        if (match := _INCLUDE.match(line))
+        for included_file in _resolve_include(match[2], source, sources)
+    ]
 
 
 def _resolve_include(pattern: str, parent: Source, sources: Sequence[Source]) -> list[Source]:
@@ -40,8 +48,9 @@ def _resolve_include(pattern: str, parent: Source, sources: Sequence[Source]) ->
     may be another director's main file.
     """
     matches = find_included(pattern, parent, sources)
-    is_certain = "*" not in pattern or any(PurePosixPath(match.name).match("/".join(PurePosixPath(pattern).parts[-2:]))
-                                        for match in matches)
+    is_certain = "*" not in pattern or any(
+        PurePosixPath(match.name).match("/".join(PurePosixPath(pattern).parts[-2:])) for match in matches
+    )
     return matches if is_certain else [match for match in matches if "vrrp_instance" not in match.text]
 
 
@@ -49,7 +58,11 @@ def _expanded_lines(source: Source, sources: Sequence[Source], ancestors: tuple[
     """Yield (line, location) for ``source`` with its includes expanded. Recursive includes are skipped."""
     for number, line in enumerate(source.text.splitlines(), 1):
         match = _INCLUDE.match(line)
-        included = [candidate for candidate in _resolve_include(match[2], source, sources) if candidate.name not in ancestors] if match else []
+        included = (
+            [candidate for candidate in _resolve_include(match[2], source, sources) if candidate.name not in ancestors]
+            if match
+            else []
+        )
         yield "" if included else line, source.at(number)
         prefix = (match[1] or "") if match else ""
         for included_file in included:
@@ -87,8 +100,11 @@ def split_by_director(source: Source, is_alone: bool = False) -> list[tuple[str,
         return [("", source)]
     if len(ids) == 1 and is_alone:  # a condition on one id implies that there is another director
         ids = ["", *ids]
-    size = Allowance(MAX_FILE_BYTES, f"parameters and conditional lines expand to more than {MAX_FILE_BYTES // MIB} "
-                                     "MiB: write out the file of each director")
+    size = Allowance(
+        MAX_FILE_BYTES,
+        f"parameters and conditional lines expand to more than {MAX_FILE_BYTES // MIB} "
+        "MiB: write out the file of each director",
+    )
     return [(name, replace(source, text=_preprocess(source, name, size))) for name in ids or [""]]
 
 
@@ -102,8 +118,10 @@ def _preprocess(source: Source, config_id: str, size: Allowance) -> str:
             text = match[1] + match[4] if (match[3] == config_id) != bool(match[2]) else ""
         if match := _DEFINITION.match(text):
             if match[2].rstrip().endswith("\\"):
-                raise FencelineError(f"{source.at(number)}: ${match[1]}: a parameter of several lines is not read: "
-                                     "write out what it stands for")
+                raise FencelineError(
+                    f"{source.at(number)}: ${match[1]}: a parameter of several lines is not read: "
+                    "write out what it stands for"
+                )
             parameters[match[1]], text = match[2].strip(), ""
         lines.append(text)
     return "\n".join(lines) + "\n"
@@ -111,13 +129,17 @@ def _preprocess(source: Source, config_id: str, size: Allowance) -> str:
 
 def _substitute_parameters(line: str, parameters: dict[str, str], size: Allowance, location: str) -> str:
     """Substitute the ``parameters`` in ``line``. Undefined ones are left unchanged."""
+
     def value(match: re.Match[str]) -> str:
         text = parameters.get(match[1] or match[2], match[0])
         size.spend(len(text), location)
         return text
+
     for _ in range(_MAX_PARAMETER_DEPTH):
         if (expanded := re.sub(r"\$\{(\w+)\}|\$(\w+)(?=\s|$)", value, line)) == line:
             return line
         line = expanded
-    raise FencelineError(f"{location}: parameters refer to themselves, or to others more than {_MAX_PARAMETER_DEPTH} deep: "
-                         "write out what they stand for")
+    raise FencelineError(
+        f"{location}: parameters refer to themselves, or to others more than {_MAX_PARAMETER_DEPTH} deep: "
+        "write out what they stand for"
+    )

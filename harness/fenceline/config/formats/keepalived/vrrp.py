@@ -51,7 +51,11 @@ class VrrpInstance:
     @property
     def is_master(self) -> bool:
         """Whether it starts as MASTER. Without a ``state``, or in strict mode, only the address owner does."""
-        return self.priority == OWNER_PRIORITY if self.is_strict or not self.option("state") else self.option("state") == "MASTER"
+        return (
+            self.priority == OWNER_PRIORITY
+            if self.is_strict or not self.option("state")
+            else self.option("state") == "MASTER"
+        )
 
     @property
     def nopreempt(self) -> Directive | None:
@@ -73,7 +77,9 @@ class VrrpInstance:
     def version(self) -> str:
         """The VRRP version, "2" or "3"."""
         directive = [directive.value for directive in self._global("vrrp_version")]
-        return self.option("version") or (directive[-1] if directive and not self.is_ipv6 else "3" if self.is_ipv6 else "2")
+        return self.option("version") or (
+            directive[-1] if directive and not self.is_ipv6 else "3" if self.is_ipv6 else "2"
+        )
 
     @property
     def version_line(self) -> Directive:
@@ -97,20 +103,26 @@ def advert_mismatches(first: VrrpInstance, other: VrrpInstance) -> Iterator[tupl
     for key in ("virtual_router_id",) if both_3 else ("virtual_router_id", "advert_int"):
         other_value, first_value = (instance.option(key, _DEFAULTS.get(key, "missing")) for instance in (other, first))
         if _number(other_value) != _number(first_value):
-            yield (other.block.last(key) or other.block, first.block.last(key) or first.block), \
-                f"{key} is {other_value} here and {first_value} there"
+            yield (
+                (other.block.last(key) or other.block, first.block.last(key) or first.block),
+                f"{key} is {other_value} here and {first_value} there",
+            )
     if not (first.is_strict or other.is_strict or both_3):  # these have no authentication
         for key in ("auth_type", "auth_pass"):
-            first_auth, other_auth = (next((inner.last(key) for inner in instance.block.all("authentication")), None)
-                        for instance in (first, other))
+            first_auth, other_auth = (
+                next((inner.last(key) for inner in instance.block.all("authentication")), None)
+                for instance in (first, other)
+            )
             # only the first eight characters of a password are used
             if (first_auth.value[:8] if first_auth else "") != (other_auth.value[:8] if other_auth else ""):
                 yield (other_auth or other.block, first_auth or first.block), f"not the same {key}"
                 break
     peers = [any(True for _ in instance.block.inside("unicast_peer")) for instance in (first, other)]
     if peers[0] != peers[1]:
-        yield (other.block.last("unicast_peer") or other.block, first.block.last("unicast_peer") or first.block), \
-            "one uses unicast, the other multicast"
+        yield (
+            (other.block.last("unicast_peer") or other.block, first.block.last("unicast_peer") or first.block),
+            "one uses unicast, the other multicast",
+        )
 
 
 def _number(text: str) -> float | str:

@@ -9,10 +9,20 @@ from fenceline.config.formats.pcs.state import PcsState
 
 _TRANSPORTS = ("knet", "udp", "udpu")
 #: {link option in pcs: its name in corosync.conf}
-_LINK_OPTIONS = {"linknumber": "linknumber", "link_priority": "knet_link_priority", "transport": "knet_transport",
-         "mcastport": "mcastport", "ping_interval": "knet_ping_interval", "ping_timeout": "knet_ping_timeout",
-         "ping_precision": "knet_ping_precision", "pong_count": "knet_pong_count", "bindnetaddr": "bindnetaddr",
-         "mcastaddr": "mcastaddr", "ttl": "ttl", "broadcast": "broadcast"}
+_LINK_OPTIONS = {
+    "linknumber": "linknumber",
+    "link_priority": "knet_link_priority",
+    "transport": "knet_transport",
+    "mcastport": "mcastport",
+    "ping_interval": "knet_ping_interval",
+    "ping_timeout": "knet_ping_timeout",
+    "ping_precision": "knet_ping_precision",
+    "pong_count": "knet_pong_count",
+    "bindnetaddr": "bindnetaddr",
+    "mcastaddr": "mcastaddr",
+    "ttl": "ttl",
+    "broadcast": "broadcast",
+}
 
 
 def set_up_cluster(state: PcsState, words: list[str]) -> None:
@@ -22,13 +32,20 @@ def set_up_cluster(state: PcsState, words: list[str]) -> None:
         state.setup = None  # a second setup (--force) replaces the first
     state.builder.section("nodes").children.clear()
     words = [piece for word in words for piece in (word.split("=", 1) if word.startswith("--") else (word,))]
-    options = {word: words[index + 1] for index, word in enumerate(words[:-1]) if word.startswith("--")
-               and not words[index + 1].startswith("--")}
+    options = {
+        word: words[index + 1]
+        for index, word in enumerate(words[:-1])
+        if word.startswith("--") and not words[index + 1].startswith("--")
+    }
     is_old_syntax = "--name" in options
     names: list[list[str]] = []
     keyword = ""
-    rest = [word for index, word in enumerate(words) if not word.startswith("--")
-            and not (index and words[index - 1] in options and words[index - 1] not in ("--start", "--enable"))]
+    rest = [
+        word
+        for index, word in enumerate(words)
+        if not word.startswith("--")
+        and not (index and words[index - 1] in options and words[index - 1] not in ("--start", "--enable"))
+    ]
     for word in rest if is_old_syntax else rest[1:]:
         if word in ("transport", "totem", "quorum", "link", "compression", "crypto"):
             keyword = word
@@ -55,7 +72,9 @@ def set_up_cluster(state: PcsState, words: list[str]) -> None:
     _add_defaults(state, is_old_syntax)
     _add_nodes(state, names, is_old_syntax)
     if previous and state.setup and _nodelist_entries(previous) != _nodelist_entries(state.setup):
-        state.note_here("pcs cluster setup: an earlier setup has other nodes: the last one is used, the first is left out")
+        state.note_here(
+            "pcs cluster setup: an earlier setup has other nodes: the last one is used, the first is left out"
+        )
     _update_two_node(state)
     state.set_option(state.section("quorum"), "provider", "corosync_votequorum")
 
@@ -68,8 +87,13 @@ def _apply_long_options(state: PcsState, options: dict[str, str]) -> None:
         elif option in ("--wait_for_all", "--auto_tie_breaker", "--last_man_standing"):
             state.set_option(state.section("quorum"), option[2:], value)
         elif option in ("--addr0", "--addr1"):
-            state.section("totem").children.append(Directive(("interface",), state.line, [
-                Directive(("ringnumber", option[-1]), state.line), Directive(("bindnetaddr", value), state.line)]))
+            state.section("totem").children.append(
+                Directive(
+                    ("interface",),
+                    state.line,
+                    [Directive(("ringnumber", option[-1]), state.line), Directive(("bindnetaddr", value), state.line)],
+                )
+            )
         elif option not in ("--name", "--rrpmode", "--start", "--enable", "--wait", "--force"):
             state.note_here(f"pcs cluster setup {option} {value}: not expressed")
 
@@ -123,7 +147,7 @@ def change_links(state: PcsState, words: list[str]) -> None:
         state.note_unsupported("" if state.setup else "the cluster was set up elsewhere")
         return
     cut = rest.index("options") if "options" in rest else len(rest)
-    for word in filter(None, rest[cut + 1:]):
+    for word in filter(None, rest[cut + 1 :]):
         state.note_here(f"pcs cluster link {verb} {word}: not expressed")
     taken = {directive.name for node in nodes for directive in node.body or ()}
     free = next(number for number in range(len(taken)) if f"ring{number}_addr" not in taken)
@@ -167,13 +191,18 @@ def change_nodes(state: PcsState, words: list[str]) -> None:
         state.note_unsupported("" if state.setup else "the cluster was set up elsewhere")
         return
     if verb == "add":
-        _add_nodes(state, [[*positional[0].split(","), *(word[5:] for word in names if word.startswith("addr="))]], False)
+        _add_nodes(
+            state, [[*positional[0].split(","), *(word[5:] for word in names if word.startswith("addr="))]], False
+        )
     else:
         nodes = state.builder.section("nodes")
         nodes.children = [node for node in nodes.children if node.get("uname") not in positional]
         nodelist = state.section("nodelist")
-        nodelist.body = [node for node in nodelist.children if not any(
-            setting.name == "name" and setting.value in positional for setting in node.body or ())]
+        nodelist.body = [
+            node
+            for node in nodelist.children
+            if not any(setting.name == "name" and setting.value in positional for setting in node.body or ())
+        ]
     _update_two_node(state)
 
 
@@ -198,11 +227,21 @@ def add_quorum_device(state: PcsState, words: list[str]) -> None:
     model = words[model_index + 1]
     body = [Directive(("model", model), state.line)]
     body += [Directive(pair, state.line) for pair in split_pairs(words[1:model_index])]
-    body.append(Directive((model,), state.line,
-                          [Directive(pair, state.line) for pair in split_pairs(words[model_index + 2:heuristics])]))
-    if words[heuristics + 1:]:
-        body.append(Directive(("heuristics",), state.line,
-                              [Directive(pair, state.line) for pair in split_pairs(words[heuristics + 1:])]))
+    body.append(
+        Directive(
+            (model,),
+            state.line,
+            [Directive(pair, state.line) for pair in split_pairs(words[model_index + 2 : heuristics])],
+        )
+    )
+    if words[heuristics + 1 :]:
+        body.append(
+            Directive(
+                ("heuristics",),
+                state.line,
+                [Directive(pair, state.line) for pair in split_pairs(words[heuristics + 1 :])],
+            )
+        )
     quorum = state.section("quorum")
     quorum.body = [directive for directive in quorum.children if directive.name not in ("device", "two_node")]
     quorum.body.append(Directive(("device",), state.line, body))
@@ -232,5 +271,9 @@ def set_node(state: PcsState, words: list[str]) -> None:
 
 def set_property(state: PcsState, words: list[str]) -> None:
     """Handle ``NAME=VALUE...``."""
-    set_pairs(state.builder.section("crm_config"), "cluster_property_set",
-              split_pairs(word for word in words if "=" in word and not word.startswith("--")), state.line)
+    set_pairs(
+        state.builder.section("crm_config"),
+        "cluster_property_set",
+        split_pairs(word for word in words if "=" in word and not word.startswith("--")),
+        state.line,
+    )

@@ -24,31 +24,51 @@ from fenceline.config.formats.xml_tree import Element
 _CONTAINER = re.compile(r"(Group|Clone|Master|Bundle): (\S+)$")
 _PRIMITIVE = re.compile(r"Resource: (\S+) \(class=(\w+)(?: provider=(\S+))? type=(\S+?)\)$")
 _SETTINGS = re.compile(r"(Attributes|Meta Attrs|Meta Attributes|Operations|Utilization)(?::\s*|$)(.*)$")
-_SET_TAGS = {"Attributes": "instance_attributes", "Meta Attrs": "meta_attributes", "Meta Attributes": "meta_attributes",
-           "Utilization": "utilization"}
+_SET_TAGS = {
+    "Attributes": "instance_attributes",
+    "Meta Attrs": "meta_attributes",
+    "Meta Attributes": "meta_attributes",
+    "Utilization": "utilization",
+}
 _SECTIONS = re.compile(r"([A-Z][\w ]+):\s*(\S.*)?$")
 _ID = re.compile(r"\s*\((?:id: ?)?([\w.-]+)\)$")
 _WITH_ID = re.compile(r"\(id: ?[^()]*\)")
 #: The formats of pcs 0.9 to 0.11.4, then that of later versions.
-_LOCATIONS = (re.compile(r"(?P<how>Enabled|Disabled) on: (?P<node>\S+)(?: \(score:(?P<score>\S+?)\))?"),
-              re.compile(r"Node: (?P<node>\S+) \(score:(?P<score>\S+?)\)"),
-              re.compile(r"(?:\w+ )?resource(?P<pattern> pattern)? '(?P<rsc>[^']+)' (?P<how>prefers|avoids) node "
-                         r"'(?P<node>[^']+)' with score (?P<score>\S+)"))
-_ORDER = re.compile(r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'? then "
-                    r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'?")
-_COLOCATION = re.compile(r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'? with "
-                         r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'?")
+_LOCATIONS = (
+    re.compile(r"(?P<how>Enabled|Disabled) on: (?P<node>\S+)(?: \(score:(?P<score>\S+?)\))?"),
+    re.compile(r"Node: (?P<node>\S+) \(score:(?P<score>\S+?)\)"),
+    re.compile(
+        r"(?:\w+ )?resource(?P<pattern> pattern)? '(?P<rsc>[^']+)' (?P<how>prefers|avoids) node "
+        r"'(?P<node>[^']+)' with score (?P<score>\S+)"
+    ),
+)
+_ORDER = re.compile(
+    r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'? then "
+    r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'?"
+)
+_COLOCATION = re.compile(
+    r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'? with "
+    r"(?:(?!resource )(\w+) )?(?:resource )?'?([\w.-]+)'?"
+)
 _TICKET = re.compile(r"(?:(\w+) )?resource '([^']+)' depends on ticket '([^']+)'")
 _ALERT = re.compile(r"Alert: (\S+) \(path=(.*)\)$")
 _IN_BRACKETS = re.compile(r"\(([\w-]+)[:=] ?([^()]+)\)")
 #: Sections that do not describe the CIB.
 _IGNORED_SECTIONS = ("Cluster Name", "Corosync Nodes", "Pacemaker Nodes")
-_CONSTRAINT_SECTIONS = {"Ordering Constraints": "rsc_order", "Order Constraints": "rsc_order", "Order Set Constraints": "rsc_order",
-          "Colocation Constraints": "rsc_colocation", "Colocation Set Constraints": "rsc_colocation",
-          "Ticket Constraints": "rsc_ticket", "Ticket Set Constraints": "rsc_ticket"}
-_SETS = {"Cluster Properties": ("crm_config", "cluster_property_set"),
-         "Resources Defaults": ("rsc_defaults", "meta_attributes"),
-         "Operations Defaults": ("op_defaults", "meta_attributes")}
+_CONSTRAINT_SECTIONS = {
+    "Ordering Constraints": "rsc_order",
+    "Order Constraints": "rsc_order",
+    "Order Set Constraints": "rsc_order",
+    "Colocation Constraints": "rsc_colocation",
+    "Colocation Set Constraints": "rsc_colocation",
+    "Ticket Constraints": "rsc_ticket",
+    "Ticket Set Constraints": "rsc_ticket",
+}
+_SETS = {
+    "Cluster Properties": ("crm_config", "cluster_property_set"),
+    "Resources Defaults": ("rsc_defaults", "meta_attributes"),
+    "Operations Defaults": ("op_defaults", "meta_attributes"),
+}
 
 
 class _Parser:
@@ -144,8 +164,11 @@ class _Parser:
             return True
         if head in ("Rule", "Rule (expired)"):
             self._rules = [entry for entry in self._rules if entry[0] < indent]
-            parent = self._rules[-1][1] if self._rules else self.builder.constraint(
-                "rsc_location", f"location-{self._subject}", line, rsc=self._subject)
+            parent = (
+                self._rules[-1][1]
+                if self._rules
+                else self.builder.constraint("rsc_location", f"location-{self._subject}", line, rsc=self._subject)
+            )
             rule = add_element(parent, "rule", line)
             rule.attributes.update(split_pairs(word for word in _split(rest) if "=" in word))
             self._rules.append((indent, rule))
@@ -163,9 +186,15 @@ class _Parser:
         score = fields["score"] or "INFINITY"
         is_negative = fields.get("how") in ("Disabled", "avoids") and not score.startswith("-")
         resource = fields.get("rsc") or self._subject
-        self._last = self._constraint("rsc_location", line, text, f"location-{resource}-{fields['node']}", **{
-            "rsc_pattern" if fields.get("pattern") else "rsc": resource}, node=fields["node"],
-            score=f"-{score}" if is_negative else score)
+        self._last = self._constraint(
+            "rsc_location",
+            line,
+            text,
+            f"location-{resource}-{fields['node']}",
+            **{"rsc_pattern" if fields.get("pattern") else "rsc": resource},
+            node=fields["node"],
+            score=f"-{score}" if is_negative else score,
+        )
         return True
 
     def relation(self, line: int, text: str, tag: str) -> bool:
@@ -204,16 +233,24 @@ class _Parser:
         """Parse a constraint between two resources, or between a resource and a ticket."""
         match = {"rsc_order": _ORDER, "rsc_colocation": _COLOCATION, "rsc_ticket": _TICKET}[tag].match(text)
         if match is not None:
-            names = {"rsc_order": ("first-action", "first", "then-action", "then"), "rsc_ticket": (
-                "rsc-role", "rsc", "ticket"), "rsc_colocation": ("rsc-role", "rsc", "with-rsc-role", "with-rsc")}[tag]
+            names = {
+                "rsc_order": ("first-action", "first", "then-action", "then"),
+                "rsc_ticket": ("rsc-role", "rsc", "ticket"),
+                "rsc_colocation": ("rsc-role", "rsc", "with-rsc-role", "with-rsc"),
+            }[tag]
             attributes = dict(zip(names, match.groups(), strict=True))
         elif tag == "rsc_ticket" and any(word.startswith("ticket=") for word in words):
             *role, rsc = (word for word in words if "=" not in word)
-            attributes = {"rsc-role": "".join(role), "rsc": rsc, **dict(split_pairs(word for word in words if "=" in word))}
+            attributes = {
+                "rsc-role": "".join(role),
+                "rsc": rsc,
+                **dict(split_pairs(word for word in words if "=" in word)),
+            }
         else:
             return False
-        self._last = self._constraint(tag, line, text, "", **{
-            name.replace("-", "_"): value for name, value in attributes.items() if value})
+        self._last = self._constraint(
+            tag, line, text, "", **{name.replace("-", "_"): value for name, value in attributes.items() if value}
+        )
         if tag == "rsc_colocation":
             self._last.attributes.setdefault("score", "INFINITY")
         return True
@@ -248,7 +285,10 @@ class _Parser:
     def node(self, line: int, text: str) -> bool:
         """Parse ``NODE: standby=on rack=7``."""
         name, _, attributes = text.partition(":")
-        node = next((candidate for candidate in self.builder.section("nodes").all("node") if candidate.get("uname") == name), None)
+        node = next(
+            (candidate for candidate in self.builder.section("nodes").all("node") if candidate.get("uname") == name),
+            None,
+        )
         if node is not None:
             add_pairs(node, "instance_attributes", split_pairs(Word(word, line) for word in _split(attributes)), line)
         return node is not None
@@ -270,8 +310,14 @@ class _Parser:
             return True
         match = re.match(r"Level (\d+)(?: -|:) (.+)$", text)
         if match:
-            add_element(self.builder.section("fencing-topology"), "fencing-level", line, index=match[1], target=self._subject,
-                devices=",".join(re.split(r"[,\s]+", match[2])))
+            add_element(
+                self.builder.section("fencing-topology"),
+                "fencing-level",
+                line,
+                index=match[1],
+                target=self._subject,
+                devices=",".join(re.split(r"[,\s]+", match[2])),
+            )
         return match is not None
 
     def setting(self, line: int, text: str, section: str, tag: str) -> bool:

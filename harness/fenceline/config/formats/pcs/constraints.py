@@ -18,9 +18,17 @@ def add_location(state: PcsState, words: list[str]) -> None:
     """Handle ``RESOURCE prefers|avoids NODE[=SCORE]...``, ``RESOURCE rule ...`` or ``add ID RESOURCE NODE SCORE``."""
     if words[:1] == ["add"]:
         state.require(words, 5, "an id, a resource, a node and a score")
-        constraint = state.builder.constraint("rsc_location", words[1], state.line, node=words[3],
-                                     score=words[4].removeprefix("score="), **_location_target(words[2]))
-        constraint.attributes.update(split_pairs(word for word in words[5:] if "=" in word and not word.startswith("--")))
+        constraint = state.builder.constraint(
+            "rsc_location",
+            words[1],
+            state.line,
+            node=words[3],
+            score=words[4].removeprefix("score="),
+            **_location_target(words[2]),
+        )
+        constraint.attributes.update(
+            split_pairs(word for word in words[5:] if "=" in word and not word.startswith("--"))
+        )
         return
     if words and words[0] in _REMOVE_VERBS:
         removal.remove_constraints(state, words[1:])
@@ -29,22 +37,32 @@ def add_location(state: PcsState, words: list[str]) -> None:
     resource, preference, *rest = words
     rest = [word for word in rest if not word.startswith("--")]
     target = _location_target(resource)
-    resource, = target.values()
+    (resource,) = target.values()
     if preference in ("prefers", "avoids"):
         for word in rest:
             node, _, score = word.partition("=")
             score = (score or _INFINITY).lstrip("+")
             if preference == "avoids":
                 score = score[1:] if score.startswith("-") else f"-{score}"
-            state.builder.constraint("rsc_location", f"location-{resource}-{node}", state.line, node=node, score=score,
-                                  **target)
+            state.builder.constraint(
+                "rsc_location", f"location-{resource}-{node}", state.line, node=node, score=score, **target
+            )
     elif preference == "rule":
-        settings = dict(split_pairs(word for word in rest if word.split("=")[0] in ("score", "role", "id",
-                                                                              "resource-discovery",
-                                                                              "constraint-id")))
+        settings = dict(
+            split_pairs(
+                word
+                for word in rest
+                if word.split("=")[0] in ("score", "role", "id", "resource-discovery", "constraint-id")
+            )
+        )
         constraint = state.builder.constraint("rsc_location", f"location-{resource}", state.line, **target)
-        add_rule(constraint, [word for word in rest if word.split("=")[0] not in settings],
-                 settings.get("score", _INFINITY), settings.get("role", ""), state.line)
+        add_rule(
+            constraint,
+            [word for word in rest if word.split("=")[0] not in settings],
+            settings.get("score", _INFINITY),
+            settings.get("role", ""),
+            state.line,
+        )
     else:
         state.note_unsupported(f"pcs refuses {preference}: it knows prefers, avoids and rule")
 
@@ -69,13 +87,16 @@ def add_order(state: PcsState, words: list[str]) -> None:
         return
     settings = dict(split_pairs(word for word in words if "=" in word and not word.startswith("--")))
     # pcs 0.9 ignored words after the resources that are not settings.
-    positional = [word for word in words if "=" not in word and not word.startswith("--")
-             and word not in ("setoptions", "option", "options")]
+    positional = [
+        word
+        for word in words
+        if "=" not in word and not word.startswith("--") and word not in ("setoptions", "option", "options")
+    ]
     if len(positional) > 1 and re.fullmatch(r"[+-]?(\d+|INFINITY)", positional[-1]) and positional[-2] != "then":
         settings.setdefault("score", positional.pop())  # pcs 0.9 syntax
     cut = positional.index("then")
     attributes: dict[str, str] = {}
-    for word, side in (("first", positional[:cut]), ("then", positional[cut + 1:])):
+    for word, side in (("first", positional[:cut]), ("then", positional[cut + 1 :])):
         if len(side) == 2 and side[0] in _ACTIONS:
             attributes[f"{word}_action"], side = side[0], side[1:]
         if len(side) != 1:
@@ -104,7 +125,7 @@ def add_colocation(state: PcsState, words: list[str]) -> None:
     settings = dict(split_pairs(word for word in words if "=" in word and not word.startswith("--")))
     cut = positional.index("with")
     attributes: dict[str, str] = {}
-    remainder = positional[cut + 1:]
+    remainder = positional[cut + 1 :]
     for word, side in (("rsc", positional[1:cut]), ("with_rsc", remainder)):
         if side and side[0].lower() in _ROLES and len(side) > 1:
             attributes[f"{word}_role"], side = side[0].capitalize(), side[1:]
@@ -112,7 +133,9 @@ def add_colocation(state: PcsState, words: list[str]) -> None:
             raise state.error(f"{' '.join(side) or 'nothing'} where a resource of a colocation should be")
         attributes[word], remainder = side[0], side[1:]
     score = settings.pop("score", remainder[0] if remainder else _INFINITY)
-    constraint = state.builder.constraint("rsc_colocation", settings.pop("id", ""), state.line, score=score, **attributes)
+    constraint = state.builder.constraint(
+        "rsc_colocation", settings.pop("id", ""), state.line, score=score, **attributes
+    )
     constraint.attributes.update(settings)
 
 
@@ -126,8 +149,14 @@ def add_ticket(state: PcsState, words: list[str]) -> None:
         state.note_unsupported("")
         return
     settings = dict(split_pairs(word for word in words if "=" in word))
-    constraint = state.builder.constraint("rsc_ticket", settings.pop("id", ""), state.line, ticket=positional[1], rsc=positional[-1],
-                                 rsc_role=positional[2].capitalize() if len(positional) == 4 else "")
+    constraint = state.builder.constraint(
+        "rsc_ticket",
+        settings.pop("id", ""),
+        state.line,
+        ticket=positional[1],
+        rsc=positional[-1],
+        rsc_role=positional[2].capitalize() if len(positional) == 4 else "",
+    )
     constraint.attributes.update(settings)
 
 
@@ -155,6 +184,11 @@ def move_or_ban(state: PcsState, words: list[str]) -> None:
     if len(words) < 2:
         state.note_unsupported("it names no node")
         return
-    state.builder.constraint("rsc_location", f"cli-{'ban' if state.verb == 'ban' else 'prefer'}-{words[0]}",
-                          state.line, rsc=words[0], node=words[1],
-                          score="-INFINITY" if state.verb == "ban" else _INFINITY)
+    state.builder.constraint(
+        "rsc_location",
+        f"cli-{'ban' if state.verb == 'ban' else 'prefer'}-{words[0]}",
+        state.line,
+        rsc=words[0],
+        node=words[1],
+        score="-INFINITY" if state.verb == "ban" else _INFINITY,
+    )

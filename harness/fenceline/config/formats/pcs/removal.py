@@ -34,8 +34,14 @@ def undo_node_state(state: PcsState, words: list[str]) -> None:
 def clear(state: PcsState, words: list[str]) -> None:
     """Handle ``RESOURCE [NODE]``, removing the constraints that ``move`` and ``ban`` created."""
     resource, *node = [*_positional(words), ""]
-    _drop_constraints(state, lambda constraint: constraint.get("id").startswith(("cli-ban-", "cli-prefer-")) and constraint.get("rsc") == resource
-          and node[0] in ("", constraint.get("node")))
+    _drop_constraints(
+        state,
+        lambda constraint: (
+            constraint.get("id").startswith(("cli-ban-", "cli-prefer-"))
+            and constraint.get("rsc") == resource
+            and node[0] in ("", constraint.get("node"))
+        ),
+    )
 
 
 def remove_constraints(state: PcsState, words: list[str]) -> None:
@@ -48,19 +54,30 @@ def remove_constraints(state: PcsState, words: list[str]) -> None:
 def remove_orders(state: PcsState, words: list[str]) -> None:
     """Remove the order constraints of ``RESOURCE...``."""
     names = set(_positional(words))
-    _drop_constraints(state, lambda constraint: constraint.tag == "rsc_order" and bool(names & {constraint.get("first"), constraint.get("then")}))
+    _drop_constraints(
+        state,
+        lambda constraint: (
+            constraint.tag == "rsc_order" and bool(names & {constraint.get("first"), constraint.get("then")})
+        ),
+    )
 
 
 def remove_colocation(state: PcsState, words: list[str]) -> None:
     """Remove the colocation of ``RESOURCE RESOURCE``."""
     pair = set(_positional(words))
-    _drop_constraints(state, lambda constraint: constraint.tag == "rsc_colocation" and pair == {constraint.get("rsc"), constraint.get("with-rsc")})
+    _drop_constraints(
+        state,
+        lambda constraint: (
+            constraint.tag == "rsc_colocation" and pair == {constraint.get("rsc"), constraint.get("with-rsc")}
+        ),
+    )
 
 
 def _refers_to(ids: set[str], constraint: Element) -> bool:
     """Return whether ``constraint`` names one of the resources ``ids``, directly or in a resource set."""
     return any(constraint.get(attribute) in ids for attribute in _RESOURCE_ATTRIBUTES) or any(
-        ref.get("id") in ids for ref in constraint.walk() if ref.tag == "resource_ref")
+        ref.get("id") in ids for ref in constraint.walk() if ref.tag == "resource_ref"
+    )
 
 
 def delete(state: PcsState, words: list[str]) -> None:
@@ -72,10 +89,15 @@ def delete(state: PcsState, words: list[str]) -> None:
             continue  # the script cleans up before it starts
         deleted_ids = {element.get("id") for element in resource.walk()} | {
             # an empty clone or group is deleted too
-            outer.get("id") for outer in resources.children if any(element is resource for element in outer.children)
-            and not any(element is not resource and element.tag in ("primitive", "group") for element in outer.children)}
+            outer.get("id")
+            for outer in resources.children
+            if any(element is resource for element in outer.children)
+            and not any(element is not resource and element.tag in ("primitive", "group") for element in outer.children)
+        }
         for outer in list(resources.walk()):
-            outer.children = [element for element in outer.children if not element.get("id") or element.get("id") not in deleted_ids]
+            outer.children = [
+                element for element in outer.children if not element.get("id") or element.get("id") not in deleted_ids
+            ]
         _drop_constraints(state, partial(_refers_to, deleted_ids))
 
 
@@ -88,8 +110,14 @@ def ungroup(state: PcsState, words: list[str]) -> None:
 def unclone(state: PcsState, words: list[str]) -> None:
     """Handle ``RESOURCE``, which names a clone or the resource in it."""
     for name in _positional(words):
-        outer = next((clone for clone in state.builder.section("resources").all("clone", "master") if name == clone.get("id")
-                      or any(name == inner.get("id") for inner in clone.children)), None)
+        outer = next(
+            (
+                clone
+                for clone in state.builder.section("resources").all("clone", "master")
+                if name == clone.get("id") or any(name == inner.get("id") for inner in clone.children)
+            ),
+            None,
+        )
         if outer is None:
             state.note_unsupported(f"{name} is not a clone that was created earlier")
         else:
@@ -121,9 +149,12 @@ def _drop_constraints(state: PcsState, matches: Callable[[Element], bool]) -> in
 def _possible_ids(constraint: Element) -> set[str]:
     """Return the possible ids of ``constraint``, including those that pcs generates."""
     score, kind = constraint.get("score") or "INFINITY", constraint.get("kind") or "mandatory"
-    return {constraint.get("id"), f"location-{constraint.get('rsc')}-{constraint.get('node')}-{score}",
-            f"colocation-{constraint.get('rsc')}-{constraint.get('with-rsc')}-{score}",
-            f"order-{constraint.get('first')}-{constraint.get('then')}-{kind}"}
+    return {
+        constraint.get("id"),
+        f"location-{constraint.get('rsc')}-{constraint.get('node')}-{score}",
+        f"colocation-{constraint.get('rsc')}-{constraint.get('with-rsc')}-{score}",
+        f"order-{constraint.get('first')}-{constraint.get('then')}-{kind}",
+    }
 
 
 def _positional(words: Iterable[str]) -> list[str]:

@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from fenceline.config.formats.pcs import removal
 from fenceline.config.formats.cib.agent_defaults import advised_timeout_s, advised_monitor_intervals
-from fenceline.config.formats.cib.builder import add_element, add_agent, add_operation, add_pairs, split_pairs, set_pairs
+from fenceline.config.formats.cib.builder import (
+    add_element,
+    add_agent,
+    add_operation,
+    add_pairs,
+    split_pairs,
+    set_pairs,
+)
 from fenceline.config.formats.pcs.state import PcsState
 from fenceline.config.formats.xml_tree import Element
 
@@ -23,8 +30,11 @@ def create(state: PcsState, words: list[str]) -> None:
     while index < len(queue):
         word = queue[index]
         following = queue[index + 1] if index + 1 < len(queue) else ""
-        starts = word in ("op", "meta", "clone", "promotable", "master", "bundle", "") or word.startswith("--") or (
-            word in ("group", "before", "after") and "=" not in following)
+        starts = (
+            word in ("op", "meta", "clone", "promotable", "master", "bundle", "")
+            or word.startswith("--")
+            or (word in ("group", "before", "after") and "=" not in following)
+        )
         if not starts:
             arguments.append(word)
         else:
@@ -61,8 +71,12 @@ def _apply_clause(state: PcsState, primitive: Element, keyword: str, arguments: 
     if keyword == "op":
         _add_operations(state, primitive, arguments)
     elif keyword in ("params", "meta"):
-        set_pairs(primitive, "meta_attributes" if keyword == "meta" else "instance_attributes", split_pairs(arguments),
-                  state.line)
+        set_pairs(
+            primitive,
+            "meta_attributes" if keyword == "meta" else "instance_attributes",
+            split_pairs(arguments),
+            state.line,
+        )
     elif keyword == "bundle":
         state.note_unsupported("a bundle")
 
@@ -85,8 +99,13 @@ def _add_default_operations(state: PcsState, primitive: Element, only_monitor: b
     agent = ":".join(field for field in (agent_class, primitive.get("provider"), agent_type) if field)
     given = {op.get("name") for block in primitive.all("operations") for op in block.all("op")}
     roles = advised_monitor_intervals(agent_class, agent_type)
-    one_shot = () if only_monitor or agent_class == "stonith" else ("start", "stop", "promote", "demote") if (
-        "Promoted" in roles) else ("start", "stop")
+    one_shot = (
+        ()
+        if only_monitor or agent_class == "stonith"
+        else ("start", "stop", "promote", "demote")
+        if ("Promoted" in roles)
+        else ("start", "stop")
+    )
     wanted = [(name, "", 0.0) for name in one_shot]
     wanted += [("monitor", role, interval) for role, interval in roles.items()]
     for name, role, interval in wanted:
@@ -116,9 +135,16 @@ def add_level(state: PcsState, words: list[str]) -> None:
     kind, sign, target = words[2].partition("%")
     name, _, value = target.partition("=")
     selector = {"regexp": {"target-pattern": target}, "attrib": {"target-attribute": name, "target-value": value}}.get(
-        kind, {"target": target if sign else kind})
-    add_element(state.builder.section("fencing-topology"), "fencing-level", state.line, index=words[1], **selector,
-        devices=",".join(words[3:]))
+        kind, {"target": target if sign else kind}
+    )
+    add_element(
+        state.builder.section("fencing-topology"),
+        "fencing-level",
+        state.line,
+        index=words[1],
+        **selector,
+        devices=",".join(words[3:]),
+    )
 
 
 def create_alert(state: PcsState, words: list[str]) -> None:
@@ -128,8 +154,9 @@ def create_alert(state: PcsState, words: list[str]) -> None:
         state.note_unsupported("it has no path")
         return
     alerts = state.builder.section("alerts")
-    alert = add_element(alerts, "alert", state.line, id=options.get("id", f"alert-{len(alerts.children) + 1}"),
-               path=options["path"])
+    alert = add_element(
+        alerts, "alert", state.line, id=options.get("id", f"alert-{len(alerts.children) + 1}"), path=options["path"]
+    )
     set_tag = ""
     for word in words:
         if word in ("options", "meta"):
@@ -141,12 +168,20 @@ def create_alert(state: PcsState, words: list[str]) -> None:
 def add_recipient(state: PcsState, words: list[str]) -> None:
     """Handle ``add ALERT value=...``."""
     options = dict(split_pairs(word for word in words if "=" in word))
-    alert = next((candidate for candidate in state.builder.section("alerts").all("alert") if candidate.get("id") in words[1:2]), None)
+    alert = next(
+        (candidate for candidate in state.builder.section("alerts").all("alert") if candidate.get("id") in words[1:2]),
+        None,
+    )
     if words[:1] != ["add"] or alert is None or "value" not in options:
         state.note_unsupported("")
         return
-    add_element(alert, "recipient", state.line, id=options.get("id", f"{alert.get('id')}-to-{len(alert.children) + 1}"),
-        value=options["value"])
+    add_element(
+        alert,
+        "recipient",
+        state.line,
+        id=options.get("id", f"{alert.get('id')}-to-{len(alert.children) + 1}"),
+        value=options["value"],
+    )
 
 
 def add_to_group(state: PcsState, words: list[str]) -> None:
@@ -155,7 +190,7 @@ def add_to_group(state: PcsState, words: list[str]) -> None:
         removal.ungroup(state, words[1:])
         return
     mark = next((index for index, word in enumerate(words[:-1]) if word in ("--before", "--after")), None)
-    placement, neighbour = words[mark:mark + 2] if mark is not None else ("", "")
+    placement, neighbour = words[mark : mark + 2] if mark is not None else ("", "")
     words = [word for index, word in enumerate(words) if not word.startswith("--") and index - 1 != mark]
     if words[:1] != ["add"] or len(words) < 3:
         state.note_unsupported("")
@@ -167,8 +202,14 @@ def add_to_group(state: PcsState, words: list[str]) -> None:
             state.note_missing_resource("one of them")
         return
     resources = state.builder.section("resources")
-    position = next((index + (placement == "--after") for index, child in enumerate(group.children)
-                  if child.get("id") == neighbour), len(group.children))
+    position = next(
+        (
+            index + (placement == "--after")
+            for index, child in enumerate(group.children)
+            if child.get("id") == neighbour
+        ),
+        len(group.children),
+    )
     for member in members:
         resource = next((child for child in resources.children if child.get("id") == member), None)
         if resource is None:
@@ -220,8 +261,12 @@ def update(state: PcsState, words: list[str]) -> None:
 def set_operations(state: PcsState, words: list[str]) -> None:
     """Handle ``defaults NAME=VALUE...``, or ``add|remove RESOURCE OPERATION...``."""
     if words[:1] == ["defaults"]:
-        add_pairs(state.builder.section("op_defaults"), "meta_attributes",
-                  split_pairs(word for word in words if "=" in word), state.line)
+        add_pairs(
+            state.builder.section("op_defaults"),
+            "meta_attributes",
+            split_pairs(word for word in words if "=" in word),
+            state.line,
+        )
     elif words[:1] == ["add"] and len(words) > 2 and (resource := state.find_resource(words[1])):
         _add_operations(state, resource, words[2:])
     elif words[:1] in (["remove"], ["delete"]) and len(words) > 2 and (resource := state.find_resource(words[1])):
@@ -230,11 +275,16 @@ def set_operations(state: PcsState, words: list[str]) -> None:
         state.note_unsupported("")
 
 
-def _remove_operations(state: PcsState, resource: Element, names: set[str], attributes: dict[str, str] | None = None) -> None:
+def _remove_operations(
+    state: PcsState, resource: Element, names: set[str], attributes: dict[str, str] | None = None
+) -> None:
     """Remove the operations that have one of ``names`` and all of ``attributes``."""
     for block in resource.all("operations"):
-        block.children = [op for op in block.children if op.get("name") not in names or any(
-            op.get(word) != value for word, value in (attributes or {}).items())]
+        block.children = [
+            op
+            for op in block.children
+            if op.get("name") not in names or any(op.get(word) != value for word, value in (attributes or {}).items())
+        ]
 
 
 def set_defaults(state: PcsState, words: list[str]) -> None:
@@ -242,9 +292,13 @@ def set_defaults(state: PcsState, words: list[str]) -> None:
     if "rule" in words:
         state.note_unsupported("it depends on a rule")
         return
-    words = words[words.index("meta"):] if "meta" in words else words
-    set_pairs(state.builder.section("rsc_defaults"), "meta_attributes",
-              split_pairs(word for word in words if "=" in word), state.line)
+    words = words[words.index("meta") :] if "meta" in words else words
+    set_pairs(
+        state.builder.section("rsc_defaults"),
+        "meta_attributes",
+        split_pairs(word for word in words if "=" in word),
+        state.line,
+    )
 
 
 def set_state(state: PcsState, words: list[str]) -> None:

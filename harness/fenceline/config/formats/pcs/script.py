@@ -34,41 +34,87 @@ _OPTIONS_WITH_VALUE = ("-f", "--corosync_conf", "--booth-conf", "--request-timeo
 #: Options that may be written as --option=value.
 _ASSIGNED = re.compile(r"(--(?:group|before|after|name))=(.+)")
 #: {command: subcommands that do not change the configuration}
-_IGNORED = {"cluster": ("auth", "start", "enable", "stop", "disable", "cib", "cib-push", "destroy", "status", "sync",
-                       "verify", "reload"), "host": ("auth", "deauth"), "status": (), "config": (), "client": (),
-           "resource": ("show", "config", "status", "cleanup", "refresh", "debug-start", "list", "agents", "describe"),
-           "stonith": ("show", "config", "status", "cleanup", "refresh", "list", "describe", "history"),
-           "property": ("show", "config", "list"), "constraint": ("show", "config", "list", "ref"),
-           "quorum": ("status", "config"), "node": (), "pcsd": ()}
+_IGNORED = {
+    "cluster": (
+        "auth",
+        "start",
+        "enable",
+        "stop",
+        "disable",
+        "cib",
+        "cib-push",
+        "destroy",
+        "status",
+        "sync",
+        "verify",
+        "reload",
+    ),
+    "host": ("auth", "deauth"),
+    "status": (),
+    "config": (),
+    "client": (),
+    "resource": ("show", "config", "status", "cleanup", "refresh", "debug-start", "list", "agents", "describe"),
+    "stonith": ("show", "config", "status", "cleanup", "refresh", "list", "describe", "history"),
+    "property": ("show", "config", "list"),
+    "constraint": ("show", "config", "list", "ref"),
+    "quorum": ("status", "config"),
+    "node": (),
+    "pcsd": (),
+}
 #: {(command, subcommand): handler of the remaining arguments}
 _HANDLERS: dict[tuple[str, str], Callable[[PcsState, list[str]], None]] = {
-    ("cluster", "setup"): cluster.set_up_cluster, ("cluster", "node"): cluster.change_nodes,
-    ("cluster", "config"): cluster.change_setup, ("cluster", "link"): cluster.change_links,
+    ("cluster", "setup"): cluster.set_up_cluster,
+    ("cluster", "node"): cluster.change_nodes,
+    ("cluster", "config"): cluster.change_setup,
+    ("cluster", "link"): cluster.change_links,
     ("property", "set"): cluster.set_property,
-    ("resource", "create"): resources.create, ("resource", "group"): resources.add_to_group,
-    ("resource", "clone"): resources.clone, ("resource", "promotable"): resources.clone,
-    ("resource", "master"): resources.clone, ("resource", "meta"): resources.set_meta,
-    ("resource", "update"): resources.update, ("stonith", "update"): resources.update,
-    ("resource", "defaults"): resources.set_defaults, ("resource", "op"): resources.set_operations,
-    ("resource", "ban"): constraints.move_or_ban, ("resource", "move"): constraints.move_or_ban,
+    ("resource", "create"): resources.create,
+    ("resource", "group"): resources.add_to_group,
+    ("resource", "clone"): resources.clone,
+    ("resource", "promotable"): resources.clone,
+    ("resource", "master"): resources.clone,
+    ("resource", "meta"): resources.set_meta,
+    ("resource", "update"): resources.update,
+    ("stonith", "update"): resources.update,
+    ("resource", "defaults"): resources.set_defaults,
+    ("resource", "op"): resources.set_operations,
+    ("resource", "ban"): constraints.move_or_ban,
+    ("resource", "move"): constraints.move_or_ban,
     ("resource", "move-with-constraint"): constraints.move_or_ban,
-    ("resource", "disable"): resources.set_state, ("resource", "unmanage"): resources.set_state,
-    ("stonith", "create"): resources.create_device, ("stonith", "level"): resources.add_level,
-    ("alert", "create"): resources.create_alert, ("alert", "recipient"): resources.add_recipient,
-    ("constraint", "location"): constraints.add_location, ("constraint", "ticket"): constraints.add_ticket,
-    ("constraint", "order"): constraints.add_order, ("constraint", "colocation"): constraints.add_colocation,
-    ("quorum", "device"): cluster.add_quorum_device, ("quorum", "setup"): cluster.set_quorum,
-    ("quorum", "update"): cluster.set_quorum, ("node", "standby"): cluster.set_node,
-    ("cluster", "standby"): cluster.set_node, ("node", "maintenance"): cluster.set_node,
-    ("node", "attribute"): cluster.set_node, ("stonith", "disable"): resources.set_state,
-    ("property", "unset"): removal.unset_property, ("resource", "clear"): removal.clear,
-    ("resource", "enable"): removal.undo_state, ("stonith", "enable"): removal.undo_state,
-    ("resource", "manage"): removal.undo_state, ("resource", "ungroup"): removal.ungroup,
-    ("resource", "unclone"): removal.unclone, ("node", "unstandby"): removal.undo_node_state,
-    ("cluster", "unstandby"): removal.undo_node_state, ("node", "unmaintenance"): removal.undo_node_state,
-    ("resource", "delete"): removal.delete, ("resource", "remove"): removal.delete,
-    ("stonith", "delete"): removal.delete, ("stonith", "remove"): removal.delete,
-    ("constraint", "delete"): removal.remove_constraints, ("constraint", "remove"): removal.remove_constraints,
+    ("resource", "disable"): resources.set_state,
+    ("resource", "unmanage"): resources.set_state,
+    ("stonith", "create"): resources.create_device,
+    ("stonith", "level"): resources.add_level,
+    ("alert", "create"): resources.create_alert,
+    ("alert", "recipient"): resources.add_recipient,
+    ("constraint", "location"): constraints.add_location,
+    ("constraint", "ticket"): constraints.add_ticket,
+    ("constraint", "order"): constraints.add_order,
+    ("constraint", "colocation"): constraints.add_colocation,
+    ("quorum", "device"): cluster.add_quorum_device,
+    ("quorum", "setup"): cluster.set_quorum,
+    ("quorum", "update"): cluster.set_quorum,
+    ("node", "standby"): cluster.set_node,
+    ("cluster", "standby"): cluster.set_node,
+    ("node", "maintenance"): cluster.set_node,
+    ("node", "attribute"): cluster.set_node,
+    ("stonith", "disable"): resources.set_state,
+    ("property", "unset"): removal.unset_property,
+    ("resource", "clear"): removal.clear,
+    ("resource", "enable"): removal.undo_state,
+    ("stonith", "enable"): removal.undo_state,
+    ("resource", "manage"): removal.undo_state,
+    ("resource", "ungroup"): removal.ungroup,
+    ("resource", "unclone"): removal.unclone,
+    ("node", "unstandby"): removal.undo_node_state,
+    ("cluster", "unstandby"): removal.undo_node_state,
+    ("node", "unmaintenance"): removal.undo_node_state,
+    ("resource", "delete"): removal.delete,
+    ("resource", "remove"): removal.delete,
+    ("stonith", "delete"): removal.delete,
+    ("stonith", "remove"): removal.delete,
+    ("constraint", "delete"): removal.remove_constraints,
+    ("constraint", "remove"): removal.remove_constraints,
 }
 
 
@@ -84,7 +130,8 @@ class PcsCall:
         """Whether the call leaves the CIB alone: it sets up or starts the cluster, or only queries it."""
         group, verb = self.words[0], self.words[1] if len(self.words) > 1 else ""
         return group in ("cluster", "host", "quorum", "booth", "pcsd", "status", "config", "client", "qdevice") or (
-            verb in _IGNORED.get(group, ()) or (group, verb) == ("stonith", "sbd"))
+            verb in _IGNORED.get(group, ()) or (group, verb) == ("stonith", "sbd")
+        )
 
 
 def pcs_calls(source: Source) -> list[PcsCall]:
@@ -98,8 +145,9 @@ def pcs_calls(source: Source) -> list[PcsCall]:
     return handler.calls
 
 
-def parse_pcs(notes: NoteCollector, source: Source, with_timeouts: bool = True,
-             members: Sequence[str] = ()) -> tuple[Element, Directive | None]:
+def parse_pcs(
+    notes: NoteCollector, source: Source, with_timeouts: bool = True, members: Sequence[str] = ()
+) -> tuple[Element, Directive | None]:
     """Parse a pcs script.
 
     Args:
@@ -153,19 +201,25 @@ class _PcsHandler:
         if words[:1] == ["?"]:  # the interpreter's form of `pcs ... | grep NAME`
             return self._exists(words[1])
         words = self._name_unknown_variables([_fill_credential(word) for word in words])
-        needs_all_arguments = words[1:2] not in (["create"], ["update"], ["set"], ["setup"]) or words[0] not in _WITH_PAIRS
+        needs_all_arguments = (
+            words[1:2] not in (["create"], ["update"], ["set"], ["setup"]) or words[0] not in _WITH_PAIRS
+        )
         unknown_words = [word for word in words if not is_known(word)]
         for word in unknown_words:
-            self._notes.note(self._source.at(line), show_unknown(
-                f"pcs {' '.join(words[:3])}: {word}: unknown variable: not read"))
+            self._notes.note(
+                self._source.at(line), show_unknown(f"pcs {' '.join(words[:3])}: {word}: unknown variable: not read")
+            )
             if needs_all_arguments or not is_optional_pair(word):
                 return Status.ASSUMED_SUCCESS
             words = [other for other in words if other is not word]
         if not words:
             return Status.ASSUMED_SUCCESS
         is_update = words[:3] == ["cluster", "config", "update"]
-        if len(words) == 1 or (words[1] in ("show", "config", "status") and not is_update) or (
-                words[0] in ("status", "config")):
+        if (
+            len(words) == 1
+            or (words[1] in ("show", "config", "status") and not is_update)
+            or (words[0] in ("status", "config"))
+        ):
             positional = [word for word in words[2:] if not word.startswith("-")]
             return self._exists(positional[0]) if positional else self._cluster_exists()
         self._run(words)
@@ -179,13 +233,24 @@ class _PcsHandler:
         named_words = []
         for index, word in enumerate(words):
             name, sign, value = word.partition("=")
-            is_name = not (words[index - 1].startswith("--") and words[index - 1] != "--name") and (
-                name == "addr" or not sign) if words[:2] == ["cluster", "setup"] else (
-                is_known(value) if words[:2] == ["constraint", "location"] and index > 3 else name == "pcmk_host_list")
+            is_name = (
+                not (words[index - 1].startswith("--") and words[index - 1] != "--name")
+                and (name == "addr" or not sign)
+                if words[:2] == ["cluster", "setup"]
+                else (
+                    is_known(value)
+                    if words[:2] == ["constraint", "location"] and index > 3
+                    else name == "pcmk_host_list"
+                )
+            )
             may_be_list = name != "addr" and re.search(r"(s|list|all)\b", show_unknown(word), re.IGNORECASE)
             if is_name and not is_known(word) and not may_be_list:
-                self._notes.note(self._source.at(self.state.line), show_unknown(
-                    f"pcs {' '.join(words[:2])}: {word}: unknown variable: named {name_unknown_variables(word)} in the topology"))
+                self._notes.note(
+                    self._source.at(self.state.line),
+                    show_unknown(
+                        f"pcs {' '.join(words[:2])}: {word}: unknown variable: named {name_unknown_variables(word)} in the topology"
+                    ),
+                )
                 word = Word(name_unknown_variables(word), line_of(word, self.state.line))
             named_words.append(word)
         return named_words

@@ -11,8 +11,7 @@ from fenceline.core.errors import FencelineError
 
 
 class PcsState:
-    """The state of one pcs script. The current command is at ``line``, starts with ``command``, and has the ``verb``.
-    """
+    """The state of one pcs script. The current command is at ``line``, starts with ``command``, and has the ``verb``."""
 
     def __init__(self, notes: NoteCollector, source: Source, with_timeouts: bool) -> None:
         self._notes, self._source = notes, source
@@ -34,7 +33,9 @@ class PcsState:
 
     def note_missing_resource(self, name: str) -> None:
         """Note that the current command refers to a resource that no earlier command created."""
-        order = " (files are read in the order in which they are given)" if isinstance(self._source, JoinedSource) else ""
+        order = (
+            " (files are read in the order in which they are given)" if isinstance(self._source, JoinedSource) else ""
+        )
         self.note_unsupported(f"{name} is not a resource that was created earlier{order}")
 
     def error(self, problem: str) -> FencelineError:

@@ -14,8 +14,12 @@ from fenceline.config.formats.shell.patterns import translate_posix_classes
 
 _SPEC = re.compile(r"%(%|(-?0?\d{0,3})([sdi]))")
 _ESCAPES = {"n": "\n", "t": "\t", "\\": "\\", "r": "", "'": "'", '"': '"'}
-_CASES = {("[:upper:]", "[:lower:]"): str.lower, ("A-Z", "a-z"): str.lower, ("[:lower:]", "[:upper:]"): str.upper,
-          ("a-z", "A-Z"): str.upper}
+_CASES = {
+    ("[:upper:]", "[:lower:]"): str.lower,
+    ("A-Z", "a-z"): str.lower,
+    ("[:lower:]", "[:upper:]"): str.upper,
+    ("a-z", "A-Z"): str.upper,
+}
 
 
 def unescape(text: str) -> str:
@@ -29,6 +33,7 @@ def _printf(words: list[str]) -> str:
     field_count = sum(match[1] != "%" for match in _SPEC.finditer(format_string))
     output = ""
     for _ in count():
+
         def fill_field(match: re.Match[str]) -> str:
             if match[1] == "%":
                 return "%"
@@ -36,6 +41,7 @@ def _printf(words: list[str]) -> str:
             if match[3] == "s":
                 return f"%{match[2]}s" % word
             return f"%{match[2]}d" % int(word or "0") if re.fullmatch(r"-?\d*", word) else word
+
         output += _SPEC.sub(fill_field, format_string)
         if not rest or not field_count:
             return output
@@ -81,11 +87,16 @@ def apply_filter(words: list[str], text: str) -> str | None:
         if change := _CASES.get((rest[0], rest[1])):
             return change(text)
         return text.replace(rest[0], rest[1]) if len(rest[0]) == len(rest[1]) == 1 else None
-    if name == "sed" and (match := re.fullmatch(
-            r"(?:-e )?s([/|,#])((?:[^\\+?(){}|]|\\\.)*?)\1((?:[^\\&]|\\[^\w\\]|\\_)*?)\1(g?)", arguments)):
+    if name == "sed" and (
+        match := re.fullmatch(
+            r"(?:-e )?s([/|,#])((?:[^\\+?(){}|]|\\\.)*?)\1((?:[^\\&]|\\[^\w\\]|\\_)*?)\1(g?)", arguments
+        )
+    ):
         try:
             replacement = re.sub(r"\\(.)", r"\1", match[3])
-            return "\n".join(re.sub(match[2], lambda _: replacement, line, count=0 if match[4] else 1) for line in lines)
+            return "\n".join(
+                re.sub(match[2], lambda _: replacement, line, count=0 if match[4] else 1) for line in lines
+            )
         except re.error:
             return None
     if name == "wc" and rest in (["-l"], ["-w"]):
@@ -96,24 +107,33 @@ def apply_filter(words: list[str], text: str) -> str | None:
         return "\n".join(reversed(lines) if name == "tac" or "r" in arguments else lines)
     if name == "sed" and re.fullmatch(r"(/[^/]+/d;? *)+", arguments):
         return _drop_matching(lines, re.findall(r"/([^/]+)/d", arguments), is_extended=False)
-    if name in ("grep", "egrep") and (match := re.fullmatch(r"(-[vE]+ )*(?:-e )?(.+)", arguments)) and len(
-            [word for word in rest if not word.startswith("-")]) == 1:
-        options = arguments[:match.start(2)]
+    if (
+        name in ("grep", "egrep")
+        and (match := re.fullmatch(r"(-[vE]+ )*(?:-e )?(.+)", arguments))
+        and len([word for word in rest if not word.startswith("-")]) == 1
+    ):
+        options = arguments[: match.start(2)]
         unmatched = _drop_matching(lines, [match[2]], name == "egrep" or "E" in options)
-        return unmatched if unmatched is None or "v" in options else "\n".join(line for line in lines if line not in
-                                                                     unmatched.splitlines())
+        return (
+            unmatched
+            if unmatched is None or "v" in options
+            else "\n".join(line for line in lines if line not in unmatched.splitlines())
+        )
     if name in ("head", "tail") and (match := re.fullmatch(r"-(?:n ?)?(\d{1,4})", arguments)) and int(match[1]):
-        return "\n".join(lines[:int(match[1])] if name == "head" else lines[-int(match[1]):])
+        return "\n".join(lines[: int(match[1])] if name == "head" else lines[-int(match[1]) :])
     return text if name == "cat" and not rest else None
 
 
 def _drop_matching(lines: list[str], patterns: list[str], is_extended: bool) -> str | None:
     """Return the ``lines`` that match none of ``patterns``, or None if a pattern is invalid."""
     if not is_extended:  # in a basic regular expression, these characters are special only after a backslash
-        patterns = [re.sub(r"\\([(){}|+?])|([(){}|+?])", lambda match: match[1] or f"\\{match[2]}", regex)
-                  for regex in patterns]
+        patterns = [
+            re.sub(r"\\([(){}|+?])|([(){}|+?])", lambda match: match[1] or f"\\{match[2]}", regex) for regex in patterns
+        ]
     try:
-        return "\n".join(line for line in lines if not any(re.search(translate_posix_classes(regex), line) for regex in patterns))
+        return "\n".join(
+            line for line in lines if not any(re.search(translate_posix_classes(regex), line) for regex in patterns)
+        )
     except re.error:
         return None
 
@@ -131,30 +151,55 @@ def xargs_commands(words: Sequence[str], lines: Sequence[str]) -> list[list[str]
         return [[*rest, *line.split()] for line in lines]
     items = [word for line in lines for word in line.split(options.get("d"))]
     size = int(options["n"]) if options.get("n", "").isdigit() and int(options["n"]) else len(items) or 1
-    return [[*rest, *items[first:first + size]] for first in range(0, len(items), size)]
+    return [[*rest, *items[first : first + size]] for first in range(0, len(items), size)]
 
 
 def _field(line: str, separator: str | None, number: int) -> str:
     """Return field ``number`` of ``line``, counted as cut and awk do."""
     if number == 0 or (separator and separator not in line):
         return line
-    return "".join(line.split(separator)[number - 1:number])
+    return "".join(line.split(separator)[number - 1 : number])
 
 
 #: Words after pcs or crm that show that it is being called, as opposed to installed or looked up.
-_SUBCOMMANDS = ("configure", "resource", "stonith", "constraint", "property", "cluster", "quorum", "node", "alert", "tag",
-           "-f", "-F", "--force")
+_SUBCOMMANDS = (
+    "configure",
+    "resource",
+    "stonith",
+    "constraint",
+    "property",
+    "cluster",
+    "quorum",
+    "node",
+    "alert",
+    "tag",
+    "-f",
+    "-F",
+    "--force",
+)
 
 
-def wrapped_commands(words: Sequence[str], text: Sequence[tuple[int, str]], commands: Collection[str],
-              ) -> list[tuple[list[str], Sequence[tuple[int, str]]]]:
+def wrapped_commands(
+    words: Sequence[str],
+    text: Sequence[tuple[int, str]],
+    commands: Collection[str],
+) -> list[tuple[list[str], Sequence[tuple[int, str]]]]:
     """Return the calls of ``commands`` that a wrapper runs, each with its standard input.
 
     The call may be the wrapper's last arguments (``timeout 60 pcs ...``), one argument (``ssh HOST "pcs ...; pcs
     ..."``), or the wrapper's standard input ``text``.
     """
-    start = next((index for index, word in enumerate(words) if index and word.rpartition("/")[2] in commands
-                   and words[index + 1:index + 2] and words[index + 1] in _SUBCOMMANDS), None)
+    start = next(
+        (
+            index
+            for index, word in enumerate(words)
+            if index
+            and word.rpartition("/")[2] in commands
+            and words[index + 1 : index + 2]
+            and words[index + 1] in _SUBCOMMANDS
+        ),
+        None,
+    )
     if start is not None:
         return [(list(words[start:]), text)]
     scripts = [(line_of(word, 1), word) for word in words[-1:] if re.search(r"\s", word)]

@@ -28,7 +28,7 @@ _MENU_ENTRY = re.compile(r"\(?\s*[\"']?(\d+|\*|\?)[\"']?\s*\)")
 def _branch_commands(item: Node) -> list[Node]:
     """Return the commands of one ``case`` branch."""
     cut = next((index for index, child in enumerate(item.children) if child.type == ")"), 0)
-    return [child for child in item.children[cut + 1:] if child.is_named]
+    return [child for child in item.children[cut + 1 :] if child.is_named]
 
 
 class CommandHandler(Protocol):
@@ -94,7 +94,8 @@ class ControlFlow:
                 (condition if state == "if" else branch).append(child)
         status = [self._execute(child) for child in condition][-1:] or [Status.UNKNOWN]
         if status[0] in (Status.UNKNOWN, Status.ASSUMED_SUCCESS) and not any(
-                self._words.text_of(child).split()[0] in self._handler.commands for child in condition):
+            self._words.text_of(child).split()[0] in self._handler.commands for child in condition
+        ):
             if any(map(self._tests_hostname, condition)):
                 return self._run_all_branches([*branch, *others])
             if any(_IS_YES.search(self._words.text_of(child)) for child in condition):
@@ -140,7 +141,9 @@ class ControlFlow:
     def _while(self, node: Node) -> Status:
         condition, body = node.named_children[0], node.named_children[-1]
         until = self._words.text_of(node).startswith("until")
-        if not re.search(r"=|\bread\b", body_text := self._words.text_of(body)) and not any(map(self._is_relevant, body_text.split())):
+        if not re.search(r"=|\bread\b", body_text := self._words.text_of(body)) and not any(
+            map(self._is_relevant, body_text.split())
+        ):
             return Status.SUCCESS  # a wait loop, assumed to end
         for _ in range(_MAX_ITERATIONS):
             status = self._execute(condition)
@@ -165,8 +168,9 @@ class ControlFlow:
     def _c_style_for(self, node: Node) -> Status:
         """Run ``for ((i=0; i<3; i++))``."""
         body = node.named_children[-1]
-        head = re.search(r"\(\((.*?);(.*?);(.*)\)\)", self._words.text_of(node).partition("\ndo")[0].partition("; do")[0],
-                         re.DOTALL)
+        head = re.search(
+            r"\(\((.*?);(.*?);(.*)\)\)", self._words.text_of(node).partition("\ndo")[0].partition("; do")[0], re.DOTALL
+        )
         if head is None:
             return self._skip(node)
         self._variables.arithmetic(head[1] or "0")
@@ -181,7 +185,11 @@ class ControlFlow:
 
     def _for(self, node: Node) -> Status:
         name, *values, body = node.named_children
-        words = [word for child in values for word in self._words.expand(child)] if values else self._variables.expand_parameter("@")
+        words = (
+            [word for child in values for word in self._words.expand(child)]
+            if values
+            else self._variables.expand_parameter("@")
+        )
         if not all(map(is_known, words)):
             return self._skip(body, "the values of its loop are not known")
         for word in words:
@@ -207,5 +215,8 @@ class ControlFlow:
             cut = next((index for index, child in enumerate(item.children) if child.type == ")"), 0)
             patterns = [self._words.text_of(child) for child in item.children[:cut] if child.is_named]
             if any(re.fullmatch(glob_to_regex(child, self._variables.expand), text, re.DOTALL) for child in patterns):
-                return [Status.SUCCESS, *(self._execute(child) for child in item.children[cut + 1:] if child.is_named)][-1]
+                return [
+                    Status.SUCCESS,
+                    *(self._execute(child) for child in item.children[cut + 1 :] if child.is_named),
+                ][-1]
         return Status.SUCCESS

@@ -17,7 +17,16 @@ from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX, blank_out
 from fenceline.config.formats.shell.control_flow import Jump, CommandHandler
 from fenceline.config.formats.shell.commands import apply_filter, wrapped_commands, xargs_commands, command_output
 from fenceline.config.formats.shell.streams import COMPOUND_STATEMENTS, Streams
-from fenceline.config.formats.shell.variables import UNKNOWN, Status, Value, Variables, evaluate_test, is_known, mask_operators, unknown
+from fenceline.config.formats.shell.variables import (
+    UNKNOWN,
+    Status,
+    Value,
+    Variables,
+    evaluate_test,
+    is_known,
+    mask_operators,
+    unknown,
+)
 from fenceline.config.formats.shell.words import WordExpander
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
@@ -33,8 +42,30 @@ _PREFIX_COMMANDS = ("sudo", "command", "exec", "time", "env", "nohup", "eval", "
 #: Commands that print the path of a program.
 _LOOKUP_COMMANDS = ("which", "command -v", "type -p", "type -P")
 #: Commands whose result depends on the state of the machine.
-_INSPECTING_COMMANDS = ("grep", "egrep", "test", "systemctl", "which", "type", "id", "diff", "cmp", "pgrep", "rpm", "dpkg", "getent",
-          "hostname", "ping", "lsblk", "blkid", "mountpoint", "ip", "crm_mon", "corosync-quorumtool", "drbdadm")
+_INSPECTING_COMMANDS = (
+    "grep",
+    "egrep",
+    "test",
+    "systemctl",
+    "which",
+    "type",
+    "id",
+    "diff",
+    "cmp",
+    "pgrep",
+    "rpm",
+    "dpkg",
+    "getent",
+    "hostname",
+    "ping",
+    "lsblk",
+    "blkid",
+    "mountpoint",
+    "ip",
+    "crm_mon",
+    "corosync-quorumtool",
+    "drbdadm",
+)
 
 
 @functools.cache
@@ -42,14 +73,18 @@ def _parser() -> Parser:
     # Imported late, since only shell scripts need it.
     import tree_sitter
     import tree_sitter_bash
+
     return tree_sitter.Parser(tree_sitter.Language(tree_sitter_bash.language()))
 
 
 #: The prompt or history number before a command that was copied from a terminal.
-_PROMPT = re.compile(rf"^[ \t]*(?:{HISTORY_PREFIX}(?=(?:sudo )?(?:pcs|crm) )|"
-                     r"\[[^\]\n]*\][#$][ \t]*|"
-                     r"(?:\$|[\w.@~:/-]+[#$])[ \t]+(?=(?:sudo )?(?:pcs|crm) )|"
-                     r"\[[\w.,*-]+\][ \t]+(?=\w))", re.MULTILINE)
+_PROMPT = re.compile(
+    rf"^[ \t]*(?:{HISTORY_PREFIX}(?=(?:sudo )?(?:pcs|crm) )|"
+    r"\[[^\]\n]*\][#$][ \t]*|"
+    r"(?:\$|[\w.@~:/-]+[#$])[ \t]+(?=(?:sudo )?(?:pcs|crm) )|"
+    r"\[[\w.,*-]+\][ \t]+(?=\w))",
+    re.MULTILINE,
+)
 #: The continuation prompt.
 _CONTINUATION_PROMPT = re.compile(r"(?<=\\\n)> ?(?=[\w-])")
 
@@ -76,10 +111,12 @@ def interpret_script(source: Source, handler: CommandHandler) -> None:
     queue = [root] if root.has_error else []
     for node in queue:  # breadth first: the list grows during the loop
         queue += node.children
-        first_byte = script[node.start_byte:node.end_byte][:1]
+        first_byte = script[node.start_byte : node.end_byte][:1]
         if node.is_missing or (node.type == "ERROR" and first_byte in (b"'", b'"')):
             if node.is_missing and node.type == ";":
-                raise FencelineError(f"{source.at(node.start_point[0] + 1)}: bash refuses this line: put parentheses and other special characters in quotation marks: '( a b )'")
+                raise FencelineError(
+                    f"{source.at(node.start_point[0] + 1)}: bash refuses this line: put parentheses and other special characters in quotation marks: '( a b )'"
+                )
             problem = "a quotation mark is not closed"
             if node.is_missing and node.type != '"':
                 problem = f"there is no `{node.type}`"
@@ -94,10 +131,12 @@ class _WorkBudget:
 
     def __init__(self, source: Source) -> None:
         self._source, self._line = source, 1
-        self._statements = Allowance(_MAX_STATEMENTS, f"the script runs more than {_MAX_STATEMENTS:,} statements: "
-                                                      f"{_REMEDY}")
-        self._characters = Allowance(_MAX_CHARACTERS, f"the script expands to more than {_MAX_CHARACTERS // MIB} MiB: "
-                                                      f"{_REMEDY}")
+        self._statements = Allowance(
+            _MAX_STATEMENTS, f"the script runs more than {_MAX_STATEMENTS:,} statements: {_REMEDY}"
+        )
+        self._characters = Allowance(
+            _MAX_CHARACTERS, f"the script expands to more than {_MAX_CHARACTERS // MIB} MiB: {_REMEDY}"
+        )
 
     def begin(self, statement: Node) -> None:
         """Count ``statement``."""
@@ -134,15 +173,29 @@ class _Interpreter(Streams):
         #: {local variable of the current function: its value outside the function}
         self._shadowed: dict[str, Value | None] = {}
         self._dispatch: dict[str, Callable[[Node], Status]] = {
-            "variable_assignment": self._assign, "declaration_command": self._declare, "command": self._command,
-            "redirected_statement": self._redirected, "pipeline": self._pipeline, "list": self._list,
-            "negated_command": lambda node: ~self._execute(node.named_children[0]), "if_statement": self._if,
-            "while_statement": self._while, "for_statement": self._for, "case_statement": self._case,
-            "function_definition": self._define, "compound_statement": self._block,
+            "variable_assignment": self._assign,
+            "declaration_command": self._declare,
+            "command": self._command,
+            "redirected_statement": self._redirected,
+            "pipeline": self._pipeline,
+            "list": self._list,
+            "negated_command": lambda node: ~self._execute(node.named_children[0]),
+            "if_statement": self._if,
+            "while_statement": self._while,
+            "for_statement": self._for,
+            "case_statement": self._case,
+            "function_definition": self._define,
+            "compound_statement": self._block,
             "test_command": lambda node: evaluate_test(self._words.text_of(node), self._variables),
-            "do_group": self._block, "subshell": self._block, "variable_assignments": self._block,
-            "else_clause": self._block, "comment": lambda node: Status.SUCCESS, "c_style_for_statement": self._c_style_for,
-            "unset_command": self._unset, "ERROR": self._skip}
+            "do_group": self._block,
+            "subshell": self._block,
+            "variable_assignments": self._block,
+            "else_clause": self._block,
+            "comment": lambda node: Status.SUCCESS,
+            "c_style_for_statement": self._c_style_for,
+            "unset_command": self._unset,
+            "ERROR": self._skip,
+        }
 
     def run_all(self, root: Node) -> None:
         """Run the whole script."""
@@ -151,7 +204,7 @@ class _Interpreter(Streams):
                 self._execute(statement)
             except Jump as jump:
                 if jump.keyword == "exit":
-                    for later in root.named_children[index + 1:]:
+                    for later in root.named_children[index + 1 :]:
                         self._skip(later, "the script exits before it")
                     return
             except RecursionError:
@@ -180,37 +233,46 @@ class _Interpreter(Streams):
             if child.type == "variable_assignment" and child.named_children[0].type == "variable_name":
                 name = self._words.text_of(child.named_children[0])
                 self._variables.by_name[name] = unknown(name)
-            elif child.type == "command" and any(self._is_relevant(word) for word in self._words.text_of(child).split()[:4]):
+            elif child.type == "command" and any(
+                self._is_relevant(word) for word in self._words.text_of(child).split()[:4]
+            ):
                 self._handler.skipped(child.start_point[0] + 1, self._words.text_of(child), reason)
                 reported_lines.add(child.start_point[0] + 1)
         # After a syntax error, the parser may treat the rest of the script as plain text.
-        for number, line in enumerate(self._words.text_of(node).splitlines() if node.type == "ERROR" else (),
-                                      node.start_point[0] + 1):
+        for number, line in enumerate(
+            self._words.text_of(node).splitlines() if node.type == "ERROR" else (), node.start_point[0] + 1
+        ):
             if number not in reported_lines and any(map(self._is_relevant, line.split()[:2])):
                 self._handler.skipped(number, line.strip(), "the text before it cannot be parsed")
         return Status.UNKNOWN
 
     def _is_relevant(self, name: str) -> bool:
-        """Return whether the handler wants the command ``name``, or ``name`` is a function that calls such a command.
-        """
+        """Return whether the handler wants the command ``name``, or ``name`` is a function that calls such a command."""
         body = self._functions.get(name)
-        return name in self._handler.commands or (body is not None and any(
-            re.search(rf"\b{re.escape(command)}\b", self._words.text_of(body)) for command in self._handler.commands))
+        return name in self._handler.commands or (
+            body is not None
+            and any(
+                re.search(rf"\b{re.escape(command)}\b", self._words.text_of(body)) for command in self._handler.commands
+            )
+        )
 
     # statements
 
     def _assign(self, node: Node) -> Status:
         name, *value = node.named_children
         appends = any(child.type == "+=" for child in node.children)
-        assigned: str | list[str] | dict[str, str] = self._array(value[0]) if value and value[0].type == "array" else (
-            " ".join(self._words.expand(value[0], splits=False)) if value else "")
+        assigned: str | list[str] | dict[str, str] = (
+            self._array(value[0])
+            if value and value[0].type == "array"
+            else (" ".join(self._words.expand(value[0], splits=False)) if value else "")
+        )
         if name.type == "subscript":
             key = " ".join(self._words.expand(name.named_children[-1], splits=False))
             previous = self._variables.by_name.setdefault(self._words.text_of(name.named_children[0]), {})
             if isinstance(previous, dict):
                 previous[key] = str(assigned)
             elif isinstance(previous, list) and key.isdigit():
-                previous[int(key):int(key) + 1] = [str(assigned)]
+                previous[int(key) : int(key) + 1] = [str(assigned)]
             return Status.SUCCESS
         if isinstance(assigned, str) and self._variables.is_argument(assigned):  # VIP=$1: messages should name VIP
             self._variables.arguments.add(self._words.text_of(name))
@@ -291,9 +353,9 @@ class _Interpreter(Streams):
     def _builtin(self, name: str, words: list[str], text: Sequence[tuple[int, str]], node: Node) -> Status:
         """Run a shell builtin or a filter. Any other command has unknown output."""
         if name == "set" and "--" in words:
-            self._variables.positional = words[words.index("--") + 1:]
+            self._variables.positional = words[words.index("--") + 1 :]
         elif name == "shift" and self._variables.positional is not None:
-            del self._variables.positional[:int(words[1]) if words[1:] and words[1].isdigit() else 1]
+            del self._variables.positional[: int(words[1]) if words[1:] and words[1].isdigit() else 1]
         elif name == "let":
             for word in words[1:-1]:
                 self._variables.arithmetic(word)
@@ -309,14 +371,23 @@ class _Interpreter(Streams):
                 terminator = "" if name == "printf" or words[1:2] == ["-n"] else "\n"
                 self._output.append(Word((command_output(words) or "") + terminator, node.start_point[0] + 1))
             return Status.SUCCESS
-        elif self._output is not None and text and (output := apply_filter(
-                words, "\n".join(line for _, line in text))) is not None:
+        elif (
+            self._output is not None
+            and text
+            and (output := apply_filter(words, "\n".join(line for _, line in text))) is not None
+        ):
             lines = text if words == ["cat"] else [(node.start_point[0] + 1, line) for line in output.splitlines()]
             self._output += [Word(line + "\n", number) for number, line in lines]
             return Status.SUCCESS
         elif self._output is not None:
             self._output.append(unknown(name) + "\n")
-        return Status.FAILURE if name == "false" else Status.UNKNOWN if name in _INSPECTING_COMMANDS else Status.ASSUMED_SUCCESS
+        return (
+            Status.FAILURE
+            if name == "false"
+            else Status.UNKNOWN
+            if name in _INSPECTING_COMMANDS
+            else Status.ASSUMED_SUCCESS
+        )
 
     def _function(self, name: str, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
         if self._depth >= _MAX_CALL_DEPTH:
@@ -346,17 +417,27 @@ class _Interpreter(Streams):
     def _read(self, words: list[str], text: Sequence[tuple[int, str]], node: Node) -> Status:
         """Run ``read`` on ``text`` or on the enclosing loop's input, or ``mapfile`` on all lines."""
         option_with_value = r"-\w*[pdtnu]" if words[0] == "read" else "-[dnusO]"
-        names = [name for option, name in zip(words, words[1:], strict=False)
-                 if not name.startswith("-") and not re.fullmatch(option_with_value, option)]
+        names = [
+            name
+            for option, name in zip(words, words[1:], strict=False)
+            if not name.startswith("-") and not re.fullmatch(option_with_value, option)
+        ]
         lines = list(text) or self._input
         if words[0] != "read":
             self._variables.by_name.update(dict.fromkeys(names[-1:], [line for _, line in lines]))
             return Status.SUCCESS
         if not lines:
             return Status.FAILURE
-        separators = next((" ".join(self._words.expand(child.named_children[-1], splits=False)) if len(child.named_children) > 1 else ""
-                   for child in node.named_children if child.type == "variable_assignment"
-                   and self._words.text_of(child.named_children[0]) == "IFS"), None)
+        separators = next(
+            (
+                " ".join(self._words.expand(child.named_children[-1], splits=False))
+                if len(child.named_children) > 1
+                else ""
+                for child in node.named_children
+                if child.type == "variable_assignment" and self._words.text_of(child.named_children[0]) == "IFS"
+            ),
+            None,
+        )
         if any(re.fullmatch(r"-\w*d", option) and not end for option, end in zip(words, words[1:], strict=False)):
             lines = [(lines[0][0], "\n".join(line for _, line in lines))]  # -d '' reads the whole input
         line = lines.pop(0)[1]
@@ -365,8 +446,9 @@ class _Interpreter(Streams):
             return Status.SUCCESS
         fields = self._variables.split(line, len(names) or 1, separators)
         for index, name in enumerate(names or ["REPLY"]):
-            self._variables.by_name[name] = "".join(fields[index:index + 1]).rstrip() if separators != "" else "".join(
-                fields[index:index + 1])
+            self._variables.by_name[name] = (
+                "".join(fields[index : index + 1]).rstrip() if separators != "" else "".join(fields[index : index + 1])
+            )
         return Status.SUCCESS
 
     def _substitute(self, command: str) -> str:
@@ -374,7 +456,7 @@ class _Interpreter(Streams):
 
         The output is known for printing commands, functions that print, cat with a here-document, and simple filters.
         """
-        line = self._text[:self._text.find(command.encode())].count(b"\n")
+        line = self._text[: self._text.find(command.encode())].count(b"\n")
         script = b"\n" * line + command.encode()
         self._budget.spend(len(script))
         root = _parser().parse(script).root_node

@@ -17,15 +17,20 @@ def _option_pattern(letters: str, long_names: str) -> str:
 
 #: {command: pattern of the arguments with which it changes something}
 _CHANGES = {
-    **dict.fromkeys(("crm_attribute", "crm_standby", "crm_master", "crm_failcount"), _option_pattern("vD", "update|delete")),
+    **dict.fromkeys(
+        ("crm_attribute", "crm_standby", "crm_master", "crm_failcount"), _option_pattern("vD", "update|delete")
+    ),
     "crm_resource": _option_pattern("pdBMU", "set-parameter|delete-parameter|ban|move|clear"),
     "cibadmin": _option_pattern("CRMDUEP", "create|replace|modify|delete|update|erase|patch"),
     "crm_ticket": _option_pattern("grsSD", "grant|revoke|standby|activate|set-attr|delete-attr"),
     "corosync-cmapctl": _option_pattern("sdD", "set"),
     "pcs": r"\b(create|set|add|enable|disable|standby|clone|promotable|defaults|meta|update|delete|remove)\b",
-    "crm": r"configure\s+(?!show|save|verify)\w|resource\s+(?!status|show|list)\w|node\s+(standby|maintenance|attr)"}
-_CALL = re.compile(r"(?:^|[;&|({`'\"]|\b(?:sudo|then|do|else|\$\())\s*(?:/\S*/)?"
-                   rf"({'|'.join(_CHANGES)})\s+([^;&|]*)")
+    "crm": r"configure\s+(?!show|save|verify)\w|resource\s+(?!status|show|list)\w|node\s+(standby|maintenance|attr)",
+}
+_CALL = re.compile(
+    r"(?:^|[;&|({`'\"]|\b(?:sudo|then|do|else|\$\())\s*(?:/\S*/)?"
+    rf"({'|'.join(_CHANGES)})\s+([^;&|]*)"
+)
 
 
 def note_other_tools(notes: NoteCollector, source: Source, parsed_tool: str) -> None:

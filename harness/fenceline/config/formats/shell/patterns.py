@@ -8,10 +8,22 @@ from collections.abc import Callable, Iterator
 _EXPANDED = r"\$\{(?:[^{}]|\{[^{}]*\})*\}|\$\(\(.*?\)\)|\$\([^()]*\)"
 _PIECE = re.compile(rf"""'([^']*)'|"((?:\\.|{_EXPANDED}|[^"\\])*)"|\\(.)|((?:{_EXPANDED}|[^'"\\])+)""", re.DOTALL)
 _WORD = re.compile(rf"""(?:'[^']*'|"(?:\\.|{_EXPANDED}|[^"\\])*"|\\.|{_EXPANDED}|[^\s'"\\])+""", re.DOTALL)
-_CLASSES = {"[:space:]": r"\s", "[:blank:]": r" \t", "[:digit:]": "0-9", "[:alpha:]": "A-Za-z", "[:upper:]": "A-Z",
-            "[:lower:]": "a-z", "[:alnum:]": "A-Za-z0-9", "[:xdigit:]": "0-9A-Fa-f", "[:punct:]": r"!-/:-@\[-`{-~"}
-_GLOB = re.compile(r"\\(?P<plain>.)|(?P<how>[@?*+!])\((?P<choice>[^()]*)\)|(?P<any>\*)|(?P<one>\?)|"
-                   r"\[(?P<not>[!^]?)(?P<set>\]?(?:\[:\w+:\]|[^\]])+)\]", re.DOTALL)
+_CLASSES = {
+    "[:space:]": r"\s",
+    "[:blank:]": r" \t",
+    "[:digit:]": "0-9",
+    "[:alpha:]": "A-Za-z",
+    "[:upper:]": "A-Z",
+    "[:lower:]": "a-z",
+    "[:alnum:]": "A-Za-z0-9",
+    "[:xdigit:]": "0-9A-Fa-f",
+    "[:punct:]": r"!-/:-@\[-`{-~",
+}
+_GLOB = re.compile(
+    r"\\(?P<plain>.)|(?P<how>[@?*+!])\((?P<choice>[^()]*)\)|(?P<any>\*)|(?P<one>\?)|"
+    r"\[(?P<not>[!^]?)(?P<set>\]?(?:\[:\w+:\]|[^\]])+)\]",
+    re.DOTALL,
+)
 
 
 def split_condition(text: str) -> list[str]:
@@ -26,13 +38,16 @@ def unquote(text: str, expand: Callable[[str], str]) -> str:
 
 def glob_to_regex(text: str, expand: Callable[[str], str]) -> str:
     """Translate the glob pattern ``text`` to a regular expression. Quoted parts match literally."""
-    return _translate_glob("".join(re.sub(r"(\W)", r"\\\1", piece) if quoted else piece for piece, quoted in
-                               _pieces(text, expand)))
+    return _translate_glob(
+        "".join(re.sub(r"(\W)", r"\\\1", piece) if quoted else piece for piece, quoted in _pieces(text, expand))
+    )
 
 
 def match_operand_to_regex(text: str, expand: Callable[[str], str]) -> str:
     """Translate the right side of ``=~`` to a Python regular expression."""
-    return translate_posix_classes("".join(re.escape(piece) if quoted else piece for piece, quoted in _pieces(text, expand)))
+    return translate_posix_classes(
+        "".join(re.escape(piece) if quoted else piece for piece, quoted in _pieces(text, expand))
+    )
 
 
 def _pieces(text: str, expand: Callable[[str], str]) -> Iterator[tuple[str, bool]]:
@@ -51,7 +66,7 @@ def translate_posix_classes(text: str) -> str:
 def _translate_glob(text: str) -> str:
     regex, end = "", 0
     for match in _GLOB.finditer(text):
-        regex += re.escape(text[end:match.start()])
+        regex += re.escape(text[end : match.start()])
         end = match.end()
         if match["plain"]:
             regex += re.escape(match["plain"])

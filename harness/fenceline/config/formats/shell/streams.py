@@ -15,8 +15,15 @@ if TYPE_CHECKING:
     from tree_sitter import Node
 
 #: Statements that must be interpreted to learn their output.
-COMPOUND_STATEMENTS = ("list", "if_statement", "case_statement", "test_command", "for_statement", "while_statement",
-          "c_style_for_statement")
+COMPOUND_STATEMENTS = (
+    "list",
+    "if_statement",
+    "case_statement",
+    "test_command",
+    "for_statement",
+    "while_statement",
+    "c_style_for_statement",
+)
 
 
 class Streams(ControlFlow):
@@ -33,25 +40,62 @@ class Streams(ControlFlow):
     def _redirected(self, node: Node) -> Status:
         body, *redirects = node.named_children
         # In `cat <<EOF > file`, the parser puts the file redirect inside the here-document's node.
-        redirects += [inner for redirect in redirects if redirect.type == "heredoc_redirect" for inner in redirect.named_children
-                      if inner.type == "file_redirect"]
-        text = next((self._heredoc_lines(redirect) for redirect in redirects if redirect.type in ("heredoc_redirect",
-                                                                              "herestring_redirect")), None)
+        redirects += [
+            inner
+            for redirect in redirects
+            if redirect.type == "heredoc_redirect"
+            for inner in redirect.named_children
+            if inner.type == "file_redirect"
+        ]
+        text = next(
+            (
+                self._heredoc_lines(redirect)
+                for redirect in redirects
+                if redirect.type in ("heredoc_redirect", "herestring_redirect")
+            ),
+            None,
+        )
         # The commands that follow the here-document's delimiter on the same line.
-        after = [inner for redirect in redirects if redirect.type == "heredoc_redirect" for inner in redirect.named_children
-                 if inner.type in ("pipeline", "command", "list")]
-        output_path = next((self._words.expand(redirect.named_children[-1]) for redirect in redirects if redirect.type == "file_redirect"
-                        and any(token.type in (">", ">>") for token in redirect.children)), [])
+        after = [
+            inner
+            for redirect in redirects
+            if redirect.type == "heredoc_redirect"
+            for inner in redirect.named_children
+            if inner.type in ("pipeline", "command", "list")
+        ]
+        output_path = next(
+            (
+                self._words.expand(redirect.named_children[-1])
+                for redirect in redirects
+                if redirect.type == "file_redirect" and any(token.type in (">", ">>") for token in redirect.children)
+            ),
+            [],
+        )
         if output_path and (output_lines := self._printed_lines(node)) is not None:
             appends = any(token.type == ">>" for redirect in redirects for token in redirect.children)
-            self._handler.files[output_path[0]] = [*(self._handler.files.get(output_path[0], ()) if appends else ()), *output_lines]
+            self._handler.files[output_path[0]] = [
+                *(self._handler.files.get(output_path[0], ()) if appends else ()),
+                *output_lines,
+            ]
             return Status.SUCCESS
-        input_path = next((self._words.expand(redirect.named_children[-1]) for redirect in redirects if redirect.type == "file_redirect"
-                     and any(token.type == "<" for token in redirect.children)), [])
+        input_path = next(
+            (
+                self._words.expand(redirect.named_children[-1])
+                for redirect in redirects
+                if redirect.type == "file_redirect" and any(token.type == "<" for token in redirect.children)
+            ),
+            [],
+        )
         if input_path and input_path[0] in self._handler.files:
             text = self._handler.files[input_path[0]]
-        substitution = next((redirect.named_children[-1] for redirect in redirects if redirect.type == "file_redirect"
-                     and redirect.named_children[-1].type == "process_substitution"), None)
+        substitution = next(
+            (
+                redirect.named_children[-1]
+                for redirect in redirects
+                if redirect.type == "file_redirect" and redirect.named_children[-1].type == "process_substitution"
+            ),
+            None,
+        )
         if substitution is not None:  # < <(command)
             output = self._substitute(self._words.text_of(substitution)[2:-1])
             if not is_known(output):
@@ -61,7 +105,11 @@ class Streams(ControlFlow):
             return self._execute(body)
         if after and not (body.type == "command" and {*self._all_words(body)[:2]} & self._handler.commands):
             rest = after[0].named_children if after[0].type == "pipeline" else after
-            return self._run_with_input(after[0], text) if after[0].type == "list" else self._pipe_through([body, *rest], text)
+            return (
+                self._run_with_input(after[0], text)
+                if after[0].type == "list"
+                else self._pipe_through([body, *rest], text)
+            )
         return self._run_with_input(body, text)
 
     def _run_with_input(self, node: Node, text: list[tuple[int, str]]) -> Status:
@@ -116,7 +164,10 @@ class Streams(ControlFlow):
         text: list[tuple[int, str]] | None = None
         status = Status.SUCCESS
         stages = node.named_children
-        if len(stages) > 1 and (known := self._printed_lines(stages[0], True) or self._block_output(stages[0])) is not None:
+        if (
+            len(stages) > 1
+            and (known := self._printed_lines(stages[0], True) or self._block_output(stages[0])) is not None
+        ):
             return self._pipe_through(stages[1:], known)
         for stage in stages:
             output = self._printed_lines(stage, stage is not stages[-1])
@@ -136,7 +187,8 @@ class Streams(ControlFlow):
         """
         words = self._words.text_of(node).split()
         if any(map(self._is_relevant, words)) or not (
-                node.type in ("compound_statement", "subshell", *COMPOUND_STATEMENTS) or words[0] in self._functions):
+            node.type in ("compound_statement", "subshell", *COMPOUND_STATEMENTS) or words[0] in self._functions
+        ):
             return None
         before, self._output = self._output, []
         try:
@@ -145,8 +197,11 @@ class Streams(ControlFlow):
             ended = True
             for chunk in self._output:
                 for line in chunk.splitlines(keepends=True):
-                    lines = [*lines, (line_of(chunk, node.start_point[0] + 1), line.rstrip("\n"))] if ended else [
-                        *lines[:-1], (lines[-1][0], lines[-1][1] + line.rstrip("\n"))]
+                    lines = (
+                        [*lines, (line_of(chunk, node.start_point[0] + 1), line.rstrip("\n"))]
+                        if ended
+                        else [*lines[:-1], (lines[-1][0], lines[-1][1] + line.rstrip("\n"))]
+                    )
                     ended = line.endswith("\n")
             return lines
         finally:
@@ -159,11 +214,18 @@ class Streams(ControlFlow):
             return None
         words = [word for word in self._all_words(body) if word != "sudo"]
         if words[:1] == ["cat"]:
-            return next((self._heredoc_lines(child) for child in node.named_children if child.type == "heredoc_redirect"), None)
-        text = command_output(words) if is_piped or self._output is None or node.type == "redirected_statement" else None
+            return next(
+                (self._heredoc_lines(child) for child in node.named_children if child.type == "heredoc_redirect"), None
+            )
+        text = (
+            command_output(words) if is_piped or self._output is None or node.type == "redirected_statement" else None
+        )
         return None if text is None else [(node.start_point[0] + 1, line) for line in text.splitlines()]
 
     def _all_words(self, command: Node) -> list[str]:
-        return [word for child in command.named_children if not child.type.endswith("_redirect")
-                and child.type != "variable_assignment"
-                for word in self._words.expand(child.named_children[0] if child.type == "command_name" else child)]
+        return [
+            word
+            for child in command.named_children
+            if not child.type.endswith("_redirect") and child.type != "variable_assignment"
+            for word in self._words.expand(child.named_children[0] if child.type == "command_name" else child)
+        ]

@@ -24,7 +24,10 @@ def strip_session(block: Block) -> Block:
     block = list(dropwhile(lambda entry: not entry[1].strip(), block))
     indent = min((len(line) - len(line.lstrip()) for _, line in block if line.strip()), default=0)
     block = [(number, line[indent:]) for number, line in block]
-    prompt = next((pattern for pattern in (_CRM_PROMPT, _PROMPT, _ROOT_PROMPT) if any(pattern.match(line) for _, line in block)), None)
+    prompt = next(
+        (pattern for pattern in (_CRM_PROMPT, _PROMPT, _ROOT_PROMPT) if any(pattern.match(line) for _, line in block)),
+        None,
+    )
     if prompt is None or (prompt is not _CRM_PROMPT and any(_COMMAND.match(line) for _, line in block)):
         return block
     has_heredoc = any("<<" in line for _, line in block)  # the lines of a here-document have no prompt

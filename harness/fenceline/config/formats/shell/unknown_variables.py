@@ -39,4 +39,5 @@ def drop_unknown_pairs(text: str) -> tuple[str, list[str]]:
             return match[0]
         dropped.append(show_unknown(match[0].strip()))
         return ""
+
     return _PAIR.sub(pair, text), dropped

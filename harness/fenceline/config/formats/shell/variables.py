@@ -14,12 +14,25 @@ from fenceline.config.formats.shell.patterns import match_operand_to_regex, glob
 _BEGIN, _END = "\ue000", "\ue001"
 _MASKED = 0xE100
 UNKNOWN = re.compile(f"{_BEGIN}([^{_END}]*){_END}")
-_EXPANSION = re.compile(r"\\([$\"\\`])|\$\{((?:[^{}]|\{[^{}]*\})*)\}|\$\(\((.*?)\)\)|\$(\([^()]*\))|"
-                      r"\$([A-Za-z_]\w*|[0-9@*#?!$])")
+_EXPANSION = re.compile(
+    r"\\([$\"\\`])|\$\{((?:[^{}]|\{[^{}]*\})*)\}|\$\(\((.*?)\)\)|\$(\([^()]*\))|"
+    r"\$([A-Za-z_]\w*|[0-9@*#?!$])"
+)
 _PARAMETER = re.compile(r"([!#]?)([A-Za-z_]\w*|[0-9]+|[@*#?!$])(?:\[([^\]]*)\])?(.*)", re.DOTALL)
-_OPERATORS = {ast.Add: operator.add, ast.Sub: operator.sub, ast.Mult: operator.mul, ast.FloorDiv: operator.floordiv,
-            ast.Div: operator.floordiv, ast.Mod: operator.mod, ast.Lt: operator.lt, ast.LtE: operator.le,
-            ast.Gt: operator.gt, ast.GtE: operator.ge, ast.Eq: operator.eq, ast.NotEq: operator.ne}
+_OPERATORS = {
+    ast.Add: operator.add,
+    ast.Sub: operator.sub,
+    ast.Mult: operator.mul,
+    ast.FloorDiv: operator.floordiv,
+    ast.Div: operator.floordiv,
+    ast.Mod: operator.mod,
+    ast.Lt: operator.lt,
+    ast.LtE: operator.le,
+    ast.Gt: operator.gt,
+    ast.GtE: operator.ge,
+    ast.Eq: operator.eq,
+    ast.NotEq: operator.ne,
+}
 _ASSIGNMENT = re.compile(r"\s*(?:(\+\+|--)\s*)?([A-Za-z_]\w*)\s*(?:(\+\+|--)|([-+*/%]?)=(?!=)\s*(.+?))?\s*", re.DOTALL)
 _INCREMENT = re.compile(r"\b[A-Za-z_]\w*(?:\+\+|--)|(?:\+\+|--)[A-Za-z_]\w*")
 _TERNARY = re.compile(r"([^?]+)\?([^:?]+):([^:?]+)")
@@ -51,7 +64,11 @@ class Status(Enum):
     SUCCESS, FAILURE, ASSUMED_SUCCESS, UNKNOWN = range(4)
 
     def __invert__(self) -> Status:
-        return {Status.SUCCESS: Status.FAILURE, Status.FAILURE: Status.SUCCESS, Status.ASSUMED_SUCCESS: Status.FAILURE}.get(self, self)
+        return {
+            Status.SUCCESS: Status.FAILURE,
+            Status.FAILURE: Status.SUCCESS,
+            Status.ASSUMED_SUCCESS: Status.FAILURE,
+        }.get(self, self)
 
 
 class Variables:
@@ -78,6 +95,7 @@ class Variables:
 
     def expand(self, text: str) -> str:
         """Expand ``text`` as in a here-document or a double-quoted string."""
+
         def expand_match(match: re.Match[str]) -> str:
             escaped, braces, arithmetic, command, bare_name = match.groups()
             if escaped:
@@ -89,6 +107,7 @@ class Variables:
             name = braces if braces is not None else bare_name
             separator = self.by_name.get("IFS", " ") if name == "*" or name.endswith("[*]") else " "
             return (separator[:1] if isinstance(separator, str) else " ").join(self.expand_parameter(name))
+
         return _EXPANSION.sub(expand_match, text)
 
     def expand_parameter(self, expression: str) -> list[str]:
@@ -101,17 +120,29 @@ class Variables:
         self.spend(sum(map(len, values)) + len(values))
         if (index in ("@", "*") or name in "@*") and (slice_match := re.fullmatch(r":\s*(-?\d+)(?::(\d+))?", rest)):
             # arguments are numbered from 1
-            first = int(slice_match[1]) if slice_match[1].startswith("-") else max(0, int(slice_match[1]) - (name in "@*"))
-            return values[first:first + int(slice_match[2]) if slice_match[2] else None]
+            first = (
+                int(slice_match[1]) if slice_match[1].startswith("-") else max(0, int(slice_match[1]) - (name in "@*"))
+            )
+            return values[first : first + int(slice_match[2]) if slice_match[2] else None]
         if mark == "!" and index in ("@", "*"):
             stored = self.by_name.get(name)
-            values = [unknown(name)] if stored is None else list(stored) if isinstance(stored, dict) else [
-                str(number) for number in range(len(stored))]
+            values = (
+                [unknown(name)]
+                if stored is None
+                else list(stored)
+                if isinstance(stored, dict)
+                else [str(number) for number in range(len(stored))]
+            )
         elif mark == "!":
-            values = self.expand_parameter(values[0]) if values and is_known(values[0]) and values[0] else [unknown(name)]
+            values = (
+                self.expand_parameter(values[0]) if values and is_known(values[0]) and values[0] else [unknown(name)]
+            )
         elif mark == "#":
-            return [str(len(values) if index in ("@", "*") or name in "@*" else len(values[0]))] if all(
-                map(is_known, values)) else [unknown(name)]
+            return (
+                [str(len(values) if index in ("@", "*") or name in "@*" else len(values[0]))]
+                if all(map(is_known, values))
+                else [unknown(name)]
+            )
         return self._apply_modifier(name, values, rest) if rest else values
 
     def _value(self, name: str, index: str | None) -> list[str]:
@@ -122,7 +153,7 @@ class Variables:
                 return [unknown(name)]
             if name == "#":
                 return [str(len(self.positional))]
-            return list(self.positional) if name in "@*" else self.positional[int(name) - 1:int(name)] or [""]
+            return list(self.positional) if name in "@*" else self.positional[int(name) - 1 : int(name)] or [""]
         stored = self.by_name.get(name)
         if stored is None:
             return [unknown(name)]
@@ -136,7 +167,7 @@ class Variables:
         number = self.arithmetic(key)
         if not re.fullmatch(r"-?\d+", number):
             return [unknown(name)]
-        return stored[int(number):][:1] or [""] if -len(stored) <= int(number) else [""]
+        return stored[int(number) :][:1] or [""] if -len(stored) <= int(number) else [""]
 
     def split(self, text: str, max_fields: int = 0, separators: Value | None = None) -> list[str]:
         """Split ``text`` at ``separators`` (by default IFS) into at most ``max_fields`` fields; 0 means no limit."""
@@ -147,14 +178,17 @@ class Variables:
             if not max_fields and not is_known(text):  # an unknown value is one word, even if its name has spaces
                 return re.findall(rf"(?:{_BEGIN}[^{_END}]*{_END}|\S)+", text)
             return text.split(None, max_fields - 1 if max_fields else -1)
-        return [text] if max_fields == 1 else re.split(f"[{re.escape(separators)}]", text, maxsplit=max(0, max_fields - 1))
+        return (
+            [text] if max_fields == 1 else re.split(f"[{re.escape(separators)}]", text, maxsplit=max(0, max_fields - 1))
+        )
 
     def _apply_modifier(self, name: str, values: list[str], modifier: str) -> list[str]:
         """Apply the operator that follows the name in a parameter expansion, such as ``:-default``, to ``values``."""
         if match := re.match(r"(:?)([-=+?])(.*)", modifier, re.DOTALL):
             empty, sign, operand = match[1], match[2], _unmask_operators(match[3])
-            is_set = name in self.by_name or bool(re.fullmatch(r"\d+", name) and self.positional is not None
-                                              and int(name) <= len(self.positional))
+            is_set = name in self.by_name or bool(
+                re.fullmatch(r"\d+", name) and self.positional is not None and int(name) <= len(self.positional)
+            )
             is_set = is_set and not (empty and values == [""])
             if sign == "+":
                 return [self.expand(operand).strip("\"'")] if is_set else [""]
@@ -170,8 +204,11 @@ class Variables:
             regex = self._compile_glob(match[2])
             sizes = range(len(text) + 1)
             for size in reversed(sizes) if len(match[1]) == 2 else sizes:
-                end, rest = (text[len(text) - size:], text[:len(text) - size]) if match[1][0] == "%" else (
-                    text[:size], text[size:])
+                end, rest = (
+                    (text[len(text) - size :], text[: len(text) - size])
+                    if match[1][0] == "%"
+                    else (text[:size], text[size:])
+                )
                 if regex.fullmatch(end):
                     return rest
             return text
@@ -183,7 +220,7 @@ class Variables:
             self.spend(len(replacement) * (len(regex.findall(text)) if anchor == "/" else 1))
             return regex.sub(lambda _: replacement, text, 0 if anchor == "/" else 1)
         if match := re.match(r":\s*(-?\d+)(?::\s*(-?\d+))?$", modifier):
-            return text[int(match[1]):][:int(match[2]) if match[2] else None]
+            return text[int(match[1]) :][: int(match[2]) if match[2] else None]
         if modifier in ("^", ","):
             return (text[:1].upper() if modifier == "^" else text[:1].lower()) + text[1:]
         return text.upper() if modifier == "^^" else text.lower() if modifier == ",," else text
@@ -202,14 +239,18 @@ class Variables:
             if name not in self.by_name or not previous:
                 previous = "0"
             step = first or after
-            result = self.arithmetic(f"({previous}) {step[0]} 1" if step else f"({previous}) {sign} ({value})" if sign else value)
+            result = self.arithmetic(
+                f"({previous}) {step[0]} 1" if step else f"({previous}) {sign} ({value})" if sign else value
+            )
             self.by_name[name] = result
             return previous if after else result
         if match := _TERNARY.fullmatch(last):
             chosen = self.arithmetic(match[1])
             return self.arithmetic(match[2 if chosen != "0" else 3]) if is_known(chosen) else chosen
         last = _INCREMENT.sub(lambda match: self.arithmetic(match[0]), last)
-        text = re.sub(r"(?<![\w$])([A-Za-z_]\w*)", lambda match: self.expand_parameter(match[1])[0] or "0", self.expand(last))
+        text = re.sub(
+            r"(?<![\w$])([A-Za-z_]\w*)", lambda match: self.expand_parameter(match[1])[0] or "0", self.expand(last)
+        )
         for sign, word in (("&&", " and "), ("||", " or ")):
             text = text.replace(sign, word)
         text = re.sub(r"!(?!=)", " not ", text)
@@ -244,10 +285,21 @@ def evaluate_test(text: str, values: Variables) -> Status:
     inner = re.sub(r"^(\[\[?|test\b)\s*|\s*\]\]?$", "", text)
     if inner.startswith("(("):
         return _status_of_number(values.arithmetic(inner[2:-2]))
-    for sign, short_circuit in (("||", Status.SUCCESS), ("-o", Status.SUCCESS), ("&&", Status.FAILURE), ("-a", Status.FAILURE)):
+    for sign, short_circuit in (
+        ("||", Status.SUCCESS),
+        ("-o", Status.SUCCESS),
+        ("&&", Status.FAILURE),
+        ("-a", Status.FAILURE),
+    ):
         if f" {sign} " in inner:
             results = [_evaluate_simple_test(part, values, text.startswith("[[")) for part in inner.split(f" {sign} ")]
-            return short_circuit if short_circuit in results else Status.UNKNOWN if Status.UNKNOWN in results else ~short_circuit
+            return (
+                short_circuit
+                if short_circuit in results
+                else Status.UNKNOWN
+                if Status.UNKNOWN in results
+                else ~short_circuit
+            )
     return _evaluate_simple_test(inner, values, text.startswith("[["))
 
 
@@ -266,11 +318,19 @@ def _evaluate_simple_test(text: str, values: Variables, has_patterns: bool) -> S
         return Status.UNKNOWN
     left, sign, right = words
     if sign in ("=", "==", "!="):
-        is_equal = re.fullmatch(glob_to_regex(raw_words[2], values.expand), left, re.DOTALL) is not None if has_patterns else left == right
+        is_equal = (
+            re.fullmatch(glob_to_regex(raw_words[2], values.expand), left, re.DOTALL) is not None
+            if has_patterns
+            else left == right
+        )
         return Status.SUCCESS if is_equal == (sign != "!=") else Status.FAILURE
     if sign == "=~":
         return _match_regex(left, match_operand_to_regex(raw_words[2], values.expand), values)
-    return _status_of_number(values.arithmetic(f"{left} {_COMPARISONS[sign]} {right}")) if sign in _COMPARISONS else Status.UNKNOWN
+    return (
+        _status_of_number(values.arithmetic(f"{left} {_COMPARISONS[sign]} {right}"))
+        if sign in _COMPARISONS
+        else Status.UNKNOWN
+    )
 
 
 def _match_regex(text: str, regex: str, values: Variables) -> Status:

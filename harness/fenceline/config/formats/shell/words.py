@@ -30,7 +30,7 @@ class WordExpander:
 
     def between(self, first: Node, second: Node) -> str:
         """Return the source text between two nodes."""
-        return self._text[first.end_byte:second.start_byte].decode(errors="replace")
+        return self._text[first.end_byte : second.start_byte].decode(errors="replace")
 
     def expand(self, node: Node, splits: bool = True) -> list[str]:
         """Expand ``node`` into words that know their line. Without ``splits``, no field splitting is done."""
@@ -63,8 +63,14 @@ class WordExpander:
                 yield from self._pieces(child)
         elif node.type == "string":
             array_match = re.fullmatch(r'"\$(?:\{(!?\w+\[@\](?::[\d:]+)?|@(?::[\d:]+)?)\}|(@))"', text)
-            yield (self._variables.expand_parameter(array_match[1] or array_match[2]) if array_match else [self._variables.expand(text[1:-1].replace(
-                "\\\n", ""))]), True
+            yield (
+                (
+                    self._variables.expand_parameter(array_match[1] or array_match[2])
+                    if array_match
+                    else [self._variables.expand(text[1:-1].replace("\\\n", ""))]
+                ),
+                True,
+            )
         elif node.type == "raw_string":
             yield [text[1:-1]], True
         elif node.type == "ansi_c_string":
@@ -91,9 +97,16 @@ def _expand_braces(word: str, spend: Callable[[int], None]) -> list[str]:
         direction = 1 if first <= last else -1
         # A leading zero pads all numbers to the same width.
         width = max(map(len, match.group(2, 3))) if re.match(r"-?0\d|.*\.-?0\d", match[1]) else 0
-        parts = (f"{number:0{width}}" for number in range(first, last + direction, direction * int(match[4] or 1) or direction))
+        parts = (
+            f"{number:0{width}}"
+            for number in range(first, last + direction, direction * int(match[4] or 1) or direction)
+        )
     elif match[5]:
         parts = [chr(number) for number in range(ord(match[5]), ord(match[6]) + 1)]
     else:
         parts = match[1].split(",")
-    return [expanded for part in parts for expanded in _expand_braces(f"{word[:match.start()]}{part}{word[match.end():]}", spend)]
+    return [
+        expanded
+        for part in parts
+        for expanded in _expand_braces(f"{word[: match.start()]}{part}{word[match.end() :]}", spend)
+    ]

@@ -15,7 +15,9 @@ from fenceline.config.source.source_config import CibConfig, SourceConfig
 _BY_TICKET_MOVE = "the ticket goes to the other site (which is not here)"
 
 
-def booth_files(config: SourceConfig) -> Iterator[tuple[InputFile, dict[str, list[LocatedValue]], dict[str, dict[str, LocatedValue]]]]:
+def booth_files(
+    config: SourceConfig,
+) -> Iterator[tuple[InputFile, dict[str, list[LocatedValue]], dict[str, dict[str, LocatedValue]]]]:
     """Yield (file, members, tickets) for each booth.conf in the input.
 
     ``booth_members`` maps "site" and "arbitrator" to their addresses. ``tickets`` maps each ticket name to its settings,
@@ -49,7 +51,10 @@ def ticket_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """loss-policy=freeze keeps a service running after its site has lost the ticket."""
     for constraint in config.cib.constraints("rsc_ticket"):
         if constraint.get("loss-policy").lower() == "freeze":
-            yield diagnostic_at(config.cib.at(constraint), message=f"{constraint.get('id')}: loss-policy=freeze: the service keeps running without the ticket, while the site that gets the ticket also starts it")
+            yield diagnostic_at(
+                config.cib.at(constraint),
+                message=f"{constraint.get('id')}: loss-policy=freeze: the service keeps running without the ticket, while the site that gets the ticket also starts it",
+            )
 
 
 @cib_rule("ticket-of-a-part", "Pacemaker Explained, rsc_ticket: rsc; groups", _BY_TICKET_MOVE)
@@ -60,9 +65,12 @@ def check_partial_ticket_coverage(config: CibConfig, _budget: float) -> Iterator
     for constraint in cib.constraints("rsc_ticket"):
         for name in sorted(cib.location_targets(constraint)):
             names = [member.id for member in cib.primitives_in.get(cib.top_level_id_of(name), ())]
-            earlier = names[:names.index(name)] if name in names else []
+            earlier = names[: names.index(name)] if name in names else []
             if earlier and not ticketed & {cib.top_level_id_of(name), *earlier}:
-                yield diagnostic_at(cib.at(constraint), message=f"{constraint.get('id')}: {name} needs the ticket, but {', '.join(earlier)} in the same group does not and runs at both sites")
+                yield diagnostic_at(
+                    cib.at(constraint),
+                    message=f"{constraint.get('id')}: {name} needs the ticket, but {', '.join(earlier)} in the same group does not and runs at both sites",
+                )
 
 
 @cib_rule("ticket-unknown", "boothd(8): ticket", _BY_TICKET_MOVE)
@@ -71,13 +79,23 @@ def ticket_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     known = {name for _, _, tickets in booth_files(config) for name in tickets}
     for constraint in config.cib.constraints("rsc_ticket"):
         if known and constraint.get("ticket") not in known:
-            yield diagnostic_at(config.cib.at(constraint), message=f"{constraint.get('id')}: booth has no ticket {constraint.get('ticket')} (it has {', '.join(sorted(known))}): the resources that need it never start")
+            yield diagnostic_at(
+                config.cib.at(constraint),
+                message=f"{constraint.get('id')}: booth has no ticket {constraint.get('ticket')} (it has {', '.join(sorted(known))}): the resources that need it never start",
+            )
     resource_ids = {element.get("id") for block in config.cib.root.all("resources") for element in block.walk()}
     for _, _, tickets in booth_files(config):
         for setting in {value.location: value for values in tickets.values() for value in values.values()}.values():
             match = re.search(r"service-runnable\s+([\w.-]+)", setting.value)
-            if match and match[1] not in resource_ids and any(resource.type == "booth-site" for resource in config.cib.resources):
-                yield diagnostic_at(setting.location, message=f"there is no resource {match[1]}: the handler reports that it cannot run, so this site never acquires the ticket")
+            if (
+                match
+                and match[1] not in resource_ids
+                and any(resource.type == "booth-site" for resource in config.cib.resources)
+            ):
+                yield diagnostic_at(
+                    setting.location,
+                    message=f"there is no resource {match[1]}: the handler reports that it cannot run, so this site never acquires the ticket",
+                )
 
 
 @rule("booth-members", "boothd(8): sites and arbitrators: an odd number", _BY_TICKET_MOVE)
@@ -87,10 +105,17 @@ def booth_members(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         seen: dict[str, str] = {}
         for member in (member for addresses in members_by_kind.values() for member in addresses):
             if (first := seen.setdefault(member.value, member.location)) != member.location:
-                yield diagnostic_at(member.location, first, message=f"{member.value} is listed twice: there is one member fewer than intended, and booth cannot identify itself")
+                yield diagnostic_at(
+                    member.location,
+                    first,
+                    message=f"{member.value} is listed twice: there is one member fewer than intended, and booth cannot identify itself",
+                )
         count = sum(map(len, members_by_kind.values()))
         if count % 2 == 0:
-            yield diagnostic_at(*(member.location for member in members_by_kind["site"]), message=f"booth has {count} members, and no arbitrator makes the number odd: when the sites lose contact, neither has a majority and the ticket is lost")
+            yield diagnostic_at(
+                *(member.location for member in members_by_kind["site"]),
+                message=f"booth has {count} members, and no arbitrator makes the number odd: when the sites lose contact, neither has a majority and the ticket is lost",
+            )
 
 
 #: booth's defaults, in seconds except for retries.
@@ -99,8 +124,9 @@ _DEFAULTS = {"expire": "600", "timeout": "5", "retries": "10", "renewal-freq": "
 
 def _renewal_times_s(values: Mapping[str, str]) -> tuple[float, float]:
     """Return (how long booth retries a renewal, time until the renewal starts) in seconds."""
-    expire, timeout, retries, renewal = (parse_seconds(values[key]) or 0.0 for key in ("expire", "timeout", "retries",
-                                                                            "renewal-freq"))
+    expire, timeout, retries, renewal = (
+        parse_seconds(values[key]) or 0.0 for key in ("expire", "timeout", "retries", "renewal-freq")
+    )
     return timeout * (retries + 1), renewal or expire / 2
 
 
@@ -116,14 +142,27 @@ def booth_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             retry_s, renewal = _renewal_times_s(values)
             expire = parse_seconds(values["expire"]) or 0.0
             if renewal >= expire > 0:
-                yield diagnostic_at(settings.get("renewal-freq", settings["ticket"]).location,
-                         message=f"{name}: the ticket expires after {expire:g} s, but is renewed after {renewal:g} s: it is lost every time")
+                yield diagnostic_at(
+                    settings.get("renewal-freq", settings["ticket"]).location,
+                    message=f"{name}: the ticket expires after {expire:g} s, but is renewed after {renewal:g} s: it is lost every time",
+                )
             elif retry_s >= renewal:
                 # Report the setting whose default would solve the problem.
-                key = next((key for key in _DEFAULTS if key in settings and (pair := _renewal_times_s(
-                    values | {key: _DEFAULTS[key]})) and pair[0] < pair[1]), "ticket")
-                yield diagnostic_at(settings[key].location, is_note=retry_s == renewal,
-                         message=f"{name}: {values['retries']} retries of {values['timeout']} s each take longer than the renewal interval of {renewal:g} s: booth does not start")
+                key = next(
+                    (
+                        key
+                        for key in _DEFAULTS
+                        if key in settings
+                        and (pair := _renewal_times_s(values | {key: _DEFAULTS[key]}))
+                        and pair[0] < pair[1]
+                    ),
+                    "ticket",
+                )
+                yield diagnostic_at(
+                    settings[key].location,
+                    is_note=retry_s == renewal,
+                    message=f"{name}: {values['retries']} retries of {values['timeout']} s each take longer than the renewal interval of {renewal:g} s: booth does not start",
+                )
 
 
 @rule("booth-differs", "boothd(8): booth.conf is the same on all sites and arbitrators", SHOWN_BY_NOTHING)
@@ -137,38 +176,68 @@ def booth_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         differing = [value.location for key, value in member_entries if (key, value.value) not in first_entries]
         for name, values in tickets.items():
             first_values = first_tickets.get(name)
-            differing += [values["ticket"].location] if first_values is None else [
-                value.location for key, value in values.items()
-                if not key.endswith("handler") and (key not in first_values or first_values[key].value != value.value)]
+            differing += (
+                [values["ticket"].location]
+                if first_values is None
+                else [
+                    value.location
+                    for key, value in values.items()
+                    if not key.endswith("handler")
+                    and (key not in first_values or first_values[key].value != value.value)
+                ]
+            )
         if differing:
-            yield diagnostic_at(*differing, message=f"{file.name} and {first.name} differ: the sites cannot communicate, or disagree about how long the ticket is valid")
+            yield diagnostic_at(
+                *differing,
+                message=f"{file.name} and {first.name} differ: the sites cannot communicate, or disagree about how long the ticket is valid",
+            )
 
 
-@cib_rule("booth-by-its-ticket", "boothd(8): the booth resource needs no ticket and uses the site's address", _BY_TICKET_MOVE)
+@cib_rule(
+    "booth-by-its-ticket", "boothd(8): the booth resource needs no ticket and uses the site's address", _BY_TICKET_MOVE
+)
 def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The booth resource depends on its own ticket, or does not match booth.conf."""
     cib = config.cib
     booths = {resource.top_level_id for resource in cib.resources if resource.type == "booth-site"}
     for element in cib.constraints("rsc_ticket"):
         if booths & {cib.top_level_id_of(name) for name in cib.location_targets(element)}:
-            yield diagnostic_at(cib.at(element), message=f"{element.get('id')}: booth needs the ticket that it must acquire: it never starts")
-    ticketed = {cib.top_level_id_of(name) for element in cib.constraints("rsc_ticket") for name in cib.location_targets(element)}
+            yield diagnostic_at(
+                cib.at(element),
+                message=f"{element.get('id')}: booth needs the ticket that it must acquire: it never starts",
+            )
+    ticketed = {
+        cib.top_level_id_of(name) for element in cib.constraints("rsc_ticket") for name in cib.location_targets(element)
+    }
     for element in cib.constraints("rsc_order"):
         if element.get("kind", "Mandatory").lower() == "mandatory" and any(
-                then in booths and first in ticketed for then, first in cib.dependencies(element)):
-            yield diagnostic_at(cib.at(element), message=f"{element.get('id')}: booth starts after a resource that needs its ticket: neither starts")
+            then in booths and first in ticketed for then, first in cib.dependencies(element)
+        ):
+            yield diagnostic_at(
+                cib.at(element),
+                message=f"{element.get('id')}: booth starts after a resource that needs its ticket: neither starts",
+            )
     paths = [file.path_on_node or file.name for file, _, _ in booth_files(config)]
     for resource in cib.resources:
         config_name = resource.value("config").rpartition("/")[2].removesuffix(".conf")
-        if resource.type == "booth-site" and config_name and paths and not any(
-                name.rpartition("/")[2] == f"{config_name}.conf" for name in paths):
-            yield diagnostic_at(resource.parameters["config"][1], message=f"{resource.id}: config is {resource.value('config')}, but the file is {paths[0]}: booth does not start")
+        if (
+            resource.type == "booth-site"
+            and config_name
+            and paths
+            and not any(name.rpartition("/")[2] == f"{config_name}.conf" for name in paths)
+        ):
+            yield diagnostic_at(
+                resource.parameters["config"][1],
+                message=f"{resource.id}: config is {resource.value('config')}, but the file is {paths[0]}: booth does not start",
+            )
     vips = {resource.value("ip").split("/")[0] for resource in cib.resources}
     sites = {site.value for _, site_members, _ in booth_files(config) for site in site_members["site"]}
     for _, site_members, _ in booth_files(config):
         if booths and not vips & sites:
-            yield diagnostic_at(*(site.location for site in site_members["site"]),
-                     message="no site address is a VIP of this cluster: booth does not start here")
+            yield diagnostic_at(
+                *(site.location for site in site_members["site"]),
+                message="no site address is a VIP of this cluster: booth does not start here",
+            )
 
 
 @rule("booth-acquire-after", "boothd(8): acquire-after", _BY_TICKET_MOVE)
@@ -179,8 +248,13 @@ def booth_acquire_after(config: SourceConfig, _budget: float) -> Iterator[Diagno
         for name, settings in tickets.items():
             wait_s = parse_seconds(settings["acquire-after"].value if "acquire-after" in settings else "0") or 0.0
             if not wait_s:
-                yield diagnostic_at(settings.get("acquire-after", settings["ticket"]).location, is_note=True,
-                         message=f"{name}: without acquire-after, the other site starts the service as soon as the ticket expires, while this site is still stopping it or fencing")
+                yield diagnostic_at(
+                    settings.get("acquire-after", settings["ticket"]).location,
+                    is_note=True,
+                    message=f"{name}: without acquire-after, the other site starts the service as soon as the ticket expires, while this site is still stopping it or fencing",
+                )
             elif wait_s < fencing_s:
-                yield diagnostic_at(settings["acquire-after"].location,
-                         message=f"{name}: acquire-after {wait_s:g} s is shorter than fencing takes here ({fencing_s:g} s: {explanation}): the other site starts the service while this site may still run it")
+                yield diagnostic_at(
+                    settings["acquire-after"].location,
+                    message=f"{name}: acquire-after {wait_s:g} s is shorter than fencing takes here ({fencing_s:g} s: {explanation}): the other site starts the service while this site may still run it",
+                )

@@ -11,24 +11,37 @@ from fenceline.config.source.typos import intended_name
 
 _ATTRIBUTE_ALIASES = {"ipaddr": "hostname"}
 #: The required attributes of each cluster.conf resource.
-_REQUIRED_ATTRIBUTES = {"script": ("file",), "fs": ("device", "mountpoint"), "clusterfs": ("device", "mountpoint"),
-         "netfs": ("host", "export", "mountpoint"), "ip": ("address",), "lvm": ("vg_name",), "nfsclient": ("target",)}
+_REQUIRED_ATTRIBUTES = {
+    "script": ("file",),
+    "fs": ("device", "mountpoint"),
+    "clusterfs": ("device", "mountpoint"),
+    "netfs": ("host", "export", "mountpoint"),
+    "ip": ("address",),
+    "lvm": ("vg_name",),
+    "nfsclient": ("target",),
+}
 #: The valid attributes of each cluster.conf element.
-_ATTRIBUTES_BY_TAG = {name: tokens.split() for name, tokens in {
-    "cluster": "name alias config_version", "cman": """two_node expected_votes quorum_dev_poll broadcast transport port
+_ATTRIBUTES_BY_TAG = {
+    name: tokens.split()
+    for name, tokens in {
+        "cluster": "name alias config_version",
+        "cman": """two_node expected_votes quorum_dev_poll broadcast transport port
         cluster_id keyfile upgrading disallowed shutdown_timeout ccsd_poll debug""",
-    "totem": """token consensus join token_retransmits_before_loss_const token_retransmit hold fail_recv_const secauth
+        "totem": """token consensus join token_retransmits_before_loss_const token_retransmit hold fail_recv_const secauth
         rrp_mode rrp_problem_count_timeout rrp_problem_count_threshold keyfile version interface vsftype netmtu
         max_messages window_size miss_count_const""",
-    "clusternode": "name nodeid votes weight nofence",
-    "fence_daemon": "post_join_delay post_fail_delay clean_start override_path override_time skip_undefined",
-    "failoverdomain": "name ordered restricted nofailback", "failoverdomainnode": "name priority",
-    "service": """name domain autostart exclusive recovery max_restarts restart_expire_time depend depend_mode
+        "clusternode": "name nodeid votes weight nofence",
+        "fence_daemon": "post_join_delay post_fail_delay clean_start override_path override_time skip_undefined",
+        "failoverdomain": "name ordered restricted nofailback",
+        "failoverdomainnode": "name priority",
+        "service": """name domain autostart exclusive recovery max_restarts restart_expire_time depend depend_mode
         hardrecovery nfslock nfs_client_cache priority ref""",
-    "vm": """name domain autostart exclusive recovery max_restarts restart_expire_time migrate path use_virsh xmlfile
+        "vm": """name domain autostart exclusive recovery max_restarts restart_expire_time migrate path use_virsh xmlfile
         depend depend_mode hypervisor hypervisor_uri migration_uri migration_mapping migrate_options snapshot
         status_program tunnelled no_kill ref""",
-    "ip": "address family monitor_link nfslock sleeptime disable_rdisc prefer_interface nfsrestart ref"}.items()}
+        "ip": "address family monitor_link nfslock sleeptime disable_rdisc prefer_interface nfsrestart ref",
+    }.items()
+}
 
 
 @rule("cman-told-less", "cluster.conf(5); the agents' metadata: required parameters", SHOWN_BY_POWER_LOSS)
@@ -40,18 +53,38 @@ def check_required_attributes(config: SourceConfig, _budget: float) -> Iterator[
     elements = list(root.walk())
     devices = [element for element in elements if element.tag == "fencedevice"]
     for element in elements:
-        missing = [attribute for attribute in _REQUIRED_ATTRIBUTES.get(element.tag, ()) if not element.get(attribute)] if not element.get("ref") else []
+        missing = (
+            [attribute for attribute in _REQUIRED_ATTRIBUTES.get(element.tag, ()) if not element.get(attribute)]
+            if not element.get("ref")
+            else []
+        )
         peers = [other for other in devices if other is not element and other.get("agent") == element.get("agent")]
         if element in devices and peers:
-            missing += [attribute for attribute in ("ipaddr", "login", "passwd", "lanplus", "secure")
-                        if not any(element.get(name) for name in (attribute, f"{attribute}_script", _ATTRIBUTE_ALIASES.get(attribute, "")))
-                        and all(other.get(attribute) for other in peers)]
+            missing += [
+                attribute
+                for attribute in ("ipaddr", "login", "passwd", "lanplus", "secure")
+                if not any(
+                    element.get(name)
+                    for name in (attribute, f"{attribute}_script", _ATTRIBUTE_ALIASES.get(attribute, ""))
+                )
+                and all(other.get(attribute) for other in peers)
+            ]
         if missing:
-            yield diagnostic_at(source.at(element.line), message=f"{element.tag} {element.get('name')} has no {', '.join(missing)}{', unlike the other devices' if element in devices else ''}: it does not work")
-        if element.tag == "fs" and element.get("force_unmount") and not is_flag_set(element, "force_unmount") and not is_flag_set(
-                element, "self_fence"):
-            yield diagnostic_at(source.at(element.line), is_note=True,
-                     message=f"{element.get('name')}: force_unmount is off: a process with an open file on it prevents the service from leaving its node")
+            yield diagnostic_at(
+                source.at(element.line),
+                message=f"{element.tag} {element.get('name')} has no {', '.join(missing)}{', unlike the other devices' if element in devices else ''}: it does not work",
+            )
+        if (
+            element.tag == "fs"
+            and element.get("force_unmount")
+            and not is_flag_set(element, "force_unmount")
+            and not is_flag_set(element, "self_fence")
+        ):
+            yield diagnostic_at(
+                source.at(element.line),
+                is_note=True,
+                message=f"{element.get('name')}: force_unmount is off: a process with an open file on it prevents the service from leaving its node",
+            )
 
 
 @rule("cman-word-unknown", "cluster.conf(5); ccs_config_validate(8)", SHOWN_BY_POWER_LOSS)
@@ -62,5 +95,10 @@ def check_cman_attributes(config: SourceConfig, _budget: float) -> Iterator[Diag
     source, root = config.cluster_conf
     for element in root.walk():
         for attribute in element.attributes if element.tag in _ATTRIBUTES_BY_TAG else ():
-            if (intended := intended_name(attribute, _ATTRIBUTES_BY_TAG[element.tag])) and intended not in element.attributes:
-                yield diagnostic_at(source.at(element.line), message=f"<{element.tag}> has no attribute {attribute} (did you mean {intended}?): cman does not start, or ignores it")
+            if (
+                intended := intended_name(attribute, _ATTRIBUTES_BY_TAG[element.tag])
+            ) and intended not in element.attributes:
+                yield diagnostic_at(
+                    source.at(element.line),
+                    message=f"<{element.tag}> has no attribute {attribute} (did you mean {intended}?): cman does not start, or ignores it",
+                )

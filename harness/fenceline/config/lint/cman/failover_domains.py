@@ -17,13 +17,19 @@ def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagno
     domains = {element.get("name"): element for element in root.walk() if element.tag == "failoverdomain"}
     for element in root.walk():
         if element.tag in ("service", "vm") and element.get("domain") and element.get("domain") not in domains:
-            yield diagnostic_at(source.at(element.line), message=f"{element.get('name')}: there is no failover domain {element.get('domain')} (defined: {', '.join(domains) or 'none'}): the service prefers no node and may run on any")
+            yield diagnostic_at(
+                source.at(element.line),
+                message=f"{element.get('name')}: there is no failover domain {element.get('domain')} (defined: {', '.join(domains) or 'none'}): the service prefers no node and may run on any",
+            )
     known = {element.get("name") for element in root.walk() if element.tag == "clusternode"}
     for element in domains.values() if known else ():
         # cman-one-node checks restricted domains
         for node in element.all("failoverdomainnode") if element.get("restricted") != "1" else ():
             if node.get("name") not in known:
-                yield diagnostic_at(source.at(node.line), message=f"{element.get('name')}: there is no node {node.get('name')} (nodes: {', '.join(sorted(known))}): the preference has no effect")
+                yield diagnostic_at(
+                    source.at(node.line),
+                    message=f"{element.get('name')}: there is no node {node.get('name')} (nodes: {', '.join(sorted(known))}): the preference has no effect",
+                )
 
 
 @rule("cman-one-node", "Red Hat, Cluster Administration (RHEL 6), failover domains: restricted", SHOWN_BY_POWER_LOSS)
@@ -35,16 +41,35 @@ def cman_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if config.cluster_conf is None or len(config.members) < 2:
         return
     source, root = config.cluster_conf
-    eligible_nodes = {element.get("name"): {node.get("name") for node in element.all("failoverdomainnode")} & set(config.members)
-           for element in root.walk() if element.tag == "failoverdomain" and element.get("restricted") == "1"}
-    pinned = [service for service in root.walk() if service.tag in ("service", "vm") and len(eligible_nodes.get(service.get("domain"), "??")) < 2]
+    eligible_nodes = {
+        element.get("name"): {node.get("name") for node in element.all("failoverdomainnode")} & set(config.members)
+        for element in root.walk()
+        if element.tag == "failoverdomain" and element.get("restricted") == "1"
+    }
+    pinned = [
+        service
+        for service in root.walk()
+        if service.tag in ("service", "vm") and len(eligible_nodes.get(service.get("domain"), "??")) < 2
+    ]
     kinds = {id(service): sorted(resource.tag for resource in service.walk()) for service in pinned}
     for service in pinned:
         nodes = eligible_nodes[service.get("domain")]
-        if not any(kinds[id(service)] == kinds[id(other)] and eligible_nodes[other.get("domain")] != nodes for other in pinned):
-            unknown_nodes = [node for domain in root.walk() if domain.get("name") == service.get("domain")
-                       for node in domain.all("failoverdomainnode") if node.get("name") not in config.members]
-            domain = [block for block in root.walk() if block.tag == "failoverdomain" and block.get("name") == service.get(
-                "domain")]
-            yield diagnostic_at(*(source.at(node.line) for node in (*unknown_nodes, service, *domain)),
-                     message=f"{service.get('name')} may run only on {' '.join(nodes) or 'no node'}, because the domain {service.get('domain')} is restricted: the service cannot fail over")
+        if not any(
+            kinds[id(service)] == kinds[id(other)] and eligible_nodes[other.get("domain")] != nodes for other in pinned
+        ):
+            unknown_nodes = [
+                node
+                for domain in root.walk()
+                if domain.get("name") == service.get("domain")
+                for node in domain.all("failoverdomainnode")
+                if node.get("name") not in config.members
+            ]
+            domain = [
+                block
+                for block in root.walk()
+                if block.tag == "failoverdomain" and block.get("name") == service.get("domain")
+            ]
+            yield diagnostic_at(
+                *(source.at(node.line) for node in (*unknown_nodes, service, *domain)),
+                message=f"{service.get('name')} may run only on {' '.join(nodes) or 'no node'}, because the domain {service.get('domain')} is restricted: the service cannot fail over",
+            )

@@ -12,13 +12,24 @@ from fenceline.config.source.source_config import SourceConfig
 
 #: {(element of cluster.conf, attribute): (pattern of its harmful values, consequence)}
 _CMAN_ATTRIBUTES = {
-    **{(tag, attribute): (QUERY_ACTIONS, NOT_FENCED) for tag in ("device", "fencedevice") for attribute in ("action", "option")},
+    **{
+        (tag, attribute): (QUERY_ACTIONS, NOT_FENCED)
+        for tag in ("device", "fencedevice")
+        for attribute in ("action", "option")
+    },
     ("totem", "token"): (r"\d{7,}|[2-9]\d{5}", "the unit is milliseconds, so it takes minutes to detect a lost node"),
-    ("ip", "monitor_link"): (booleans.RGMANAGER_AGENT.false_pattern, "a lost link goes unnoticed, so the address stays on an unreachable node"),
+    ("ip", "monitor_link"): (
+        booleans.RGMANAGER_AGENT.false_pattern,
+        "a lost link goes unnoticed, so the address stays on an unreachable node",
+    ),
 }
 
 
-@rule("cman-value-voids", "the fencing agent's manual: action; cluster.conf(5): totem; ip.sh: monitor_link", SHOWN_BY_POWER_LOSS)
+@rule(
+    "cman-value-voids",
+    "the fencing agent's manual: action; cluster.conf(5): totem; ip.sh: monitor_link",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_cman_harmful_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An attribute in cluster.conf has a value that defeats fencing or failure detection."""
     if config.cluster_conf is None:
@@ -27,5 +38,8 @@ def check_cman_harmful_values(config: SourceConfig, _budget: float) -> Iterator[
     for element in root.walk():
         for (tag, attribute), (harmful, consequence) in _CMAN_ATTRIBUTES.items():
             if element.tag == tag and re.fullmatch(harmful, element.get(attribute).lower()):
-                yield diagnostic_at(source.at(element.line), message=f"{element.get('name') or element.get('address') or tag}: {attribute} is "
-                                                   f"{element.get(attribute)}: {consequence}")
+                yield diagnostic_at(
+                    source.at(element.line),
+                    message=f"{element.get('name') or element.get('address') or tag}: {attribute} is "
+                    f"{element.get(attribute)}: {consequence}",
+                )

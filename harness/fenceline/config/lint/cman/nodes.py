@@ -18,25 +18,36 @@ def check_cman_node_list(config: SourceConfig, _budget: float) -> Iterator[Diagn
         return
     source, root = config.cluster_conf
     if len(root.get("name")) > _MAX_NAME_LENGTH:
-        yield diagnostic_at(source.at(root.line), message=f"the name {root.get('name')} is longer than {_MAX_NAME_LENGTH} characters: "
-                                            "cman does not start")
+        yield diagnostic_at(
+            source.at(root.line),
+            message=f"the name {root.get('name')} is longer than {_MAX_NAME_LENGTH} characters: cman does not start",
+        )
     nodes = [element for element in root.walk() if element.tag == "clusternode"]
     for element in nodes:
         if not element.get("nodeid") and any(other.get("nodeid") for other in nodes):
-            yield diagnostic_at(source.at(element.line), message=f"{element.get('name')} has no nodeid: cman does not start on that node")
+            yield diagnostic_at(
+                source.at(element.line),
+                message=f"{element.get('name')} has no nodeid: cman does not start on that node",
+            )
     names: dict[str, Element] = {}
     for element in root.walk():
         if element.tag == "clusternode" and names.setdefault(element.get("name"), element) is not element:
-            yield diagnostic_at(source.at(element.line), source.at(names[element.get("name")].line),
-                     message=f"two nodes are named {element.get('name')}: cman does not start")
+            yield diagnostic_at(
+                source.at(element.line),
+                source.at(names[element.get("name")].line),
+                message=f"two nodes are named {element.get('name')}: cman does not start",
+            )
     seen: dict[str, Element] = {}
     for element in root.walk():
         if element.tag == "clusternode" and element.get("nodeid"):
             first = seen.setdefault(element.get("nodeid"), element)
             if first is not element:
-                yield diagnostic_at(source.at(element.line), source.at(first.line),
-                         message=f"{element.get('name')} and {first.get('name')} have the same nodeid {element.get('nodeid')}: "
-                              "cman does not start")
+                yield diagnostic_at(
+                    source.at(element.line),
+                    source.at(first.line),
+                    message=f"{element.get('name')} and {first.get('name')} have the same nodeid {element.get('nodeid')}: "
+                    "cman does not start",
+                )
 
 
 @rule("cman-no-multicast", "cluster.conf(5), multicast: addr", SHOWN_BY_PARTITION)
@@ -46,7 +57,16 @@ def cman_no_multicast(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         return
     source, root = config.cluster_conf
     for element in root.walk():
-        address = element.get("addr") if element.tag == "multicast" else element.get("mcast") if element.tag == "altname" else ""
+        address = (
+            element.get("addr")
+            if element.tag == "multicast"
+            else element.get("mcast")
+            if element.tag == "altname"
+            else ""
+        )
         first_octet = address.partition(".")[0]
         if first_octet.isdigit() and not 224 <= int(first_octet) <= 239:
-            yield diagnostic_at(source.at(element.line), message=f"{address} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear each other")
+            yield diagnostic_at(
+                source.at(element.line),
+                message=f"{address} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear each other",
+            )

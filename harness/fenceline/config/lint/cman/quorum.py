@@ -18,12 +18,20 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     cman = next(root.all("cman"), None)
     is_two_node = cman is not None and cman.get("two_node") == "1"
     if len(members) == 2 and not is_two_node and not any(element.tag == "quorumd" for element in root.walk()):
-        yield diagnostic_at(source.at((cman or root).line), message='the cluster has two nodes, but neither two_node="1" nor a quorum disk: when one node is lost, the other has no quorum')
+        yield diagnostic_at(
+            source.at((cman or root).line),
+            message='the cluster has two nodes, but neither two_node="1" nor a quorum disk: when one node is lost, the other has no quorum',
+        )
     elif cman and is_two_node and (len(members) > 2 or any(element.tag == "quorumd" for element in root.walk())):
         conflict = f"{len(members)} nodes" if len(members) > 2 else "a quorum disk"
-        yield diagnostic_at(source.at(cman.line), message=f"two_node is set with {conflict}: any single node has quorum")
+        yield diagnostic_at(
+            source.at(cman.line), message=f"two_node is set with {conflict}: any single node has quorum"
+        )
     elif cman and is_two_node and cman.get("expected_votes", "1") != "1":
-        yield diagnostic_at(source.at(cman.line), message=f"two_node is set with expected_votes={cman.get('expected_votes')}: cman requires 1 and does not start")
+        yield diagnostic_at(
+            source.at(cman.line),
+            message=f"two_node is set with expected_votes={cman.get('expected_votes')}: cman requires 1 and does not start",
+        )
 
 
 @rule("quorum-disk-never-votes", "qdisk(5): min_score, heuristic", SHOWN_BY_PARTITION)
@@ -36,7 +44,10 @@ def quorum_disk_never_votes(config: SourceConfig, _budget: float) -> Iterator[Di
         scores = [heuristic.get("score", "1") for heuristic in quorumd.all("heuristic")]
         min_score = quorumd.get("min_score")
         if min_score.isdigit() and all(map(str.isdigit, scores)) and scores and int(min_score) > sum(map(int, scores)):
-            yield diagnostic_at(source.at(quorumd.line), message=f"min_score is {min_score}, but the heuristics add up to {sum(map(int, scores))}: no node ever gets the quorum disk's votes")
+            yield diagnostic_at(
+                source.at(quorumd.line),
+                message=f"min_score is {min_score}, but the heuristics add up to {sum(map(int, scores))}: no node ever gets the quorum disk's votes",
+            )
 
 
 @rule("quorum-disk-slower", "qdisk(5), Quorum Disk Timings", SHOWN_BY_PARTITION)
@@ -49,12 +60,17 @@ def quorum_disk_slower(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     token = totem.get("token") if totem else ""
     token_s = (int(token) if token.isdigit() else 10_000) / 1000
     for quorumd in root.all("quorumd"):
-        timings = [quorumd.get(attribute, default) for attribute, default in (("interval", ""), ("tko", ""), ("master_wait", "2"),
-                                                                 ("upgrade_wait", "2"))]
+        timings = [
+            quorumd.get(attribute, default)
+            for attribute, default in (("interval", ""), ("tko", ""), ("master_wait", "2"), ("upgrade_wait", "2"))
+        ]
         if not all(text.isdigit() for text in timings):
             continue  # qdiskd derives missing timings from the token
         interval, tko, *waits = map(int, timings)
         needed_s = interval * (tko + sum(waits))
         if token_s <= needed_s:
-            yield diagnostic_at(source.at(quorumd.line), source.at(totem.line if totem else quorumd.line),
-                     message=f"the quorum disk needs {interval} x ({tko} + {' + '.join(map(str, waits))}) = {needed_s} s to decide, but the token timeout is {token_s:g} s: cman loses the disk's vote when it is needed. Make the token timeout twice that time")
+            yield diagnostic_at(
+                source.at(quorumd.line),
+                source.at(totem.line if totem else quorumd.line),
+                message=f"the quorum disk needs {interval} x ({tko} + {' + '.join(map(str, waits))}) = {needed_s} s to decide, but the token timeout is {token_s:g} s: cman loses the disk's vote when it is needed. Make the token timeout twice that time",
+            )

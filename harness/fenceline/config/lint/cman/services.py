@@ -12,11 +12,20 @@ from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
 from fenceline.config.source.source_config import SourceConfig
 
 #: Pacemaker rules that also apply to rgmanager services.
-_CIB_RULES = ("address-twice", "disk-mounted-twice", "delay-wrong-way", "folder-twice", "fences-another",
-          "volume-group-other", "order-in-a-circle")
+_CIB_RULES = (
+    "address-twice",
+    "disk-mounted-twice",
+    "delay-wrong-way",
+    "folder-twice",
+    "fences-another",
+    "volume-group-other",
+    "order-in-a-circle",
+)
 
 
-@rule("cman-services", "Red Hat, Cluster Administration (RHEL 6), HA services; fence device: delay", SHOWN_BY_POWER_LOSS)
+@rule(
+    "cman-services", "Red Hat, Cluster Administration (RHEL 6), HA services; fence device: delay", SHOWN_BY_POWER_LOSS
+)
 def cman_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """An rgmanager service has a problem that a Pacemaker rule detects, such as a shared address or disk.
 
@@ -24,9 +33,15 @@ def cman_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """
     if config.cluster_conf is not None and config.cib is None:
         translated = with_cluster_conf_cib(config)
-        wrong_bmc_locations = {location for diagnostic in RULES["cman-wrong-bmc"](config, budget) for location in diagnostic.locations}
+        wrong_bmc_locations = {
+            location for diagnostic in RULES["cman-wrong-bmc"](config, budget) for location in diagnostic.locations
+        }
         for name in _CIB_RULES:
-            yield from (diagnostic for diagnostic in RULES[name](translated, budget) if name != "fences-another" or not wrong_bmc_locations)
+            yield from (
+                diagnostic
+                for diagnostic in RULES[name](translated, budget)
+                if name != "fences-another" or not wrong_bmc_locations
+            )
         yield from run_group_rules(config, translated, budget)
 
 
@@ -41,8 +56,10 @@ def cman_unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diag
         for service in rm.all("service", "vm"):
             for element in service.walk():
                 if element.get("ref") and (element.tag, element.get("ref")) not in known:
-                    yield diagnostic_at(source.at(element.line),
-                             message=f"{service.get('name')}: <{element.tag}> {element.get('ref')} is not defined in the resources: the service runs without it, or not at all")
+                    yield diagnostic_at(
+                        source.at(element.line),
+                        message=f"{service.get('name')}: <{element.tag}> {element.get('ref')} is not defined in the resources: the service runs without it, or not at all",
+                    )
 
 
 @rule("cman-left-down", "Red Hat, Cluster Administration (RHEL 6), HA services: recovery, autostart", SHOWN_BY_KILL)
@@ -53,14 +70,23 @@ def check_cman_service_recovery(config: SourceConfig, _budget: float) -> Iterato
     source, root = config.cluster_conf
     for service in (service for rm in root.all("rm") for service in rm.all("service", "vm")):
         if service.get("recovery") == "disable":
-            yield diagnostic_at(source.at(service.line), message=f"{service.get('name')}: recovery=disable: after a failure the service is stopped and stays down on all nodes")
+            yield diagnostic_at(
+                source.at(service.line),
+                message=f"{service.get('name')}: recovery=disable: after a failure the service is stopped and stays down on all nodes",
+            )
         if booleans.RGMANAGER.is_false(service.get("autostart")):
-            yield diagnostic_at(source.at(service.line), is_note=True,
-                     message=f"{service.get('name')}: autostart is off: an administrator must start the service after the whole cluster starts")
+            yield diagnostic_at(
+                source.at(service.line),
+                is_note=True,
+                message=f"{service.get('name')}: autostart is off: an administrator must start the service after the whole cluster starts",
+            )
 
 
-@rule("cman-listens-elsewhere", "Red Hat, Cluster Administration (RHEL 6), HA resource parameters: listen_address",
-      SHOWN_BY_POWER_LOSS)
+@rule(
+    "cman-listens-elsewhere",
+    "Red Hat, Cluster Administration (RHEL 6), HA resource parameters: listen_address",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_cman_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An rgmanager resource listens on an address that does not belong to its service."""
     if config.cluster_conf is None:
@@ -69,10 +95,15 @@ def check_cman_listen_address(config: SourceConfig, _budget: float) -> Iterator[
     for block, service in ((rm, element) for rm in root.all("rm") for element in rm.all("service")):
         known = shared_resources(block)
         ip_resources = [resource for resource in service.walk() if resource.tag == "ip"]
-        service_addresses = {(resource.get("ref") or resource.get("address")).partition("/")[0] for resource in ip_resources}
+        service_addresses = {
+            (resource.get("ref") or resource.get("address")).partition("/")[0] for resource in ip_resources
+        }
         if any(resource.get("ref") and ("ip", resource.get("ref")) not in known for resource in ip_resources):
             continue  # cman-unknown-resource reports this
         for resource in service.walk():
             address = resource.get("listen_address")
             if address and service_addresses and address not in service_addresses and address != "0.0.0.0":
-                yield diagnostic_at(source.at(resource.line), message=f"{resource.get('name')}: listen_address {address} is not an address of this service ({', '.join(sorted(service_addresses))}): it does not start")
+                yield diagnostic_at(
+                    source.at(resource.line),
+                    message=f"{resource.get('name')}: listen_address {address} is not an address of this service ({', '.join(sorted(service_addresses))}): it does not start",
+                )

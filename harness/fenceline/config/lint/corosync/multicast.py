@@ -8,7 +8,15 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_LINK_LOSS, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    Diagnostic,
+    SHOWN_BY_LINK_LOSS,
+    SHOWN_BY_PARTITION,
+    SHOWN_BY_POWER_LOSS,
+    cib_rule,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.source.cib_view import natural_number
 from fenceline.config.source.source_config import CibConfig, SourceConfig, interfaces_of, nodes_of
 
@@ -37,21 +45,34 @@ def check_multicast_address(config: SourceConfig, _budget: float) -> Iterator[Di
         except ValueError:
             continue  # another rule reports invalid addresses
         if not is_group:
-            yield diagnostic_at(config.corosync.at_key(link, "mcastaddr"),
-                     message=f"{group} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear each other")
+            yield diagnostic_at(
+                config.corosync.at_key(link, "mcastaddr"),
+                message=f"{group} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear each other",
+            )
         if _value(link, "ttl") == "0":
-            yield diagnostic_at(config.corosync.at_key(link, "ttl"),
-                     message="ttl is 0: messages never leave the node, so the nodes cannot hear each other")
+            yield diagnostic_at(
+                config.corosync.at_key(link, "ttl"),
+                message="ttl is 0: messages never leave the node, so the nodes cannot hear each other",
+            )
 
 
-@cib_rule("multicast-in-a-cloud", "Azure, AWS, Google Cloud: virtual networks carry no multicast; corosync.conf(5), "
-          "transport", SHOWN_BY_PARTITION)
+@cib_rule(
+    "multicast-in-a-cloud",
+    "Azure, AWS, Google Cloud: virtual networks carry no multicast; corosync.conf(5), transport",
+    SHOWN_BY_PARTITION,
+)
 def multicast_in_a_cloud(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Corosync uses multicast in a cloud, whose networks carry only unicast."""
     transport = config.corosync.last("totem", "transport") if config.corosync else None
-    if transport is not None and transport.value.lower() == "udp" and any(
-            _CLOUD_AGENT.match(primitive.type) for primitive in config.cib.primitives):
-        yield diagnostic_at(transport.location, message="transport udp uses multicast, which cloud networks do not carry: the nodes cannot hear each other. Use udpu or knet")
+    if (
+        transport is not None
+        and transport.value.lower() == "udp"
+        and any(_CLOUD_AGENT.match(primitive.type) for primitive in config.cib.primitives)
+    ):
+        yield diagnostic_at(
+            transport.location,
+            message="transport udp uses multicast, which cloud networks do not carry: the nodes cannot hear each other. Use udpu or knet",
+        )
 
 
 @rule("rings-as-one", "corosync.conf(5), interface: bindnetaddr, mcastaddr, mcastport; rrp_mode", SHOWN_BY_LINK_LOSS)
@@ -62,16 +83,27 @@ def check_independent_rings(config: SourceConfig, _budget: float) -> Iterator[Di
         return
     for first, second in combinations(links, 2):
         networks = [_value(link, "bindnetaddr") for link in (first, second)]
-        groups = [(_value(link, "mcastaddr"), natural_number(_value(link, "mcastport") or "5405")) for link in (first, second)]
+        groups = [
+            (_value(link, "mcastaddr"), natural_number(_value(link, "mcastport") or "5405")) for link in (first, second)
+        ]
         locations = corosync.at(second), corosync.at(first)
         if networks[0] and networks[0] == networks[1]:
-            yield diagnostic_at(*locations, message=f"both rings use the network {networks[0]}: the failure of one switch or one NIC breaks both")
+            yield diagnostic_at(
+                *locations,
+                message=f"both rings use the network {networks[0]}: the failure of one switch or one NIC breaks both",
+            )
         elif groups[0][0] and groups[0][0] == groups[1][0] and abs(groups[0][1] - groups[1][1]) < 2:
-            yield diagnostic_at(*locations, message=f"both rings use {groups[0][0]}, with the ports {groups[0][1]} and {groups[1][1]}: each ring also uses the port below its mcastport, so the rings receive each other's messages")
+            yield diagnostic_at(
+                *locations,
+                message=f"both rings use {groups[0][0]}, with the ports {groups[0][1]} and {groups[1][1]}: each ring also uses the port below its mcastport, so the rings receive each other's messages",
+            )
     rrp_mode = corosync.last("totem", "rrp_mode")
     if len(links) > 1 and (rrp_mode is None or rrp_mode.value not in ("active", "passive")):
-        yield diagnostic_at(*([rrp_mode.location] if rrp_mode else []), corosync.at(links[1]),
-                 message=f"{len(links)} rings are defined without rrp_mode (active or passive): Corosync does not start")
+        yield diagnostic_at(
+            *([rrp_mode.location] if rrp_mode else []),
+            corosync.at(links[1]),
+            message=f"{len(links)} rings are defined without rrp_mode (active or passive): Corosync does not start",
+        )
 
 
 @rule("votes-of-nobody", "votequorum(5): expected_votes, or a nodelist", SHOWN_BY_POWER_LOSS)
@@ -81,4 +113,7 @@ def check_missing_vote_count(config: SourceConfig, _budget: float) -> Iterator[D
     if corosync and _links(config) and not nodes_of(corosync) and not corosync.last("quorum", "expected_votes"):
         provider = corosync.last("quorum", "provider")
         if provider is not None and provider.value == "corosync_votequorum":
-            yield diagnostic_at(provider.location, message="there is neither a nodelist nor expected_votes: Corosync cannot count the votes and does not start")
+            yield diagnostic_at(
+                provider.location,
+                message="there is neither a nodelist nor expected_votes: Corosync cannot count the votes and does not start",
+            )

@@ -7,7 +7,15 @@ from collections.abc import Iterator
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.pcs.script import parse_pcs
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_LINK_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    Diagnostic,
+    SHOWN_BY_LINK_LOSS,
+    SHOWN_BY_NOTHING,
+    SHOWN_BY_PARTITION,
+    SHOWN_BY_POWER_LOSS,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.source.line_files import LocatedValue
 from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 
@@ -33,9 +41,16 @@ def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         return
     setting = corosync.last("quorum", "wait_for_all")
     # cman has no such option, so require it in the text.
-    if setting is not None and "wait_for_all" in corosync.source.text and setting.value == "0" and _integer(
-            corosync.last("quorum", "two_node")) == 1:
-        yield diagnostic_at(setting.location, message="wait_for_all is off with two_node: a node that boots without seeing its peer has quorum at once and fences it. If the heartbeat links are down, the nodes fence each other at every boot")
+    if (
+        setting is not None
+        and "wait_for_all" in corosync.source.text
+        and setting.value == "0"
+        and _integer(corosync.last("quorum", "two_node")) == 1
+    ):
+        yield diagnostic_at(
+            setting.location,
+            message="wait_for_all is off with two_node: a node that boots without seeing its peer has quorum at once and fences it. If the heartbeat links are down, the nodes fence each other at every boot",
+        )
 
 
 @rule("two-node", "votequorum(5), two_node", SHOWN_BY_POWER_LOSS)
@@ -46,47 +61,93 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         return
     nodes = nodes_of(corosync)
     quorum_policy = config.option("no-quorum-policy")
-    if not nodes and config.cib and len(config.members) == 2 and not any(corosync.root.all("quorum")) \
-            and any(corosync.root.all("service")) and (quorum_policy is None or quorum_policy.value == "stop"):
-        yield diagnostic_at(quorum_policy.location if quorum_policy else config.cib.source.at(1),
-                 message="no-quorum-policy is stop in a two-node cluster on Corosync 1, where Pacemaker counts the votes: when one node is lost, the other has no quorum and stops its services")
+    if (
+        not nodes
+        and config.cib
+        and len(config.members) == 2
+        and not any(corosync.root.all("quorum"))
+        and any(corosync.root.all("service"))
+        and (quorum_policy is None or quorum_policy.value == "stop")
+    ):
+        yield diagnostic_at(
+            quorum_policy.location if quorum_policy else config.cib.source.at(1),
+            message="no-quorum-policy is stop in a two-node cluster on Corosync 1, where Pacemaker counts the votes: when one node is lost, the other has no quorum and stops its services",
+        )
     if not nodes:
         return
     setting = corosync.last("quorum", "two_node")
     if setting and _integer(setting) == 1 and (len(nodes) != 2 or config.has_quorum_device):
         conflict = "a quorum device" if config.has_quorum_device else f"{len(nodes)} nodes"
-        yield diagnostic_at(setting.location, message=f"two_node is set with {conflict}: it is only for two nodes without a tie-breaker")
+        yield diagnostic_at(
+            setting.location, message=f"two_node is set with {conflict}: it is only for two nodes without a tie-breaker"
+        )
     elif setting and _integer(setting) == 1 and quorum_policy is not None and quorum_policy.value.lower() == "ignore":
-        yield diagnostic_at(quorum_policy.location, setting.location, is_note=True,
-                 message="no-quorum-policy=ignore with two_node: a single node already has quorum, except at boot before it has seen its peer. With ignore, that node fences the peer and starts the services")
-    elif _integer(setting) != 1 and len(nodes) == 2 and not config.has_quorum_device and total_votes(
-            corosync) == 2 and corosync.last("quorum", "provider"):
+        yield diagnostic_at(
+            quorum_policy.location,
+            setting.location,
+            is_note=True,
+            message="no-quorum-policy=ignore with two_node: a single node already has quorum, except at boot before it has seen its peer. With ignore, that node fences the peer and starts the services",
+        )
+    elif (
+        _integer(setting) != 1
+        and len(nodes) == 2
+        and not config.has_quorum_device
+        and total_votes(corosync) == 2
+        and corosync.last("quorum", "provider")
+    ):
         block = next(corosync.root.all("quorum"))
         ignore_policy = quorum_policy if quorum_policy is not None and quorum_policy.value.lower() == "ignore" else None
-        tie_breaker, tie_breaker_node = (corosync.last("quorum", key) for key in ("auto_tie_breaker", "auto_tie_breaker_node"))
+        tie_breaker, tie_breaker_node = (
+            corosync.last("quorum", key) for key in ("auto_tie_breaker", "auto_tie_breaker_node")
+        )
         if tie_breaker and _integer(tie_breaker) == 1:
-            node_id = tie_breaker_node.value.split()[0] if tie_breaker_node is not None and tie_breaker_node.value else "lowest"
+            node_id = (
+                tie_breaker_node.value.split()[0]
+                if tie_breaker_node is not None and tie_breaker_node.value
+                else "lowest"
+            )
             if not ignore_policy:
-                yield diagnostic_at(tie_breaker.location, message=f"auto_tie_breaker with two nodes: the node with the nodeid {node_id} always has quorum, and the other never has it alone. When the first node is lost, there is no failover")
+                yield diagnostic_at(
+                    tie_breaker.location,
+                    message=f"auto_tie_breaker with two nodes: the node with the nodeid {node_id} always has quorum, and the other never has it alone. When the first node is lost, there is no failover",
+                )
         elif ignore_policy:
-            yield diagnostic_at(corosync.at(block), ignore_policy.location, is_note=True,
-                     message="no-quorum-policy=ignore is used instead of two_node: a node that boots without seeing its peer does not wait for it, and also starts the services")
+            yield diagnostic_at(
+                corosync.at(block),
+                ignore_policy.location,
+                is_note=True,
+                message="no-quorum-policy=ignore is used instead of two_node: a node that boots without seeing its peer does not wait for it, and also starts the services",
+            )
         else:
-            yield diagnostic_at(corosync.at(block), message="the cluster has two nodes, but neither two_node nor a quorum device: when one node is lost, the other has no quorum and stops its services")
+            yield diagnostic_at(
+                corosync.at(block),
+                message="the cluster has two nodes, but neither two_node nor a quorum device: when one node is lost, the other has no quorum and stops its services",
+            )
 
 
-@rule("last-man-standing", "Red Hat, Configuring and managing high availability clusters: last_man_standing needs "
-      "wait_for_all", SHOWN_BY_PARTITION)
+@rule(
+    "last-man-standing",
+    "Red Hat, Configuring and managing high availability clusters: last_man_standing needs wait_for_all",
+    SHOWN_BY_PARTITION,
+)
 def last_man_standing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """last_man_standing is on without wait_for_all, so two partitions can both have quorum."""
     corosync = config.corosync
     if corosync is None:
         return
     setting = corosync.last("quorum", "last_man_standing")
-    if setting and _integer(setting) == 1 and not config.has_quorum_device and not any(
-            _integer(corosync.last("quorum", key)) == 1 for key in ("wait_for_all", "auto_tie_breaker", "two_node")):
-        yield diagnostic_at(setting.location,
-                 message="last_man_standing is on without wait_for_all: nodes that left the cluster and restart on their own may gain quorum while the remaining nodes also have it")
+    if (
+        setting
+        and _integer(setting) == 1
+        and not config.has_quorum_device
+        and not any(
+            _integer(corosync.last("quorum", key)) == 1 for key in ("wait_for_all", "auto_tie_breaker", "two_node")
+        )
+    ):
+        yield diagnostic_at(
+            setting.location,
+            message="last_man_standing is on without wait_for_all: nodes that left the cluster and restart on their own may gain quorum while the remaining nodes also have it",
+        )
 
 
 @rule("expected-votes", "votequorum(5), cman(5): expected_votes", "any node loses its power")
@@ -100,8 +161,11 @@ def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     actual = total_votes(corosync) + (_integer(device) or 0) if corosync and nodes else 0
     if setting is not None and expected is not None:
         if device is not None and expected - (_integer(device) or 0) < 2:
-            yield diagnostic_at(setting.location, device.location,
-                     message=f"expected_votes is {expected}, including {device.value} for the quorum device: fewer than two votes are left for the nodes, so Corosync does not start")
+            yield diagnostic_at(
+                setting.location,
+                device.location,
+                message=f"expected_votes is {expected}, including {device.value} for the quorum device: fewer than two votes are left for the nodes, so Corosync does not start",
+            )
         elif nodes and (device or not config.has_quorum_device) and expected != actual:
             yield diagnostic_at(setting.location, message=_expected_votes_message(expected, actual))
     if config.cluster_conf is not None:
@@ -116,16 +180,25 @@ def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             text = cman.get("expected_votes")
             if text.isdigit() and int(text) != actual and cman.get("two_node") != "1":
                 weighted_nodes = [source.at(node.line) for node in members if node.get("votes", "1") != "1"]
-                yield diagnostic_at(source.at(cman.line), *weighted_nodes, message=_expected_votes_message(int(text), actual))
+                yield diagnostic_at(
+                    source.at(cman.line), *weighted_nodes, message=_expected_votes_message(int(text), actual)
+                )
 
 
 def _expected_votes_message(expected: int, votes: int) -> str:
     quorum = expected // 2 + 1
     spare = votes - quorum
     consequence = f"quorum is {quorum}: " + (
-        "no partition ever has it" if spare < 0 else "the loss of one node stops all services" if spare == 0 else
-        f"only {spare} of {votes} votes may be lost" if expected > votes else "two partitions may both have it"
-        if 2 * quorum <= votes else "this is harmless until a node is added")
+        "no partition ever has it"
+        if spare < 0
+        else "the loss of one node stops all services"
+        if spare == 0
+        else f"only {spare} of {votes} votes may be lost"
+        if expected > votes
+        else "two partitions may both have it"
+        if 2 * quorum <= votes
+        else "this is harmless until a node is added"
+    )
     return f"expected_votes is {expected}, but there are {votes} votes: {consequence}"
 
 
@@ -136,9 +209,13 @@ def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if corosync is None:
         return
     nodes = nodes_of(corosync)
-    if len(nodes) > 1 and not any(directive.name.startswith("ring1_addr") for node in nodes for directive in node.body or ()):
-        yield diagnostic_at(*(corosync.at(node) for node in nodes),
-                 message="Corosync has only one link: unless it is a bond, the failure of one cable or switch partitions the cluster")
+    if len(nodes) > 1 and not any(
+        directive.name.startswith("ring1_addr") for node in nodes for directive in node.body or ()
+    ):
+        yield diagnostic_at(
+            *(corosync.at(node) for node in nodes),
+            message="Corosync has only one link: unless it is a bond, the failure of one cable or switch partitions the cluster",
+        )
 
 
 @rule("corosync-differs", "corosync.conf(5): the same on all nodes", SHOWN_BY_NOTHING)
@@ -151,10 +228,19 @@ def corosync_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             continue
         first_lines = config.corosync.source.text.splitlines()
         lines = other.source.text.splitlines()
-        number = next((index for index, (first_line, other_line) in enumerate(zip(first_lines, lines, strict=False), 1)
-                       if first_line != other_line and "bindnetaddr" not in first_line), min(len(first_lines), len(lines)) + 1)
-        yield diagnostic_at(other.source.at(min(number, max(1, len(lines)))), config.corosync.source.at(min(number, len(first_lines))),
-                 message=f"{other.source.name} and {config.corosync.source.name} differ")
+        number = next(
+            (
+                index
+                for index, (first_line, other_line) in enumerate(zip(first_lines, lines, strict=False), 1)
+                if first_line != other_line and "bindnetaddr" not in first_line
+            ),
+            min(len(first_lines), len(lines)) + 1,
+        )
+        yield diagnostic_at(
+            other.source.at(min(number, max(1, len(lines)))),
+            config.corosync.source.at(min(number, len(first_lines))),
+            message=f"{other.source.name} and {config.corosync.source.name} differ",
+        )
 
 
 @rule("setup-differs", "pcs(8), cluster setup: it writes corosync.conf", SHOWN_BY_NOTHING)
@@ -167,16 +253,32 @@ def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         _, setup = parse_pcs(NoteCollector(), script.source)
         configured, scripted = (_nodes_by_name(root) for root in (config.corosync.root, setup)) if setup else ({}, {})
         for name in configured.keys() & scripted.keys():
-            configured_addresses, scripted_addresses = (_ring_addresses(nodes[name]) for nodes in (configured, scripted))
+            configured_addresses, scripted_addresses = (
+                _ring_addresses(nodes[name]) for nodes in (configured, scripted)
+            )
             if configured_addresses and scripted_addresses and configured_addresses != scripted_addresses:
-                culprit = next((directive for directive in configured[name].body or () if directive.value in configured_addresses - scripted_addresses), configured[name])
-                yield diagnostic_at(config.corosync.at(culprit), script.source.at(scripted[name].line),
-                         message=f"{name} has {', '.join(sorted(configured_addresses - scripted_addresses)) or 'fewer addresses'} here, but {', '.join(sorted(scripted_addresses - configured_addresses)) or 'fewer addresses'} in the setup script")
+                culprit = next(
+                    (
+                        directive
+                        for directive in configured[name].body or ()
+                        if directive.value in configured_addresses - scripted_addresses
+                    ),
+                    configured[name],
+                )
+                yield diagnostic_at(
+                    config.corosync.at(culprit),
+                    script.source.at(scripted[name].line),
+                    message=f"{name} has {', '.join(sorted(configured_addresses - scripted_addresses)) or 'fewer addresses'} here, but {', '.join(sorted(scripted_addresses - configured_addresses)) or 'fewer addresses'} in the setup script",
+                )
 
 
 def _nodes_by_name(root: Directive) -> dict[str, Directive]:
-    return {name.value: node for block in root.all("nodelist") for node in block.all("node")
-            if (name := node.last("name", "name:"))}
+    return {
+        name.value: node
+        for block in root.all("nodelist")
+        for node in block.all("node")
+        if (name := node.last("name", "name:"))
+    }
 
 
 def _ring_addresses(node: Directive) -> set[str]:
@@ -185,10 +287,15 @@ def _ring_addresses(node: Directive) -> set[str]:
 
 def _shared_settings(file: BlockFile) -> list[object]:
     """Return the settings that must be the same on all nodes: everything except bindnetaddr and totem's nodeid."""
+
     def settings_in(block: Directive) -> list[object]:
-        return [(directive.name.rstrip(":"), directive.value if directive.body is None else settings_in(directive)) for directive in block.body or ()
-                if directive.name.rstrip(":") != "bindnetaddr" and not (
-                    block.words[:1] == ("totem",) and directive.name.rstrip(":") == "nodeid")]
+        return [
+            (directive.name.rstrip(":"), directive.value if directive.body is None else settings_in(directive))
+            for directive in block.body or ()
+            if directive.name.rstrip(":") != "bindnetaddr"
+            and not (block.words[:1] == ("totem",) and directive.name.rstrip(":") == "nodeid")
+        ]
+
     return settings_in(file.root)
 
 
@@ -204,7 +311,13 @@ def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         for totem in root.all("totem"):
             consensus_ms, token_ms = totem.get("consensus"), totem.get("token", "10000")
             if consensus_ms.isdigit() and token_ms.isdigit() and int(consensus_ms) < 1.2 * int(token_ms):
-                yield diagnostic_at(source.at(totem.line), message=f"consensus {consensus_ms} ms is less than 1.2 x token ({token_ms} ms): the membership may never settle")
+                yield diagnostic_at(
+                    source.at(totem.line),
+                    message=f"consensus {consensus_ms} ms is less than 1.2 x token ({token_ms} ms): the membership may never settle",
+                )
         return
     if setting and value is not None and value < 1.2 * (token or 3000):
-        yield diagnostic_at(setting.location, message=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): the membership may never settle")
+        yield diagnostic_at(
+            setting.location,
+            message=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): the membership may never settle",
+        )

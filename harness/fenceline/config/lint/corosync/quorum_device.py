@@ -38,17 +38,29 @@ def check_quorum_device_settings(config: SourceConfig, _budget: float) -> Iterat
     for device in _devices(config):
         model = _setting(device, "model")
         if model and model.value != "net":
-            yield diagnostic_at(corosync.at(model), message=f"there is no model {model.value} (the only one is net): corosync-qdevice does not start")
+            yield diagnostic_at(
+                corosync.at(model),
+                message=f"there is no model {model.value} (the only one is net): corosync-qdevice does not start",
+            )
             continue
         nets = list(device.all("net"))
         if nets and not any(_setting(net, "host") for net in nets):
-            yield diagnostic_at(corosync.at(nets[0]), message="the quorum device has no host: corosync-qdevice does not start")
+            yield diagnostic_at(
+                corosync.at(nets[0]), message="the quorum device has no host: corosync-qdevice does not start"
+            )
         for tls in (setting for net in nets if (setting := _setting(net, "tls"))):
             if tls.value.lower() not in _VALID_VALUES["tls"]:
-                yield diagnostic_at(corosync.at(tls), message=f"tls is {tls.value}, but must be on, off or required: corosync-qdevice does not start")
+                yield diagnostic_at(
+                    corosync.at(tls),
+                    message=f"tls is {tls.value}, but must be on, off or required: corosync-qdevice does not start",
+                )
 
 
-@rule("quorum-device-uneven", f"{_MANUAL}, model net algorithms: ffsplit is for an even number of nodes", SHOWN_BY_POWER_LOSS)
+@rule(
+    "quorum-device-uneven",
+    f"{_MANUAL}, model net algorithms: ffsplit is for an even number of nodes",
+    SHOWN_BY_POWER_LOSS,
+)
 def quorum_device_uneven(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The quorum device uses ffsplit with an odd number of nodes, which makes quorum harder to reach."""
     if config.corosync is None:
@@ -58,8 +70,10 @@ def quorum_device_uneven(config: SourceConfig, _budget: float) -> Iterator[Diagn
         algorithm = next((setting for net in device.all("net") if (setting := _setting(net, "algorithm"))), None)
         if len(nodes) % 2 and len(nodes) > 1 and (algorithm is None or algorithm.value == "ffsplit"):
             majority = len(nodes) // 2 + 1
-            yield diagnostic_at(config.corosync.at(algorithm or device),
-                     message=f"ffsplit with {len(nodes)} nodes: without the device, {majority} nodes have quorum. With it, {majority} nodes have quorum only while the device answers. Use lms for an odd number of nodes")
+            yield diagnostic_at(
+                config.corosync.at(algorithm or device),
+                message=f"ffsplit with {len(nodes)} nodes: without the device, {majority} nodes have quorum. With it, {majority} nodes have quorum only while the device answers. Use lms for an odd number of nodes",
+            )
 
 
 @rule("heuristics-say-nothing", f"{_MANUAL}, quorum.device.heuristics: mode, exec_NAME, timeout", SHOWN_BY_PARTITION)
@@ -73,25 +87,48 @@ def check_ineffective_heuristics(config: SourceConfig, _budget: float) -> Iterat
         mode = _setting(block, "mode")
         commands = [command for command in block.body or () if command.name.startswith("exec_")]
         if mode is not None and mode.value not in _VALID_VALUES["mode"]:
-            yield diagnostic_at(corosync.at(mode), message=f"mode is {mode.value}, but must be on, sync or off: corosync-qdevice does not start")
+            yield diagnostic_at(
+                corosync.at(mode),
+                message=f"mode is {mode.value}, but must be on, sync or off: corosync-qdevice does not start",
+            )
         elif commands and (mode is None or booleans.QDEVICE.is_false(mode.value)):
-            yield diagnostic_at(corosync.at(mode or block), *map(corosync.at, commands),
-                     message="mode is off, which is the default: the heuristics never run")
+            yield diagnostic_at(
+                corosync.at(mode or block),
+                *map(corosync.at, commands),
+                message="mode is off, which is the default: the heuristics never run",
+            )
         elif mode is not None and not booleans.QDEVICE.is_false(mode.value) and not commands:
-            yield diagnostic_at(corosync.at(mode), message=f"mode is {mode.value}, but there is no command (exec_NAME): in a partition, the device knows nothing about the clients' network")
+            yield diagnostic_at(
+                corosync.at(mode),
+                message=f"mode is {mode.value}, but there is no command (exec_NAME): in a partition, the device knows nothing about the clients' network",
+            )
         for key, (device_key, default_ms) in _TIMEOUT_LIMITS.items():
             timeout, device_timeout = _setting(block, key), _setting(device, device_key)
             limit_ms = int(device_timeout.value) if device_timeout and device_timeout.value.isdigit() else default_ms
             if timeout is None or not timeout.value.isdigit():
                 continue
             if int(timeout.value) >= limit_ms:
-                yield diagnostic_at(corosync.at(timeout), *([corosync.at(device_timeout)] if device_timeout else []),
-                         message=f"the heuristics may take {timeout.value} ms, but the device waits only {limit_ms} ms ({device_key}): when a command hangs, the vote is lost")
+                yield diagnostic_at(
+                    corosync.at(timeout),
+                    *([corosync.at(device_timeout)] if device_timeout else []),
+                    message=f"the heuristics may take {timeout.value} ms, but the device waits only {limit_ms} ms ({device_key}): when a command hangs, the vote is lost",
+                )
             elif not _MIN_TIMEOUT_MS <= int(timeout.value) <= _MAX_TIMEOUT_MS:
-                yield diagnostic_at(corosync.at(timeout), message=f"{key} is {timeout.value} ms: corosync-qdevice requires {_MIN_TIMEOUT_MS} to {_MAX_TIMEOUT_MS} ms and does not start")
+                yield diagnostic_at(
+                    corosync.at(timeout),
+                    message=f"{key} is {timeout.value} ms: corosync-qdevice requires {_MIN_TIMEOUT_MS} to {_MAX_TIMEOUT_MS} ms and does not start",
+                )
         for command in commands:
             program, targets = command.words[1] if len(command.words) > 1 else "", ADDRESS.findall(command.value)
             if program.lstrip("\"'")[:1] != "/":
-                yield diagnostic_at(corosync.at(command), message=f"{program or 'an empty command'} is not an absolute path: corosync-qdevice does not search PATH, so this command always fails")
-            elif targets and all(address in vips or address in fixed_addresses or address.startswith("127.") for address in targets):
-                yield diagnostic_at(corosync.at(command), message=f"{' '.join(targets)} belongs to the cluster: the node that has the address always reaches it, so the command does not test the network")
+                yield diagnostic_at(
+                    corosync.at(command),
+                    message=f"{program or 'an empty command'} is not an absolute path: corosync-qdevice does not search PATH, so this command always fails",
+                )
+            elif targets and all(
+                address in vips or address in fixed_addresses or address.startswith("127.") for address in targets
+            ):
+                yield diagnostic_at(
+                    corosync.at(command),
+                    message=f"{' '.join(targets)} belongs to the cluster: the node that has the address always reaches it, so the command does not test the network",
+                )

@@ -14,10 +14,29 @@ from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.corosync.quorum import total_votes
 
 #: Keys whose values are integers. Times are in milliseconds.
-_INTEGER_KEYS = frozenset({"version", "nodeid", "quorum_votes", "token", "token_retransmit", "hold", "join", "consensus",
-                      "token_retransmits_before_loss_const", "token_coefficient", "max_messages", "window_size",
-                      "expected_votes", "two_node", "wait_for_all", "last_man_standing", "last_man_standing_window",
-                      "auto_tie_breaker", "allow_downscale"})
+_INTEGER_KEYS = frozenset(
+    {
+        "version",
+        "nodeid",
+        "quorum_votes",
+        "token",
+        "token_retransmit",
+        "hold",
+        "join",
+        "consensus",
+        "token_retransmits_before_loss_const",
+        "token_coefficient",
+        "max_messages",
+        "window_size",
+        "expected_votes",
+        "two_node",
+        "wait_for_all",
+        "last_man_standing",
+        "last_man_standing_window",
+        "auto_tie_breaker",
+        "allow_downscale",
+    }
+)
 _MIN_TOKEN_MS = 1000  # The default token timeout before Corosync 3.1.
 _MAX_TOKEN_S = 120  # No cloud or database vendor recommends this much.
 
@@ -43,9 +62,14 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
     if corosync is None:
         return
     nodes = nodes_of(corosync)
-    for directive in (directive for block in (*corosync.root.all("totem", "quorum"), *nodes) for directive in block.body or ()):
+    for directive in (
+        directive for block in (*corosync.root.all("totem", "quorum"), *nodes) for directive in block.body or ()
+    ):
         if directive.name.rstrip(":") in _INTEGER_KEYS and not re.fullmatch(r"\d{1,10}", directive.value):
-            yield diagnostic_at(corosync.at(directive), message=f"{directive.name.rstrip(':')} {directive.value or 'without a value'}: the value must be an integer: Corosync does not start")
+            yield diagnostic_at(
+                corosync.at(directive),
+                message=f"{directive.name.rstrip(':')} {directive.value or 'without a value'}: the value must be an integer: Corosync does not start",
+            )
     yield from _node_id_problems(corosync, nodes)
     yield from _link_problems(corosync, nodes)
     yield from _quorum_option_conflicts(corosync, nodes, config.has_quorum_device)
@@ -58,20 +82,38 @@ def _node_id_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[D
     for node in nodes:
         node_id = _node_settings(node).get("nodeid", "")
         if node_id and node_id in seen:
-            yield diagnostic_at(corosync.at_key(node, "nodeid"), corosync.at(seen[node_id]),
-                     message=f"two nodes have the nodeid {node_id}: Corosync does not start")
+            yield diagnostic_at(
+                corosync.at_key(node, "nodeid"),
+                corosync.at(seen[node_id]),
+                message=f"two nodes have the nodeid {node_id}: Corosync does not start",
+            )
         if node_id == "0" or (is_knet and node_id.isdigit() and int(node_id) >= _KNET_MAX_HOSTS):
-            yield diagnostic_at(corosync.at_key(node, "nodeid"),
-                     message=f"nodeid {node_id}: knet accepts 1 to {_KNET_MAX_HOSTS - 1}: Corosync does not start")
+            yield diagnostic_at(
+                corosync.at_key(node, "nodeid"),
+                message=f"nodeid {node_id}: knet accepts 1 to {_KNET_MAX_HOSTS - 1}: Corosync does not start",
+            )
         seen.setdefault(node_id, node)
     unnumbered = [node for node in nodes if not _node_settings(node).get("nodeid")]
     if unnumbered and is_knet:
-        yield diagnostic_at(*(corosync.at(node) for node in unnumbered), message="a node has no nodeid, which knet requires: Corosync does not start")
+        yield diagnostic_at(
+            *(corosync.at(node) for node in unnumbered),
+            message="a node has no nodeid, which knet requires: Corosync does not start",
+        )
     known = {node_id for node_id in seen if node_id}
-    for tie_breaker in (corosync.last("quorum", "device", "net", "tie_breaker"),
-                 corosync.last("quorum", "auto_tie_breaker_node")):
-        if tie_breaker and known and not {"lowest", "highest"} & {tie_breaker.value} and not set(tie_breaker.value.split()) <= known:
-            yield diagnostic_at(tie_breaker.location, message=f"the tie breaker is node {tie_breaker.value}, which does not exist (node ids: {', '.join(sorted(known))}): half of the cluster never has quorum")
+    for tie_breaker in (
+        corosync.last("quorum", "device", "net", "tie_breaker"),
+        corosync.last("quorum", "auto_tie_breaker_node"),
+    ):
+        if (
+            tie_breaker
+            and known
+            and not {"lowest", "highest"} & {tie_breaker.value}
+            and not set(tie_breaker.value.split()) <= known
+        ):
+            yield diagnostic_at(
+                tie_breaker.location,
+                message=f"the tie breaker is node {tie_breaker.value}, which does not exist (node ids: {', '.join(sorted(known))}): half of the cluster never has quorum",
+            )
 
 
 def _link_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diagnostic]:
@@ -79,48 +121,76 @@ def _link_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diag
     counts = {len(ring_addresses(node)) for node in nodes} - {0}
     if len(counts) > 1:
         short = [node for node in nodes if len(ring_addresses(node)) < max(counts)]
-        yield diagnostic_at(*(corosync.at(node) for node in short), message="not all nodes have the same number of links: Corosync "
-                                                              "does not start")
+        yield diagnostic_at(
+            *(corosync.at(node) for node in short),
+            message="not all nodes have the same number of links: Corosync does not start",
+        )
     owners: dict[str, Directive] = {}
     for node in nodes:
         for name, address in ring_addresses(node).items():
             # ha.cf names a node once for all links.
             is_node_name = address == _node_settings(node).get("name") and "nodelist" not in corosync.source.text
             if address in owners and not (is_node_name and owners[address] is node):
-                yield diagnostic_at(corosync.at_key(node, name), corosync.at(owners[address]),
-                         message=f"{address} is listed twice: one node finds no address of its own, and Corosync does not start on it")
+                yield diagnostic_at(
+                    corosync.at_key(node, name),
+                    corosync.at(owners[address]),
+                    message=f"{address} is listed twice: one node finds no address of its own, and Corosync does not start on it",
+                )
             owners.setdefault(address, node)
     family = corosync.last("totem", "ip_version")
     if family and family.value == "ipv6" and any(network_of(text) for text in owners):
-        yield diagnostic_at(family.location, message="ip_version is ipv6, but the nodes have IPv4 addresses: Corosync does not start")
+        yield diagnostic_at(
+            family.location, message="ip_version is ipv6, but the nodes have IPv4 addresses: Corosync does not start"
+        )
     transport_setting, rrp_mode = corosync.last("totem", "transport"), corosync.last("totem", "rrp_mode")
-    if transport_setting is not None and transport_setting.value in ("udp", "udpu") and max(counts, default=0) > 1 and (
-            rrp_mode is None or rrp_mode.value not in ("active", "passive")):
-        yield diagnostic_at(*([rrp_mode.location] if rrp_mode else []), transport_setting.location,
-                 message=f"transport {transport_setting.value} supports one link, but the nodes have {max(counts)}: Corosync does not start (Corosync 2 supports two with rrp_mode)")
+    if (
+        transport_setting is not None
+        and transport_setting.value in ("udp", "udpu")
+        and max(counts, default=0) > 1
+        and (rrp_mode is None or rrp_mode.value not in ("active", "passive"))
+    ):
+        yield diagnostic_at(
+            *([rrp_mode.location] if rrp_mode else []),
+            transport_setting.location,
+            message=f"transport {transport_setting.value} supports one link, but the nodes have {max(counts)}: Corosync does not start (Corosync 2 supports two with rrp_mode)",
+        )
 
 
-def _quorum_option_conflicts(corosync: BlockFile, nodes: list[Directive], has_quorum_device: bool) -> Iterator[Diagnostic]:
+def _quorum_option_conflicts(
+    corosync: BlockFile, nodes: list[Directive], has_quorum_device: bool
+) -> Iterator[Diagnostic]:
     """Yield a diagnostic for each combination of quorum options that Corosync rejects."""
     auto_tie_breaker = _enabled_option(corosync, "auto_tie_breaker")
     if auto_tie_breaker and len(nodes) == 2 and (two_node := _enabled_option(corosync, "two_node")):
-        yield diagnostic_at(auto_tie_breaker.location, two_node.location,
-                 message="auto_tie_breaker and two_node are both set: Corosync accepts only one of them, and switches two_node off")
+        yield diagnostic_at(
+            auto_tie_breaker.location,
+            two_node.location,
+            message="auto_tie_breaker and two_node are both set: Corosync accepts only one of them, and switches two_node off",
+        )
     for key in ("auto_tie_breaker", "last_man_standing", "allow_downscale"):
         if has_quorum_device and (option := _enabled_option(corosync, key)):
             yield diagnostic_at(option.location, message=f"{key} with a quorum device: Corosync does not start")
-    if auto_tie_breaker and not has_quorum_device and total_votes(corosync) % 2 and not _enabled_option(corosync, "wait_for_all"):
+    if (
+        auto_tie_breaker
+        and not has_quorum_device
+        and total_votes(corosync) % 2
+        and not _enabled_option(corosync, "wait_for_all")
+    ):
         outcome = "does not start" if _enabled_option(corosync, "last_man_standing") else "switches it off"
-        yield diagnostic_at(auto_tie_breaker.location, message=f"auto_tie_breaker with {total_votes(corosync)} votes and without wait_for_all: Corosync "
-                                  f"{outcome}")
+        yield diagnostic_at(
+            auto_tie_breaker.location,
+            message=f"auto_tie_breaker with {total_votes(corosync)} votes and without wait_for_all: Corosync {outcome}",
+        )
     expected = corosync.last("quorum", "expected_votes")
     if has_quorum_device and corosync.last("quorum", "device", "votes") is None:
         uneven = next((node for node in nodes if _node_settings(node).get("quorum_votes", "1") != "1"), None)
         location = expected.location if expected else corosync.at(uneven) if uneven else None
         if location is not None:
-            yield diagnostic_at(location,
-                     message=f"{'expected_votes' if expected else 'a node with more or fewer votes than one'} with a "
-                          "quorum device that has no votes: Corosync does not start")
+            yield diagnostic_at(
+                location,
+                message=f"{'expected_votes' if expected else 'a node with more or fewer votes than one'} with a "
+                "quorum device that has no votes: Corosync does not start",
+            )
 
 
 @rule("links-together", "corosync.conf(5), ringX_addr: links are independent networks", SHOWN_BY_LINK_LOSS)
@@ -132,15 +202,25 @@ def check_links_independent(config: SourceConfig, _budget: float) -> Iterator[Di
     nodes = [node for node in nodes_of(corosync) if len(ring_addresses(node)) > 1]
     one_network, is_sure = shared_link_network(nodes)
     if one_network:
-        yield diagnostic_at(*(corosync.at(node) for node in nodes), is_note=not is_sure,
-                 message=f"{one_network}: the failure of one switch or network card cuts all of them")
+        yield diagnostic_at(
+            *(corosync.at(node) for node in nodes),
+            is_note=not is_sure,
+            message=f"{one_network}: the failure of one switch or network card cuts all of them",
+        )
     for node in nodes[1:]:
         addresses, first = ring_addresses(node), ring_addresses(nodes[0])
-        if any(network_of(text) == network_of(first.get(other, "")) is not None
-               and network_of(first.get(name, "")) != network_of(text)
-               for name, text in addresses.items() for other in first if other != name):
-            yield diagnostic_at(corosync.at(node), corosync.at(nodes[0]),
-                     message=f"{_node_settings(node).get('name', 'a node')} has its links swapped: its link numbers do not match those of the first node")
+        if any(
+            network_of(text) == network_of(first.get(other, "")) is not None
+            and network_of(first.get(name, "")) != network_of(text)
+            for name, text in addresses.items()
+            for other in first
+            if other != name
+        ):
+            yield diagnostic_at(
+                corosync.at(node),
+                corosync.at(nodes[0]),
+                message=f"{_node_settings(node).get('name', 'a node')} has its links swapped: its link numbers do not match those of the first node",
+            )
 
 
 @rule("link-elsewhere", "corosync.conf(5), ringX_addr: all addresses of a link are in one network", SHOWN_BY_LINK_LOSS)
@@ -153,19 +233,30 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     if config.corosync is None:
         return
     nodes = nodes_of(config.corosync)
-    links = {name: [network_of(ring_addresses(node).get(name, "")) for node in nodes]
-             for name in (ring_addresses(nodes[0]) if len(nodes) > 1 else ())}
+    links = {
+        name: [network_of(ring_addresses(node).get(name, "")) for node in nodes]
+        for name in (ring_addresses(nodes[0]) if len(nodes) > 1 else ())
+    }
     uniform_links = {name for name, networks in links.items() if None not in networks and len(set(networks)) == 1}
     for name, networks in links.items() if uniform_links else ():
         outliers = [index for index, subnet in enumerate(networks) if networks.count(subnet) == 1]
-        if None not in networks and len(set(networks)) == 2 and outliers and not set(networks) & {links[link][0] for link in uniform_links}:
+        if (
+            None not in networks
+            and len(set(networks)) == 2
+            and outliers
+            and not set(networks) & {links[link][0] for link in uniform_links}
+        ):
             node = nodes[outliers[-1]]
-            yield diagnostic_at(config.corosync.at_key(node, name),
-                     message=f"{ring_addresses(node)[name]} is in a different network from {name} of the other nodes: the link "
-                          "is dead, unless it is routed")
+            yield diagnostic_at(
+                config.corosync.at_key(node, name),
+                message=f"{ring_addresses(node)[name]} is in a different network from {name} of the other nodes: the link "
+                "is dead, unless it is routed",
+            )
 
 
-@rule("quorum-device-inside", "corosync-qdevice(8): the quorum device must run outside the cluster", SHOWN_BY_POWER_LOSS)
+@rule(
+    "quorum-device-inside", "corosync-qdevice(8): the quorum device must run outside the cluster", SHOWN_BY_POWER_LOSS
+)
 def check_quorum_device_host(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The quorum device runs on a cluster node or at a floating address."""
     corosync = config.corosync
@@ -175,18 +266,32 @@ def check_quorum_device_host(config: SourceConfig, _budget: float) -> Iterator[D
     if host is None:
         return
     if host.value in floating_addresses(config):
-        yield diagnostic_at(host.location, message=f"the quorum device {host.value} is at a floating address: the active node decides the vote, and there is no vote during a failover")
+        yield diagnostic_at(
+            host.location,
+            message=f"the quorum device {host.value} is at a floating address: the active node decides the vote, and there is no vote during a failover",
+        )
     for node in nodes_of(corosync):
         if host.value in (*ring_addresses(node).values(), _node_settings(node).get("name")):
-            yield diagnostic_at(host.location, corosync.at(node), message=f"the quorum device {host.value} is on a cluster node: its vote is lost with that node, and the survivor has no quorum")
+            yield diagnostic_at(
+                host.location,
+                corosync.at(node),
+                message=f"the quorum device {host.value} is on a cluster node: its vote is lost with that node, and the survivor has no quorum",
+            )
 
 
 @rule("token-long", "corosync.conf(5), token: in milliseconds", SHOWN_BY_POWER_LOSS)
 def check_token_too_long(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """The token timeout is so long that a failover cannot meet the budget."""
     timeout = config.corosync.last("totem", "token") if config.corosync else None
-    if timeout is not None and re.fullmatch(r"\d{1,10}", timeout.value) and int(timeout.value) / 1000 > min(_MAX_TOKEN_S, budget):
-        yield diagnostic_at(timeout.location, message=f"token {timeout.value} ms: a lost node is detected after {int(timeout.value) / 1000:g} s: its services cannot recover within {min(_MAX_TOKEN_S, budget):g} s")
+    if (
+        timeout is not None
+        and re.fullmatch(r"\d{1,10}", timeout.value)
+        and int(timeout.value) / 1000 > min(_MAX_TOKEN_S, budget)
+    ):
+        yield diagnostic_at(
+            timeout.location,
+            message=f"token {timeout.value} ms: a lost node is detected after {int(timeout.value) / 1000:g} s: its services cannot recover within {min(_MAX_TOKEN_S, budget):g} s",
+        )
 
 
 @rule("token-short", "corosync.conf(5), token", "the active node stands still for a moment, or is overloaded")
@@ -201,4 +306,7 @@ def check_token_too_short(config: SourceConfig, _budget: float) -> Iterator[Diag
     for value, location in timeouts:
         # By default Corosync adds 0.65 s to any token timeout for each node beyond two.
         if value.isdigit() and 0 < int(value) < _MIN_TOKEN_MS:
-            yield diagnostic_at(location, message=f"token {value} ms: a node that is busy for that long is fenced; Corosync's default has never been below {_MIN_TOKEN_MS} ms")
+            yield diagnostic_at(
+                location,
+                message=f"token {value} ms: a node that is busy for that long is fenced; Corosync's default has never been below {_MIN_TOKEN_MS} ms",
+            )

@@ -25,35 +25,61 @@ def check_replication_hook(config: CibConfig, _budget: float) -> Iterator[Diagno
         ini = read_ini(file)
         if "global.ini" not in (file.path_on_node or file.name) and "system_replication" not in ini.sections:
             continue
-        hooks = [value for (section, key), (value, _) in ini.options.items()
-                 if section.startswith("ha_dr_provider") and key == "provider"]
+        hooks = [
+            value
+            for (section, key), (value, _) in ini.options.items()
+            if section.startswith("ha_dr_provider") and key == "provider"
+        ]
         if not any(_HOOK.search(hook) for hook in hooks):
-            yield diagnostic_at(ini.sections.get("system_replication", file.source.at(1)),
-                     message="there is no [ha_dr_provider_SAPHanaSR]: the cluster learns too late that replication broke, and promotes a site that lacks the latest records")
+            yield diagnostic_at(
+                ini.sections.get("system_replication", file.source.at(1)),
+                message="there is no [ha_dr_provider_SAPHanaSR]: the cluster learns too late that replication broke, and promotes a site that lacks the latest records",
+            )
 
 
 @cib_rule("hana-hook-not-allowed", _HOOK_REFERENCE, SHOWN_BY_REPLICATION_LOSS)
 def check_hook_sudoers(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The sudoers entry for the replication hook names a different SAP system."""
-    systems = {resource.value("SID").lower() for resource in config.cib.resources if resource.type.startswith("SAPHana")} - {""}
+    systems = {
+        resource.value("SID").lower() for resource in config.cib.resources if resource.type.startswith("SAPHana")
+    } - {""}
     for source, number, line in numbered_lines(config.service_files if systems else ()):
         match = re.match(r"\s*(?!#)(?:(\w{3})adm\s)?.*crm_attribute.*\bhana_(\w{3})_", line)
-        unknown = [system_id for system_id in match.groups() if system_id and system_id.lower() not in systems] if match else []
+        unknown = (
+            [system_id for system_id in match.groups() if system_id and system_id.lower() not in systems]
+            if match
+            else []
+        )
         if unknown:
-            yield diagnostic_at(source.at(number), message=f"{unknown[0]} is not a system of this cluster ({', '.join(sorted(systems))}): the hook is not allowed to report that replication broke")
+            yield diagnostic_at(
+                source.at(number),
+                message=f"{unknown[0]} is not a system of this cluster ({', '.join(sorted(systems))}): the hook is not allowed to report that replication broke",
+            )
 
 
-@cib_rule("hana-stops-with-topology", "SAPHanaSR(7), SAPHanaTopology: the order is Optional, or symmetrical=false",
-          "no scenario: SAP's agents are not available")
+@cib_rule(
+    "hana-stops-with-topology",
+    "SAPHanaSR(7), SAPHanaTopology: the order is Optional, or symmetrical=false",
+    "no scenario: SAP's agents are not available",
+)
 def check_topology_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A symmetrical mandatory order stops the database when the read-only SAPHanaTopology agent fails."""
     cib = config.cib
 
     def has_agent(unit: str, *types: str) -> bool:
         return any(resource.type in types for resource in cib.primitives_in.get(unit, ()))
+
     for constraint in cib.constraints("rsc_order"):
-        is_binding = constraint.get("kind", "Mandatory").lower() == "mandatory" and constraint.get("score") != "0" and is_true(
-            {"symmetrical": (constraint.get("symmetrical"), "")}, "symmetrical", True)
-        if is_binding and any(has_agent(first, "SAPHanaTopology") and has_agent(then, "SAPHana", "SAPHanaController")
-                           for then, first in cib.dependencies(constraint)):
-            yield diagnostic_at(cib.at(constraint), message=f"{constraint.get('id')} is mandatory and symmetrical: the database is stopped when the topology agent fails, although that agent only observes")
+        is_binding = (
+            constraint.get("kind", "Mandatory").lower() == "mandatory"
+            and constraint.get("score") != "0"
+            and is_true({"symmetrical": (constraint.get("symmetrical"), "")}, "symmetrical", True)
+        )
+        if is_binding and any(
+            has_agent(first, "SAPHanaTopology") and has_agent(then, "SAPHana", "SAPHanaController")
+            for then, first in cib.dependencies(constraint)
+        ):
+            yield diagnostic_at(
+                cib.at(constraint),
+                message=f"{constraint.get('id')} is mandatory and symmetrical: the database is stopped when the topology agent fails, although that agent only observes",
+            )

@@ -8,7 +8,14 @@ from collections.abc import Iterator
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.lint.addresses import address_resources, network_24, node_addresses
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, SHOWN_BY_REAL_SERVER_LOSS, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    Diagnostic,
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REAL_SERVER_LOSS,
+    cib_rule,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.mounts import mount_points
 from fenceline.config.source.cib_view import Primitive
@@ -26,19 +33,30 @@ def check_promotable_database_settings(config: CibConfig, _budget: float) -> Ite
     """A promotable database lacks notify=true, a replication mode, or a correct node_list."""
     cib = config.cib
     for resource in cib.resources:
-        if resource.clone is None or not cib.is_promotable(resource.clone.get("id")) or resource.type not in _NEEDS_NOTIFY:
+        if (
+            resource.clone is None
+            or not cib.is_promotable(resource.clone.get("id"))
+            or resource.type not in _NEEDS_NOTIFY
+        ):
             continue
         if not is_true(resource.meta | cib.meta_of(resource.clone), "notify", False):
-            yield diagnostic_at(cib.at(resource.clone), message=f"{resource.clone.get('id')} has no notify=true: {resource.id} does not learn which instance is promoted, so its replicas follow no primary")
+            yield diagnostic_at(
+                cib.at(resource.clone),
+                message=f"{resource.clone.get('id')} has no notify=true: {resource.id} does not learn which instance is promoted, so its replicas follow no primary",
+            )
         if resource.type == "pgsql" and resource.value("rep_mode", "none") == "none":
-            yield diagnostic_at(resource.parameters.get("rep_mode", ("", resource.location))[1],
-                     message=f"{resource.id}: rep_mode is none, which is the default: each node has a separate database, and none is promoted")
+            yield diagnostic_at(
+                resource.parameters.get("rep_mode", ("", resource.location))[1],
+                message=f"{resource.id}: rep_mode is none, which is the default: each node has a separate database, and none is promoted",
+            )
         listed = [name for name in re.split(r"[\s,]+", resource.value("node_list")) if name]
         unknown = [name for name in listed if name not in config.members]
         missing = [name for name in config.members if name not in listed]
         if unknown or (listed and missing):
-            yield diagnostic_at(resource.parameters["node_list"][1],
-                     message=f"{resource.id}: node_list is {' '.join(listed)}, but the nodes are {' '.join(config.members)}: a node that is not listed never becomes a replica")
+            yield diagnostic_at(
+                resource.parameters["node_list"][1],
+                message=f"{resource.id}: node_list is {' '.join(listed)}, but the nodes are {' '.join(config.members)}: a node that is not listed never becomes a replica",
+            )
 
 
 @cib_rule("promoted-twice", "the agent's metadata: one instance is promoted, the others follow it", SHOWN_BY_POWER_LOSS)
@@ -51,10 +69,17 @@ def promoted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         meta = cib.meta_of(resource.clone)
         promoted_max, location = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
         if promoted_max.isdigit() and int(promoted_max) > 1:
-            yield diagnostic_at(location, message=f"{resource.clone.get('id')} is promoted on {promoted_max} nodes, but {resource.id} supports only one primary: the second primary diverges from the first")
+            yield diagnostic_at(
+                location,
+                message=f"{resource.clone.get('id')} is promoted on {promoted_max} nodes, but {resource.id} supports only one primary: the second primary diverges from the first",
+            )
 
 
-@cib_rule("galera-not-whole", "ocf_heartbeat_galera(7): wsrep_cluster_address; all instances are promoted", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "galera-not-whole",
+    "ocf_heartbeat_galera(7): wsrep_cluster_address; all instances are promoted",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_galera_membership(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Galera is not promoted on enough nodes, or wsrep_cluster_address does not list the cluster's nodes."""
     cib = config.cib
@@ -64,18 +89,32 @@ def check_galera_membership(config: CibConfig, _budget: float) -> Iterator[Diagn
         meta = cib.meta_of(resource.clone)
         promoted_max, location = meta.get("promoted-max") or meta.get("master-max") or ("1", cib.at(resource.clone))
         if promoted_max.isdigit() and int(promoted_max) < min(3, len(config.members)):
-            yield diagnostic_at(location, message=f"{resource.clone.get('id')} is promoted on {promoted_max} of {len(config.members)} nodes: only promoted instances are Galera members, so the other nodes have no copy")
-        cluster_addresses = [(resource.value("wsrep_cluster_address"), resource.parameters.get("wsrep_cluster_address", ("", ""))[1])]
-        cluster_addresses += [(match[1], source.at(number)) for source, number, line in numbered_lines(config.service_files)
-                 if (match := re.match(r"""\s*wsrep_cluster_address\s*=\s*["']?([^"'\s]+)""", line))]
+            yield diagnostic_at(
+                location,
+                message=f"{resource.clone.get('id')} is promoted on {promoted_max} of {len(config.members)} nodes: only promoted instances are Galera members, so the other nodes have no copy",
+            )
+        cluster_addresses = [
+            (resource.value("wsrep_cluster_address"), resource.parameters.get("wsrep_cluster_address", ("", ""))[1])
+        ]
+        cluster_addresses += [
+            (match[1], source.at(number))
+            for source, number, line in numbered_lines(config.service_files)
+            if (match := re.match(r"""\s*wsrep_cluster_address\s*=\s*["']?([^"'\s]+)""", line))
+        ]
         for text, location in cluster_addresses:
             listed = [name.partition(":")[0] for name in re.split(r"[,\s]+", re.sub(r"^gcomm://", "", text)) if name]
             unknown = [name for name in listed if name not in config.members]
             missing = [name for name in config.members if name not in listed]
             if unknown and len(unknown) < len(listed):
-                yield diagnostic_at(location, message=f"{resource.id}: {', '.join(unknown)} is not a cluster node ({', '.join(config.members)}): an instance that waits for it never starts")
+                yield diagnostic_at(
+                    location,
+                    message=f"{resource.id}: {', '.join(unknown)} is not a cluster node ({', '.join(config.members)}): an instance that waits for it never starts",
+                )
             elif missing and listed and not unknown:
-                yield diagnostic_at(location, message=f"{resource.id}: {', '.join(missing)} is not in wsrep_cluster_address: the agent cannot choose the bootstrap node after all nodes were down")
+                yield diagnostic_at(
+                    location,
+                    message=f"{resource.id}: {', '.join(missing)} is not in wsrep_cluster_address: the agent cannot choose the bootstrap node after all nodes were down",
+                )
 
 
 @cib_rule("galera-of-two", "ocf_heartbeat_galera(7): two_node_mode; Galera: pc.weight, garbd", SHOWN_BY_POWER_LOSS)
@@ -83,14 +122,26 @@ def check_two_node_galera(config: CibConfig, _budget: float) -> Iterator[Diagnos
     """A two-node Galera cluster has no arbitrator, so the surviving node has no majority."""
     has_tie_breaker = any(re.search(r"\bpc\.(weight|ignore_)|\bgarbd?\b", file.source.text) for file in config.files)
     for resource in config.cib.resources if len(config.members) == 2 and not has_tie_breaker else ():
-        if resource.type == "galera" and resource.clone is not None and not is_true(resource.parameters, "two_node_mode", False):
-            yield diagnostic_at(resource.location, message=f"{resource.id}: the survivor of two nodes has no majority, so Galera refuses writes. Set two_node_mode or add an arbitrator (garbd)")
+        if (
+            resource.type == "galera"
+            and resource.clone is not None
+            and not is_true(resource.parameters, "two_node_mode", False)
+        ):
+            yield diagnostic_at(
+                resource.location,
+                message=f"{resource.id}: the survivor of two nodes has no majority, so Galera refuses writes. Set two_node_mode or add an arbitrator (garbd)",
+            )
 
 
 def promotable_postgresql(config: CibConfig) -> list[Primitive]:
     """Return the PostgreSQL resources that are in promotable clones."""
-    return [resource for resource in config.cib.resources if resource.type in ("pgsql", "pgsqlms") and resource.clone is not None
-            and config.cib.is_promotable(resource.clone.get("id"))]
+    return [
+        resource
+        for resource in config.cib.resources
+        if resource.type in ("pgsql", "pgsqlms")
+        and resource.clone is not None
+        and config.cib.is_promotable(resource.clone.get("id"))
+    ]
 
 
 def _primary_conninfo(line: str) -> dict[str, str]:
@@ -99,7 +150,11 @@ def _primary_conninfo(line: str) -> dict[str, str]:
     return dict(re.findall(r"(\w+)\s*=\s*'*([^\s']+)", match[1])) if match else {}
 
 
-@cib_rule("replica-follows-nobody", "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "replica-follows-nobody",
+    "PostgreSQL, Replication: primary_conninfo, wal_level, hot_standby; PAF",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_replication_source(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A PostgreSQL replica follows a fixed address or the wrong port, or replication is disabled."""
     databases, vips = promotable_postgresql(config), address_resources(config.cib)
@@ -111,14 +166,32 @@ def check_replication_source(config: CibConfig, _budget: float) -> Iterator[Diag
         for number, line in enumerate(text.splitlines(), 1):
             conninfo, location = _primary_conninfo(line), file.source.at(number)
             host = conninfo.get("host", "")
-            if host and vips and host not in vips and (host in fixed_addresses or network_24(host) in map(network_24, vips)):
-                description = "the fixed address of one node" if host in fixed_addresses else "an address that no resource provides"
-                yield diagnostic_at(location, message=f"the replica follows {host}, {description}: it loses its primary when another node is promoted. Use the VIP {' or '.join(vips)}")
+            if (
+                host
+                and vips
+                and host not in vips
+                and (host in fixed_addresses or network_24(host) in map(network_24, vips))
+            ):
+                description = (
+                    "the fixed address of one node"
+                    if host in fixed_addresses
+                    else "an address that no resource provides"
+                )
+                yield diagnostic_at(
+                    location,
+                    message=f"the replica follows {host}, {description}: it loses its primary when another node is promoted. Use the VIP {' or '.join(vips)}",
+                )
             if port and conninfo.get("port", port[1]) != port[1]:
-                yield diagnostic_at(location, message=f"the replica connects to port {conninfo['port']}, but the database listens on {port[1]}: it cannot replicate")
+                yield diagnostic_at(
+                    location,
+                    message=f"the replica connects to port {conninfo['port']}, but the database listens on {port[1]}: it cannot replicate",
+                )
             match = re.match(r"\s*(\w+)\s*=?\s*'?(\w+)'?\s*(?:#.*)?$", line)
             if match and match[2].lower() in disabling_values.get(match[1].lower(), ()):
-                yield diagnostic_at(location, message=f"{match[1]} is {match[2]}: a replica cannot follow the primary or cannot be monitored, so {databases[0].id} never has a second instance")
+                yield diagnostic_at(
+                    location,
+                    message=f"{match[1]} is {match[2]}: a replica cannot follow the primary or cannot be monitored, so {databases[0].id} never has a second instance",
+                )
 
 
 @cib_rule("replica-called-otherwise", "PAF, Quick start: application_name is the node's name", SHOWN_BY_POWER_LOSS)
@@ -131,12 +204,22 @@ def check_replica_application_name(config: CibConfig, _budget: float) -> Iterato
         conninfo = _primary_conninfo(line)
         name, location = conninfo.get("application_name", ""), source.at(number)
         if conninfo and not name:
-            yield diagnostic_at(location, message="primary_conninfo has no application_name: PAF requires the node name there and does not start the database without it")
+            yield diagnostic_at(
+                location,
+                message="primary_conninfo has no application_name: PAF requires the node name there and does not start the database without it",
+            )
         if name and (name not in config.members or name in seen):
-            yield diagnostic_at(location, *([seen[name]] if name in seen else []),
-                     message=f"application_name is {name}, " + (
-                         "which another replica also uses" if name in seen else f"but the nodes are {' '.join(config.members)}")
-                          + ": PAF finds replicas by node name and never promotes a node that it does not find")
+            yield diagnostic_at(
+                location,
+                *([seen[name]] if name in seen else []),
+                message=f"application_name is {name}, "
+                + (
+                    "which another replica also uses"
+                    if name in seen
+                    else f"but the nodes are {' '.join(config.members)}"
+                )
+                + ": PAF finds replicas by node name and never promotes a node that it does not find",
+            )
         elif name:
             seen[name] = location
 
@@ -145,49 +228,82 @@ def check_replica_application_name(config: CibConfig, _budget: float) -> Iterato
 def check_replica_limits(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A PostgreSQL limit such as max_connections differs between nodes, so one node cannot start as a replica."""
     seen: dict[str, dict[int, str]] = {}
-    for source, number, line in numbered_lines(file for file in config.service_files if file.node and promotable_postgresql(config)):
-        match = re.match(r"\s*(max_(?:connections|worker_processes|wal_senders|prepared_transactions|"
-                         r"locks_per_transaction))\s*=?\s*(\d+)", line)
+    for source, number, line in numbered_lines(
+        file for file in config.service_files if file.node and promotable_postgresql(config)
+    ):
+        match = re.match(
+            r"\s*(max_(?:connections|worker_processes|wal_senders|prepared_transactions|"
+            r"locks_per_transaction))\s*=?\s*(\d+)",
+            line,
+        )
         if match:
             seen.setdefault(match[1], {}).setdefault(int(match[2]), source.at(number))
     for key, locations in seen.items():
         if len(locations) > 1:
-            yield diagnostic_at(locations[min(locations)], locations[max(locations)],
-                     message=f"{key} is {min(locations)} here but {max(locations)} on another node: the node with the lower value does not start as a replica")
+            yield diagnostic_at(
+                locations[min(locations)],
+                locations[max(locations)],
+                message=f"{key} is {min(locations)} here but {max(locations)} on another node: the node with the lower value does not start as a replica",
+            )
 
 
 @rule("galera-not-one", "MariaDB, Galera Cluster: wsrep_cluster_name", SHOWN_BY_REAL_SERVER_LOSS)
 def check_galera_cluster_name(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The nodes have different values of wsrep_cluster_name."""
-    cluster_names = {match[1]: source.at(number) for source, number, line in numbered_lines(config.service_files)
-            if (match := re.match(r"""\s*wsrep[-_]cluster[-_]name\s*=\s*["']?([^"'\s#]+)""", line))}
+    cluster_names = {
+        match[1]: source.at(number)
+        for source, number, line in numbered_lines(config.service_files)
+        if (match := re.match(r"""\s*wsrep[-_]cluster[-_]name\s*=\s*["']?([^"'\s#]+)""", line))
+    }
     if len(cluster_names) > 1:
-        yield diagnostic_at(*cluster_names.values(), message=f"wsrep_cluster_name is {' and '.join(cluster_names)}: the nodes do not join each other")
+        yield diagnostic_at(
+            *cluster_names.values(),
+            message=f"wsrep_cluster_name is {' and '.join(cluster_names)}: the nodes do not join each other",
+        )
 
 
-@rule("galera-starts-alone", "MariaDB, Galera Cluster: wsrep_cluster_address", "all nodes lose their power, and one "
-      "starts alone")
+@rule(
+    "galera-starts-alone",
+    "MariaDB, Galera Cluster: wsrep_cluster_address",
+    "all nodes lose their power, and one starts alone",
+)
 def galera_starts_alone(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """wsrep_cluster_address is empty or lists the wrong server, so a starting node may not join the others."""
     uses_agent = config.cib is not None and any(resource.type == "galera" for resource in config.cib.resources)
-    proxied_servers = {match[1] for file in config.service_files for match in re.finditer(
-        r"^\s+server\s+\S+\s+([\w.-]+):3306\b", file.source.text, re.MULTILINE)}
-    cluster_addresses = [(source.at(number), match[1].strip("'\" ")) for source, number, line in numbered_lines(config.service_files)
-            if (match := re.match(r"\s*wsrep[_-]cluster[_-]address\s*=\s*([^#]*)", line))]
+    proxied_servers = {
+        match[1]
+        for file in config.service_files
+        for match in re.finditer(r"^\s+server\s+\S+\s+([\w.-]+):3306\b", file.source.text, re.MULTILINE)
+    }
+    cluster_addresses = [
+        (source.at(number), match[1].strip("'\" "))
+        for source, number, line in numbered_lines(config.service_files)
+        if (match := re.match(r"\s*wsrep[_-]cluster[_-]address\s*=\s*([^#]*)", line))
+    ]
     for location, text in cluster_addresses if not uses_agent else ():
         names = {name.partition(":")[0] for name in text.removeprefix("gcomm://").partition("?")[0].split(",") if name}
         if not names:
-            yield diagnostic_at(location, message=f"wsrep_cluster_address is {text}: a starting node does not join the others, but bootstraps a separate cluster")
+            yield diagnostic_at(
+                location,
+                message=f"wsrep_cluster_address is {text}: a starting node does not join the others, but bootstraps a separate cluster",
+            )
         elif len(names ^ proxied_servers) == 2 and len(names) == len(proxied_servers) > 2:
-            yield diagnostic_at(location, message=f"{' '.join(names - proxied_servers)} is not a server of the proxy, and {' '.join(proxied_servers - names)} is not listed: a starting node may find no member to join")
+            yield diagnostic_at(
+                location,
+                message=f"{' '.join(names - proxied_servers)} is not a server of the proxy, and {' '.join(proxied_servers - names)} is not listed: a starting node may find no member to join",
+            )
 
 
 def _has_shared_datadir(config: SourceConfig) -> bool:
     """Return whether the MySQL data directory is on a shared disk, so that all nodes run the same database."""
-    directories = [match[1] for _, _, line in numbered_lines(config.service_files)
-               if (match := re.match(r"""\s*datadir\s*=\s*["']?(/[^\s"'#]+)""", line))]
-    return any(is_under(directory, mount) for directory in ("/var/lib/mysql", *directories)
-               for mount in mount_points(config))
+    directories = [
+        match[1]
+        for _, _, line in numbered_lines(config.service_files)
+        if (match := re.match(r"""\s*datadir\s*=\s*["']?(/[^\s"'#]+)""", line))
+    ]
+    return any(
+        is_under(directory, mount) for directory in ("/var/lib/mysql", *directories) for mount in mount_points(config)
+    )
 
 
 @rule("replicas-alike", "MySQL, Replication: server_id, auto_increment_offset", SHOWN_BY_POWER_LOSS)
@@ -204,21 +320,46 @@ def check_mysql_replica_identity(config: SourceConfig, _budget: float) -> Iterat
             key, value = match[1].replace("-", "_"), match[2]
             name, first_location = seen.setdefault((key, value), (node, file.source.at(number)))
             if name != node:
-                consequence = "neither applies the other's changes" if key == "server_id" else \
-                    "both generate the same auto-increment values"
-                yield diagnostic_at(file.source.at(number), first_location, message=f"{key} is {value} on {node} and on {name}: {consequence}")
-    server_files = {file.node: file for file in config.service_files if file.node and re.search(r"^\s*server[-_]id\s*=", file.source.text,
-                                                                             re.MULTILINE)}
-    has_log_by_node = {name: re.search(r"^\s*log[-_]bin\b", file.source.text, re.MULTILINE) is not None
-            for name, file in server_files.items()}
-    is_cloned = config.cib is not None and any(resource.type in ("mysql", "mariadb") and resource.clone is not None
-                                                for resource in config.cib.resources)
+                consequence = (
+                    "neither applies the other's changes"
+                    if key == "server_id"
+                    else "both generate the same auto-increment values"
+                )
+                yield diagnostic_at(
+                    file.source.at(number),
+                    first_location,
+                    message=f"{key} is {value} on {node} and on {name}: {consequence}",
+                )
+    server_files = {
+        file.node: file
+        for file in config.service_files
+        if file.node and re.search(r"^\s*server[-_]id\s*=", file.source.text, re.MULTILINE)
+    }
+    has_log_by_node = {
+        name: re.search(r"^\s*log[-_]bin\b", file.source.text, re.MULTILINE) is not None
+        for name, file in server_files.items()
+    }
+    is_cloned = config.cib is not None and any(
+        resource.type in ("mysql", "mariadb") and resource.clone is not None for resource in config.cib.resources
+    )
     for name, has_log in has_log_by_node.items():
-        if not has_log and any(has_log_by_node.values()) and (is_cloned or any(
-                "auto_increment_offset" in file.source.text.replace("-", "_") for file in server_files.values())):
-            number = next(number for number, line in enumerate(server_files[name].source.text.splitlines(), 1)
-                          if re.match(r"\s*server[-_]id", line))
-            yield diagnostic_at(server_files[name].source.at(number), message=f"{name} has no log_bin: its writes never reach the other servers")
+        if (
+            not has_log
+            and any(has_log_by_node.values())
+            and (
+                is_cloned
+                or any("auto_increment_offset" in file.source.text.replace("-", "_") for file in server_files.values())
+            )
+        ):
+            number = next(
+                number
+                for number, line in enumerate(server_files[name].source.text.splitlines(), 1)
+                if re.match(r"\s*server[-_]id", line)
+            )
+            yield diagnostic_at(
+                server_files[name].source.at(number),
+                message=f"{name} has no log_bin: its writes never reach the other servers",
+            )
 
 
 def _mysql_settings(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]]]:
@@ -227,11 +368,16 @@ def _mysql_settings(config: SourceConfig) -> dict[str, dict[str, tuple[str, str]
     for node, file in config.node_files:
         for source, number, line in numbered_lines([file]):
             if match := re.match(r"""\s*([a-z][\w-]*)\s*(?:=\s*["']?([^\s"'#]*).*)?$""", line, re.IGNORECASE):
-                settings_by_node.setdefault(node, {})[match[1].lower().replace("-", "_")] = match[2] or "", source.at(number)
+                settings_by_node.setdefault(node, {})[match[1].lower().replace("-", "_")] = (
+                    match[2] or "",
+                    source.at(number),
+                )
     return {node: settings for node, settings in settings_by_node.items() if "server_id" in settings}
 
 
-@rule("replicas-number-alike", "MySQL, Replication: auto_increment_increment, auto_increment_offset", SHOWN_BY_POWER_LOSS)
+@rule(
+    "replicas-number-alike", "MySQL, Replication: auto_increment_increment, auto_increment_offset", SHOWN_BY_POWER_LOSS
+)
 def check_auto_increment_collision(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several MySQL servers accept writes and generate the same auto-increment values."""
     servers = _mysql_settings(config)
@@ -239,14 +385,36 @@ def check_auto_increment_collision(config: SourceConfig, _budget: float) -> Iter
     # A read-only server generates no values. Galera, group replication and agents avoid collisions themselves.
     is_coordinated = any(re.match("(super_)?read_only|wsrep_|group_replication", key) for key in keys)
     server_ids = {settings["server_id"][0] for settings in servers.values()}
-    if len(server_ids) < 2 or is_coordinated or config.cib is not None or _has_shared_datadir(config) or len(
-            {"log_bin" in settings for settings in servers.values()}) > 1:
+    if (
+        len(server_ids) < 2
+        or is_coordinated
+        or config.cib is not None
+        or _has_shared_datadir(config)
+        or len({"log_bin" in settings for settings in servers.values()}) > 1
+    ):
         return
-    increments = {node: settings.get("auto_increment_increment", ("1", settings["server_id"][1])) for node, settings in servers.items()}
-    offsets = {node: settings.get("auto_increment_offset", ("1", settings["server_id"][1])) for node, settings in servers.items()}
-    too_small = {node: location for node, (value, location) in increments.items() if value.isdigit() and int(value) < len(servers)}
+    increments = {
+        node: settings.get("auto_increment_increment", ("1", settings["server_id"][1]))
+        for node, settings in servers.items()
+    }
+    offsets = {
+        node: settings.get("auto_increment_offset", ("1", settings["server_id"][1]))
+        for node, settings in servers.items()
+    }
+    too_small = {
+        node: location
+        for node, (value, location) in increments.items()
+        if value.isdigit() and int(value) < len(servers)
+    }
     if too_small:
-        yield diagnostic_at(*too_small.values(), message=f"{' and '.join(too_small)}: auto_increment_increment is less than {len(servers)}, but {len(servers)} servers accept writes: after a failover they generate the same values, and replication stops")
-    elif len({value for value, _ in offsets.values()}) == 1 and any("auto_increment_offset" not in settings
-                                                                   for settings in servers.values()):
-        yield diagnostic_at(*(location for _, location in offsets.values()), message="auto_increment_offset defaults to 1 and is the same on all servers: they generate the same auto-increment values")
+        yield diagnostic_at(
+            *too_small.values(),
+            message=f"{' and '.join(too_small)}: auto_increment_increment is less than {len(servers)}, but {len(servers)} servers accept writes: after a failover they generate the same values, and replication stops",
+        )
+    elif len({value for value, _ in offsets.values()}) == 1 and any(
+        "auto_increment_offset" not in settings for settings in servers.values()
+    ):
+        yield diagnostic_at(
+            *(location for _, location in offsets.values()),
+            message="auto_increment_offset defaults to 1 and is the same on all servers: they generate the same auto-increment values",
+        )

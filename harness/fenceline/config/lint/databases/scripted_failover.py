@@ -11,18 +11,27 @@ from fenceline.config.source.input_files import InputFile, numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 
 #: A command or setting that names the primary of a replica.
-_PRIMARY_ADDRESS = re.compile(r"\b(?:replicaof|slaveof|(?:master|source)_host\s*=|primary_conninfo\b.*\bhost=)"
-                      r"\s*['\"]?(\d+\.\d+\.\d+\.\d+)", re.IGNORECASE)
+_PRIMARY_ADDRESS = re.compile(
+    r"\b(?:replicaof|slaveof|(?:master|source)_host\s*=|primary_conninfo\b.*\bhost=)"
+    r"\s*['\"]?(\d+\.\d+\.\d+\.\d+)",
+    re.IGNORECASE,
+)
 _PROMOTE_COMMAND = re.compile(r"\b(?:no one|reset (?:slave|replica)|stop (?:slave|replica)|promote)\b", re.IGNORECASE)
 #: Ports of programs that speak a database's protocol: pgbouncer, ProxySQL, MaxScale, Sentinel and pgpool.
 _PROXY_PORTS = ("6432", "6033", "4006", "26379", "9999")
 #: (client command, its port option, the server's file name, its port setting, default port). All but the last are
 #: patterns.
-_CLIENTS = ((r"(?:redis|valkey)-cli\b", r"\s-p\s*(\d+)", r"(?:redis|valkey).*\.conf", r"^port\s+(\d+)", "6379"),
-          (r"(?:mysql|mariadb)(?:admin|-admin|check)?\b", r"\s(?:-P\s*|--port[= ])(\d+)", r".*\.cnf",
-           r"^port\s*=\s*(\d+)", "3306"),
-          (r"(?:psql|pg_isready)\b", r"\s(?:-p\s*|--port[= ])(\d+)", r"postgresql.*\.conf", r"^port\s*=\s*(\d+)",
-           "5432"))
+_CLIENTS = (
+    (r"(?:redis|valkey)-cli\b", r"\s-p\s*(\d+)", r"(?:redis|valkey).*\.conf", r"^port\s+(\d+)", "6379"),
+    (
+        r"(?:mysql|mariadb)(?:admin|-admin|check)?\b",
+        r"\s(?:-P\s*|--port[= ])(\d+)",
+        r".*\.cnf",
+        r"^port\s*=\s*(\d+)",
+        "3306",
+    ),
+    (r"(?:psql|pg_isready)\b", r"\s(?:-p\s*|--port[= ])(\d+)", r"postgresql.*\.conf", r"^port\s*=\s*(\d+)", "5432"),
+)
 
 
 @rule("replica-follows-itself", "redis.conf: replicaof; MySQL: CHANGE MASTER TO, MASTER_HOST", SHOWN_BY_POWER_LOSS)
@@ -37,24 +46,39 @@ def replica_follows_itself(config: SourceConfig, _budget: float) -> Iterator[Dia
             if match := _PRIMARY_ADDRESS.search(line):
                 followers.setdefault(match[1], {})[node] = source.at(number)
     for address, locations in followers.items():
-        if len(locations) == len(config.members) > 1 and address not in vips and (has_promotion or address in fixed_addresses):
-            yield diagnostic_at(*locations.values(), message=f"{' and '.join(locations)} replicate from {address}, which is one of them: that node follows itself and receives nothing from the other")
+        if (
+            len(locations) == len(config.members) > 1
+            and address not in vips
+            and (has_promotion or address in fixed_addresses)
+        ):
+            yield diagnostic_at(
+                *locations.values(),
+                message=f"{' and '.join(locations)} replicate from {address}, which is one of them: that node follows itself and receives nothing from the other",
+            )
 
 
 @rule("replica-without-password", "redis.conf: requirepass, masterauth", SHOWN_BY_POWER_LOSS)
 def replica_without_password(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Redis has requirepass without masterauth, so the primary rejects its replicas."""
-    if config.cib is None and any(re.search(r"\b(replicaof|slaveof)\s", file.source.text, re.IGNORECASE)
-                                    for file in config.service_files):
+    if config.cib is None and any(
+        re.search(r"\b(replicaof|slaveof)\s", file.source.text, re.IGNORECASE) for file in config.service_files
+    ):
         for source, number, line in numbered_lines(config.service_files):
             if re.match(r"requirepass\s", line) and not re.search(r"^masterauth\s", source.text, re.MULTILINE):
-                yield diagnostic_at(source.at(number), message="requirepass is set without masterauth: the primary rejects the replicas, so they have none of its data")
+                yield diagnostic_at(
+                    source.at(number),
+                    message="requirepass is set without masterauth: the primary rejects the replicas, so they have none of its data",
+                )
 
 
-def _server_ports(config: SourceConfig, file_name: str, port_setting: str, default_port: str) -> tuple[list[InputFile], set[str]]:
+def _server_ports(
+    config: SourceConfig, file_name: str, port_setting: str, default_port: str
+) -> tuple[list[InputFile], set[str]]:
     """Return the server's configuration files and the ports that they set, or the default port."""
     server_files = [file for file in config.service_files if re.fullmatch(file_name, file.basename)]
-    return server_files, {port for file in server_files for port in re.findall(port_setting, file.source.text, re.MULTILINE)} or {default_port}
+    return server_files, {
+        port for file in server_files for port in re.findall(port_setting, file.source.text, re.MULTILINE)
+    } or {default_port}
 
 
 @rule("check-asks-other-port", "the client's manual: the port; the daemon's own file", SHOWN_BY_KILL)
@@ -66,4 +90,7 @@ def check_asks_other_port(config: SourceConfig, _budget: float) -> Iterator[Diag
             is_local = line.lstrip()[:1] != "#" and re.search(r"127\.0\.0\.1|localhost|^(?!.*\s-h)", line)
             match = re.search(rf"{client}[^;&|]*?{port_option}", line) if is_local else None
             if match and match[1] not in (*ports, *_PROXY_PORTS):
-                yield diagnostic_at(source.at(number), message=f"the check connects to port {match[1]}, but the database listens on {' '.join(sorted(ports))}: the check always fails")
+                yield diagnostic_at(
+                    source.at(number),
+                    message=f"the check connects to port {match[1]}, but the database listens on {' '.join(sorted(ports))}: the check always fails",
+                )

@@ -22,37 +22,73 @@ def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if resource.agent != "ocf:linbit:drbd":
             continue
         if resource.clone is None or not cib.is_promotable(resource.clone.get("id")):
-            yield diagnostic_at(resource.location, message=f"{resource.id} is not in a promotable clone: no node ever becomes primary")
+            yield diagnostic_at(
+                resource.location, message=f"{resource.id} is not in a promotable clone: no node ever becomes primary"
+            )
             continue
-        meta = {name.replace("_", "-"): setting for name, setting in (resource.meta | cib.meta_of(resource.clone)).items()}
-        if not is_true(meta, "notify", False) and not is_true(resource.parameters, "ignore_missing_notifications", False):
-            yield diagnostic_at(cib.at(resource.clone), message=f"{resource.clone.get('id')} has no notify=true: the DRBD agent refuses to start")
+        meta = {
+            name.replace("_", "-"): setting for name, setting in (resource.meta | cib.meta_of(resource.clone)).items()
+        }
+        if not is_true(meta, "notify", False) and not is_true(
+            resource.parameters, "ignore_missing_notifications", False
+        ):
+            yield diagnostic_at(
+                cib.at(resource.clone),
+                message=f"{resource.clone.get('id')} has no notify=true: the DRBD agent refuses to start",
+            )
         for attribute, required in (("clone-node-max", "1"), ("promoted-node-max", "1"), ("master-node-max", "1")):
             if meta.get(attribute, (required, ""))[0] != required:
-                yield diagnostic_at(meta[attribute][1], message=f"{resource.clone.get('id')}: {attribute} is {meta[attribute][0]}, but a node has only one replica: the DRBD agent rejects the value")
+                yield diagnostic_at(
+                    meta[attribute][1],
+                    message=f"{resource.clone.get('id')}: {attribute} is {meta[attribute][0]}, but a node has only one replica: the DRBD agent rejects the value",
+                )
         for drbd in drbd_resources(config):
             hosts = [host for section in drbd.block.all("on") if section.body is not None for host in section.words[1:]]
             clone_max = meta.get("clone-max", ("", ""))
-            if drbd.block.words[1] == resource.value("drbd_resource") and clone_max[0].isdigit() and 1 < int(clone_max[0]) < len(
-                    {short_name(name) for name in hosts} & {short_name(name) for name in config.members}):
-                yield diagnostic_at(clone_max[1], drbd.file.at(drbd.block),
-                         message=f"{resource.clone.get('id')} runs on {clone_max[0]} nodes, but {drbd.block.value} has replicas on {len(hosts)}: one replica is never connected")
+            if (
+                drbd.block.words[1] == resource.value("drbd_resource")
+                and clone_max[0].isdigit()
+                and 1
+                < int(clone_max[0])
+                < len({short_name(name) for name in hosts} & {short_name(name) for name in config.members})
+            ):
+                yield diagnostic_at(
+                    clone_max[1],
+                    drbd.file.at(drbd.block),
+                    message=f"{resource.clone.get('id')} runs on {clone_max[0]} nodes, but {drbd.block.value} has replicas on {len(hosts)}: one replica is never connected",
+                )
         promoted_max = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
-        fstypes = {mount.value("fstype").lower() for mount in cib.resources if mount.type == "Filesystem"
-                 and re.match(r"/dev/drbd", mount.value("device")) and _is_on_drbd(cib, mount, resource)}
+        fstypes = {
+            mount.value("fstype").lower()
+            for mount in cib.resources
+            if mount.type == "Filesystem"
+            and re.match(r"/dev/drbd", mount.value("device"))
+            and _is_on_drbd(cib, mount, resource)
+        }
         if promoted_max[0] not in ("0", "1") and fstypes and not fstypes & set(CLUSTER_FILESYSTEMS):
-            yield diagnostic_at(promoted_max[1], message=f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but holds {', '.join(sorted(fstypes))}, which is not a cluster file system")
+            yield diagnostic_at(
+                promoted_max[1],
+                message=f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but holds {', '.join(sorted(fstypes))}, which is not a cluster file system",
+            )
         elif promoted_max[0] not in ("0", "1"):
             for drbd in drbd_resources(config):
                 setting = drbd.all(("net",), "allow-two-primaries")
                 if drbd.block.words[1] == resource.value("drbd_resource") and (
-                        not setting or booleans.DRBD.is_false(setting[-1][1].value)):
-                    yield diagnostic_at(promoted_max[1], drbd.file.at(setting[-1][1] if setting else drbd.block), message=(
-                        f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but {drbd.block.value} has no allow-two-primaries: DRBD refuses the second promotion"))
+                    not setting or booleans.DRBD.is_false(setting[-1][1].value)
+                ):
+                    yield diagnostic_at(
+                        promoted_max[1],
+                        drbd.file.at(setting[-1][1] if setting else drbd.block),
+                        message=(
+                            f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but {drbd.block.value} has no allow-two-primaries: DRBD refuses the second promotion"
+                        ),
+                    )
 
 
 def _is_on_drbd(cib: Cib, mount: Primitive, drbd: Primitive) -> bool:
     """Return whether ``mount`` is on ``drbd``, because that is the only DRBD resource or a constraint links them."""
     drbd_units = {resource.top_level_id for resource in cib.resources if resource.agent == "ocf:linbit:drbd"}
-    return len(drbd_units) == 1 or any((mount.top_level_id, drbd.top_level_id) in cib.dependencies(constraint)
-                                   for constraint in cib.constraints("rsc_colocation", "rsc_order"))
+    return len(drbd_units) == 1 or any(
+        (mount.top_level_id, drbd.top_level_id) in cib.dependencies(constraint)
+        for constraint in cib.constraints("rsc_colocation", "rsc_order")
+    )

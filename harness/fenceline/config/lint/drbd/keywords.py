@@ -10,7 +10,16 @@ from fenceline.config.lint.keyword_tables import KEYWORDS, find_typos
 from fenceline.config.source.source_config import SourceConfig
 
 #: DRBD keywords that are followed by user-defined names.
-_KEYWORDS_BEFORE_NAMES = ("connection", "host", "hosts", "include", "on", "resource", "resync-after", "stacked-on-top-of")
+_KEYWORDS_BEFORE_NAMES = (
+    "connection",
+    "host",
+    "hosts",
+    "include",
+    "on",
+    "resource",
+    "resync-after",
+    "stacked-on-top-of",
+)
 
 
 @rule("drbd-word-unknown", "drbd.conf(5)", SHOWN_BY_POWER_LOSS)
@@ -18,14 +27,22 @@ def check_drbd_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagno
     """A DRBD keyword is misspelt, or a statement lacks its semicolon."""
     for file in config.drbd:
         for location, typo, intended in find_typos(file, file.root, KEYWORDS["drbd"], None):
-            yield diagnostic_at(location, message=f"{typo} is not a keyword (did you mean {intended}?): drbdadm rejects the file")
+            yield diagnostic_at(
+                location, message=f"{typo} is not a keyword (did you mean {intended}?): drbdadm rejects the file"
+            )
         for directive in _unterminated(file.root):
-            yield diagnostic_at(file.at(directive), message=f"there is no semicolon after {directive.name}: drbdadm rejects the file")
+            yield diagnostic_at(
+                file.at(directive), message=f"there is no semicolon after {directive.name}: drbdadm rejects the file"
+            )
 
 
 def _unterminated(block: Directive) -> Iterator[Directive]:
     """Yield the statements that run on into another DRBD keyword, because their semicolon is missing."""
     for directive in block.body or ():
         yield from _unterminated(directive)
-        if directive.name in KEYWORDS["drbd"] and directive.name not in _KEYWORDS_BEFORE_NAMES and set(directive.words[1:]) & KEYWORDS["drbd"]:
+        if (
+            directive.name in KEYWORDS["drbd"]
+            and directive.name not in _KEYWORDS_BEFORE_NAMES
+            and set(directive.words[1:]) & KEYWORDS["drbd"]
+        ):
             yield directive

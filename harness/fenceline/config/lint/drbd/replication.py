@@ -8,7 +8,14 @@ from collections.abc import Iterator
 from fenceline.config.formats import booleans
 from fenceline.config.formats.drbd import device_paths
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, SHOWN_BY_REPLICATION_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    Diagnostic,
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REJOIN,
+    SHOWN_BY_REPLICATION_LOSS,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.lint.heartbeat.haresources import misspelled_nodes
 from fenceline.config.lint.mounts import haresources_tokens, mounted_devices
@@ -19,14 +26,25 @@ from fenceline.config.source.source_config import SourceConfig
 
 def _uses_drbd(config: SourceConfig) -> bool:
     # DRBD 9 promotes a resource automatically when its device is mounted.
-    return (any(resource.type == "drbd" or resource.value("device").startswith("/dev/drbd") for resource in config.cib.resources)
-            if config.cib else False) or any(
-        token.startswith("drbddisk::") for _, token in haresources_tokens(config)) or (
-        config.cluster_conf is not None and any(element.tag == "drbd" for element in config.cluster_conf[1].walk()))
+    return (
+        (
+            any(
+                resource.type == "drbd" or resource.value("device").startswith("/dev/drbd")
+                for resource in config.cib.resources
+            )
+            if config.cib
+            else False
+        )
+        or any(token.startswith("drbddisk::") for _, token in haresources_tokens(config))
+        or (config.cluster_conf is not None and any(element.tag == "drbd" for element in config.cluster_conf[1].walk()))
+    )
 
 
-@rule("drbd-not-fenced", "drbd.conf(5), fencing and fence-peer; DRBD user's guide, Using resource-level fencing",
-      SHOWN_BY_REPLICATION_LOSS)
+@rule(
+    "drbd-not-fenced",
+    "drbd.conf(5), fencing and fence-peer; DRBD user's guide, Using resource-level fencing",
+    SHOWN_BY_REPLICATION_LOSS,
+)
 def drbd_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A DRBD resource has neither resource-level fencing nor quorum, so an outdated peer can be promoted."""
     for resource in drbd_resources(config) if _uses_drbd(config) else ():
@@ -35,29 +53,55 @@ def drbd_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         policy = resource.value(("disk", "net"), "fencing")
         handlers = resource.all(("handlers",), "fence-peer", "outdate-peer")
         if (handlers and policy not in ("", "dont-care")) or resource.value(("options",), "quorum") not in (
-                "", "off", "1"):  # a quorum of 1 is always met
+            "",
+            "off",
+            "1",
+        ):  # a quorum of 1 is always met
             continue
         culprits = [(file, section) for file, common in resource.common for section in common.all("handlers")][:1]
         quorum = resource.all(("options",), "quorum")[-1:]
         relevant_section = "net" if handlers else "handlers"
-        culprits += sorted(((resource.file, section) for section in resource.block.all("handlers", "net")),
-                         key=lambda pair: pair[1].name != relevant_section)[:1] or [(resource.file, resource.block)]
-        missing = " and ".join(problem for problem, is_present in (
-            ("no fence-peer handler", handlers), ("no fencing policy (dont-care)", policy not in ("", "dont-care")))
-            if not is_present)
-        yield diagnostic_at(*(file.at(section) for file, section in (*quorum, *culprits)),
-                 message=f"{resource.block.value}: {f'quorum is {quorum[0][1].value}, ' if quorum else ''}{missing}: when replication is interrupted, the peer is not marked as outdated and may be promoted. Acknowledged writes are then lost, and the replicas diverge")
+        culprits += sorted(
+            ((resource.file, section) for section in resource.block.all("handlers", "net")),
+            key=lambda pair: pair[1].name != relevant_section,
+        )[:1] or [(resource.file, resource.block)]
+        missing = " and ".join(
+            problem
+            for problem, is_present in (
+                ("no fence-peer handler", handlers),
+                ("no fencing policy (dont-care)", policy not in ("", "dont-care")),
+            )
+            if not is_present
+        )
+        yield diagnostic_at(
+            *(file.at(section) for file, section in (*quorum, *culprits)),
+            message=f"{resource.block.value}: {f'quorum is {quorum[0][1].value}, ' if quorum else ''}{missing}: when replication is interrupted, the peer is not marked as outdated and may be promoted. Acknowledged writes are then lost, and the replicas diverge",
+        )
 
 
 @rule("dopd-missing", "DRBD user's guide 8.3, Using dopd: respawn and apiauth in ha.cf", SHOWN_BY_REPLICATION_LOSS)
 def dopd_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD's fence-peer handler needs dopd, which is not started."""
-    handlers = list(dict.fromkeys(file.at(handler) for resource in drbd_resources(config) for file, handler in resource.all(
-        ("handlers",), "fence-peer", "outdate-peer") if "drbd-peer-outdater" in handler.value))
+    handlers = list(
+        dict.fromkeys(
+            file.at(handler)
+            for resource in drbd_resources(config)
+            for file, handler in resource.all(("handlers",), "fence-peer", "outdate-peer")
+            if "drbd-peer-outdater" in handler.value
+        )
+    )
     ha_cf_files = [input_file for input_file in config.files if input_file.kind == "ha.cf"]
-    if handlers and not any(re.search(r"^\s*respawn\s.*\bdopd\b", input_file.source.text, re.MULTILINE) for input_file in ha_cf_files):
-        problem = "but no ha.cf starts it (respawn)" if ha_cf_files else "which is part of Heartbeat, and this cluster does not use Heartbeat"
-        yield diagnostic_at(*handlers, message=f"drbd-peer-outdater needs dopd, {problem}: the peer is never marked as outdated")
+    if handlers and not any(
+        re.search(r"^\s*respawn\s.*\bdopd\b", input_file.source.text, re.MULTILINE) for input_file in ha_cf_files
+    ):
+        problem = (
+            "but no ha.cf starts it (respawn)"
+            if ha_cf_files
+            else "which is part of Heartbeat, and this cluster does not use Heartbeat"
+        )
+        yield diagnostic_at(
+            *handlers, message=f"drbd-peer-outdater needs dopd, {problem}: the peer is never marked as outdated"
+        )
 
 
 @rule("drbd-hosts", "drbd.conf(5): on HOST, as uname -n says; address", SHOWN_BY_POWER_LOSS)
@@ -70,15 +114,27 @@ def drbd_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if len(members) == len(sections) > 1 and names & members and members - names and not misspelled_nodes(config):
             culprit = next((section for section in sections if short_name(section.value) not in members), sections[-1])
             problem = "is listed twice" if short_name(culprit.value) in members else "is not a cluster node"
-            yield diagnostic_at(resource.file.at(culprit), message=f"{resource.block.value}: {culprit.value} {problem}, and {' '.join(members - names)} has no section: DRBD does not start on that node")
+            yield diagnostic_at(
+                resource.file.at(culprit),
+                message=f"{resource.block.value}: {culprit.value} {problem}, and {' '.join(members - names)} has no section: DRBD does not start on that node",
+            )
         heartbeat_names = {name for name in config.members if config.ha_cf}
         for section in sections:
             if heartbeat_names and section.value not in heartbeat_names and short_name(section.value) in members:
-                yield diagnostic_at(resource.file.at(section), message=f"{resource.block.value}: DRBD compares {section.value} with the output of uname -n, but Heartbeat's node names are {' '.join(sorted(heartbeat_names))}: DRBD does not start on that node")
+                yield diagnostic_at(
+                    resource.file.at(section),
+                    message=f"{resource.block.value}: DRBD compares {section.value} with the output of uname -n, but Heartbeat's node names are {' '.join(sorted(heartbeat_names))}: DRBD does not start on that node",
+                )
         addresses = [address for section in sections if (address := section.last("address"))]
         loopback = [address for address in addresses if address.words[-1].startswith("127.")]
         if len(loopback) < len(addresses):  # if all are loopback addresses, a tunnel connects them
-            yield from (diagnostic_at(resource.file.at(address), message=f"{resource.block.value}: {address.words[-1]} is a loopback address: the nodes never connect") for address in loopback)
+            yield from (
+                diagnostic_at(
+                    resource.file.at(address),
+                    message=f"{resource.block.value}: {address.words[-1]} is a loopback address: the nodes never connect",
+                )
+                for address in loopback
+            )
         seen: dict[str, Directive] = {}
         for section in sections:
             address = section.last("address")
@@ -86,8 +142,11 @@ def drbd_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 continue
             first = seen.setdefault(" ".join(address.words), address)
             if first is not address:
-                yield diagnostic_at(resource.file.at(address), resource.file.at(first),
-                         message=f"{resource.block.value}: both nodes have the address {address.words[-1]}: they never connect")
+                yield diagnostic_at(
+                    resource.file.at(address),
+                    resource.file.at(first),
+                    message=f"{resource.block.value}: both nodes have the address {address.words[-1]}: they never connect",
+                )
 
 
 @rule("drbd-unknown", "drbd.conf(5): resource, device", SHOWN_BY_POWER_LOSS)
@@ -97,32 +156,53 @@ def drbd_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     The input may lack some DRBD files, so an unknown name is reported only if a defined resource is unused.
     """
     blocks = [drbd.block for drbd in drbd_resources(config)]
-    references = [resource.parameters["drbd_resource"] for resource in (config.cib.resources if config.cib else ())
-            if resource.type == "drbd" and "drbd_resource" in resource.parameters]
-    references += [(token.partition("::")[2], location) for location, token in haresources_tokens(config) if token.startswith("drbddisk::")]
+    references = [
+        resource.parameters["drbd_resource"]
+        for resource in (config.cib.resources if config.cib else ())
+        if resource.type == "drbd" and "drbd_resource" in resource.parameters
+    ]
+    references += [
+        (token.partition("::")[2], location)
+        for location, token in haresources_tokens(config)
+        if token.startswith("drbddisk::")
+    ]
     known, used = {block.words[1] for block in blocks}, {name for name, _ in references}
     for name in sorted(used - known) if known - used else ():
-        yield diagnostic_at(*(location for referenced, location in references if referenced == name),
-                 message=f"there is no DRBD resource {name} (defined but unused: {', '.join(sorted(known - used))})")
+        yield diagnostic_at(
+            *(location for referenced, location in references if referenced == name),
+            message=f"there is no DRBD resource {name} (defined but unused: {', '.join(sorted(known - used))})",
+        )
     devices = {device for block in blocks for device in device_paths(block)}
-    for device in dict.fromkeys(mounted for mounted, _, _ in mounted_devices(config)) if blocks and used <= known else ():
+    for device in (
+        dict.fromkeys(mounted for mounted, _, _ in mounted_devices(config)) if blocks and used <= known else ()
+    ):
         if re.match(r"/dev/drbd(\d|_|/by-res/)", device) and device not in devices:
-            yield diagnostic_at(*(location for mounted, _, location in mounted_devices(config) if mounted == device),
-                     message=f"{device} is not the device of any DRBD resource ({', '.join(sorted(known))}): it cannot be mounted")
+            yield diagnostic_at(
+                *(location for mounted, _, location in mounted_devices(config) if mounted == device),
+                message=f"{device} is not the device of any DRBD resource ({', '.join(sorted(known))}): it cannot be mounted",
+            )
 
 
-@rule("drbd-not-unfenced", "DRBD user's guide, Using resource-level fencing: after-resync-target, unfence-peer",
-      SHOWN_BY_REJOIN)
+@rule(
+    "drbd-not-unfenced",
+    "DRBD user's guide, Using resource-level fencing: after-resync-target, unfence-peer",
+    SHOWN_BY_REJOIN,
+)
 def drbd_not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """crm-fence-peer has no matching unfence handler, so its ban stays after the peer has resynchronized."""
     names_by_location: dict[str, list[str]] = {}
     for resource in drbd_resources(config):
-        handlers = [handler for handler in resource.all(("handlers",), "fence-peer") if "crm-fence-peer" in handler[1].value]
+        handlers = [
+            handler for handler in resource.all(("handlers",), "fence-peer") if "crm-fence-peer" in handler[1].value
+        ]
         unfence_handlers = resource.all(("handlers",), "unfence-peer", "after-resync-target")
         if handlers and not any("unfence" in handler.value for _, handler in unfence_handlers):
             names_by_location.setdefault(handlers[-1][0].at(handlers[-1][1]), []).append(resource.block.value)
     for location, names in names_by_location.items():
-        yield diagnostic_at(location, message=f"{', '.join(names)}: crm-fence-peer bans the peer, but no crm-unfence-peer handler (unfence-peer, after-resync-target) lifts the ban: the next failover fails")
+        yield diagnostic_at(
+            location,
+            message=f"{', '.join(names)}: crm-fence-peer bans the peer, but no crm-unfence-peer handler (unfence-peer, after-resync-target) lifts the ban: the next failover fails",
+        )
 
 
 @rule("drbd-protocol", "drbd.conf(5), protocol", SHOWN_BY_REPLICATION_LOSS)
@@ -135,8 +215,11 @@ def drbd_protocol(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if protocols and protocols[-1][1].value.upper() in ("A", "B") and not resource.is_stacked:
             names_by_location.setdefault(protocols[-1][0].at(protocols[-1][1]), []).append(resource.block.value)
     for location, names in names_by_location.items():
-        yield diagnostic_at(location, message=f"{', '.join(names)}: with this protocol a write is acknowledged before it is on the "
-                             "peer's disk: a failover may lose it")
+        yield diagnostic_at(
+            location,
+            message=f"{', '.join(names)}: with this protocol a write is acknowledged before it is on the "
+            "peer's disk: a failover may lose it",
+        )
 
 
 @rule("drbd-two-primaries", "drbd.conf(5), allow-two-primaries", SHOWN_BY_REPLICATION_LOSS)
@@ -149,9 +232,17 @@ def drbd_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             continue
         fstypes = {mounted[device] for device in device_paths(resource.block) if device in mounted}
         primitives = config.cib.resources if config.cib else []
-        if not fstypes and any(primitive.agent == "ocf:linbit:drbd" for primitive in primitives) and not any(
-                primitive.type in ("VirtualDomain", "Xen", "controld") for primitive in primitives):
-            yield diagnostic_at(settings[-1][0].at(settings[-1][1]),
-                     message=f"allow-two-primaries is on, but nothing on {resource.block.value} needs it (a cluster file system or live migration): two nodes may write to it")
+        if (
+            not fstypes
+            and any(primitive.agent == "ocf:linbit:drbd" for primitive in primitives)
+            and not any(primitive.type in ("VirtualDomain", "Xen", "controld") for primitive in primitives)
+        ):
+            yield diagnostic_at(
+                settings[-1][0].at(settings[-1][1]),
+                message=f"allow-two-primaries is on, but nothing on {resource.block.value} needs it (a cluster file system or live migration): two nodes may write to it",
+            )
         if fstypes and not fstypes & set(CLUSTER_FILESYSTEMS):
-            yield diagnostic_at(settings[-1][0].at(settings[-1][1]), message=f"allow-two-primaries is on, but {resource.block.value} holds {', '.join(sorted(fstypes)) or 'a file system'}, which is not a cluster file system: two nodes may mount it")
+            yield diagnostic_at(
+                settings[-1][0].at(settings[-1][1]),
+                message=f"allow-two-primaries is on, but {resource.block.value} holds {', '.join(sorted(fstypes)) or 'a file system'}, which is not a cluster file system: two nodes may mount it",
+            )

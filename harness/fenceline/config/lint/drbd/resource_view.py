@@ -32,7 +32,11 @@ class DrbdResource:
             own_blocks += self.block.all("connection", "connection-mesh")
         directives = []
         for file, block in (*self.common, *((self.file, own_block) for own_block in own_blocks)):
-            for section in (subsection for section_name in sections for subsection in (block.all(section_name) if section_name else [block])):
+            for section in (
+                subsection
+                for section_name in sections
+                for subsection in (block.all(section_name) if section_name else [block])
+            ):
                 directives += [(file, directive) for directive in section.all(*names)]
         return directives
 
@@ -45,8 +49,12 @@ class DrbdResource:
 def drbd_resources(config: SourceConfig) -> Iterator[DrbdResource]:
     """Yield all resources of the DRBD configuration."""
     for file in config.drbd:
-        common = tuple((other, block) for other in config.drbd if None in (file.node, other.node)
-                       or other.node == file.node for block in other.root.all("common"))
+        common = tuple(
+            (other, block)
+            for other in config.drbd
+            if None in (file.node, other.node) or other.node == file.node
+            for block in other.root.all("common")
+        )
         for block in file.root.all("resource"):
             if len(block.words) > 1 and block.body is not None:
                 yield DrbdResource(file, block, common)

@@ -7,7 +7,14 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.source.cib_view import short_name
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REPLICATION_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REPLICATION_LOSS,
+    SHOWN_BY_REJOIN,
+    Diagnostic,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.corosync import ring_addresses
@@ -17,7 +24,9 @@ from fenceline.config.lint.drbd.resource_view import DrbdResource, drbd_resource
 from fenceline.config.lint.mounts import mounted_devices
 
 #: Values of after-sb-* and rr-conflict that automatically discard one side's writes.
-_DISCARDING_POLICY = re.compile(r"discard-(younger-primary|older-primary|least-changes|node-\S+|local|remote)|violently(-as0p)?")
+_DISCARDING_POLICY = re.compile(
+    r"discard-(younger-primary|older-primary|least-changes|node-\S+|local|remote)|violently(-as0p)?"
+)
 
 
 def _per_host_values(block: Directive) -> Iterator[tuple[str, str, str, str, Directive]]:
@@ -48,8 +57,12 @@ def _volume_suffix(block: Directive) -> str:
 
 def _connection_hosts(connection: Directive) -> list[str]:
     """Return the hosts that ``connection`` joins, including those in its ``path`` sections."""
-    return [short_name(end.words[1]) for outer in (connection, *connection.all("path")) for end in outer.all("host")
-            if len(end.words) > 1]
+    return [
+        short_name(end.words[1])
+        for outer in (connection, *connection.all("path"))
+        for end in outer.all("host")
+        if len(end.words) > 1
+    ]
 
 
 def _defines(block: Directive, host: Directive, keyword: str) -> bool:
@@ -70,8 +83,15 @@ def check_devices_and_addresses(config: SourceConfig, _budget: float) -> Iterato
             label = resource.block.value + volume
             name, location = seen.setdefault((keyword, host, value), (label, resource.file.at(directive)))
             if name != label:
-                conflicts.setdefault(resource.file.at(directive), (location, (
-                    f"{name} and {label} have the same {keyword} on {host} ({directive.words[-1]}): drbdadm rejects both")))
+                conflicts.setdefault(
+                    resource.file.at(directive),
+                    (
+                        location,
+                        (
+                            f"{name} and {label} have the same {keyword} on {host} ({directive.words[-1]}): drbdadm rejects both"
+                        ),
+                    ),
+                )
     for location, (first, text) in conflicts.items():
         yield diagnostic_at(location, first, message=text)
     for resource in drbd_resources(config):
@@ -79,15 +99,25 @@ def check_devices_and_addresses(config: SourceConfig, _budget: float) -> Iterato
         has_connections = any(map(_connection_hosts, resource.block.all("connection")))
         for keyword in ("device", "disk", *(() if has_connections else ("address",))):
             if missing := [host for host in hosts if not _defines(resource.block, host, keyword)]:
-                yield diagnostic_at(*(resource.file.at(host) for host in missing), resource.file.at(resource.block),
-                         message=f"{resource.block.value}: no {keyword} is set for {' and '.join(host.value for host in missing)}: drbdadm rejects the resource")
+                yield diagnostic_at(
+                    *(resource.file.at(host) for host in missing),
+                    resource.file.at(resource.block),
+                    message=f"{resource.block.value}: no {keyword} is set for {' and '.join(host.value for host in missing)}: drbdadm rejects the resource",
+                )
         for address in (directive for on in hosts for directive in on.all("address")):
             port = re.search(r":(\d+)$", address.words[-1])
             if port is None or not 0 < int(port[1]) < 65536:
-                yield diagnostic_at(resource.file.at(address), message=f"{resource.block.value}: {address.value} has no port from 1 to 65535: drbdadm rejects the resource")
+                yield diagnostic_at(
+                    resource.file.at(address),
+                    message=f"{resource.block.value}: {address.value} has no port from 1 to 65535: drbdadm rejects the resource",
+                )
 
 
-@rule("drbd-drops-writes", "drbd.conf(5), after-sb-0pri, after-sb-1pri, after-sb-2pri, rr-conflict", SHOWN_BY_REPLICATION_LOSS)
+@rule(
+    "drbd-drops-writes",
+    "drbd.conf(5), after-sb-0pri, after-sb-1pri, after-sb-2pri, rr-conflict",
+    SHOWN_BY_REPLICATION_LOSS,
+)
 def check_split_brain_policy(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A split-brain recovery policy automatically discards one side's writes."""
     locations: dict[str, str] = {}
@@ -97,46 +127,80 @@ def check_split_brain_policy(config: SourceConfig, _budget: float) -> Iterator[D
                 locations.setdefault(file.at(directive), f"{directive.name} {directive.value}")
     for location, policy in locations.items():
         # Many guides recommend an automatic choice while neither node is primary.
-        yield diagnostic_at(location, is_note=policy.startswith("after-sb-0pri"),
-                 message=f"{policy}: after a split brain, the writes of one side are discarded without confirmation")
+        yield diagnostic_at(
+            location,
+            is_note=policy.startswith("after-sb-0pri"),
+            message=f"{policy}: after a split brain, the writes of one side are discarded without confirmation",
+        )
 
 
 @rule("drbd-primary-at-boot", "drbd.conf(5), become-primary-on: not with a cluster manager", SHOWN_BY_REJOIN)
 def check_become_primary_on(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """become-primary-on promotes a DRBD resource that the cluster also manages."""
-    locations = dict.fromkeys((file.at(directive), directive.value) for resource in drbd_resources(config)
-                           for file, directive in resource.all(("startup",), "become-primary-on"))
+    locations = dict.fromkeys(
+        (file.at(directive), directive.value)
+        for resource in drbd_resources(config)
+        for file, directive in resource.all(("startup",), "become-primary-on")
+    )
     clustered = config.cib is None or any(resource.type == "drbd" for resource in config.cib.resources)
     for location, value in locations if clustered else ():
-        yield diagnostic_at(location, message=f"become-primary-on {value}: DRBD's init script promotes a resource that the cluster manages: a booting node may become primary next to the active node")
+        yield diagnostic_at(
+            location,
+            message=f"become-primary-on {value}: DRBD's init script promotes a resource that the cluster manages: a booting node may become primary next to the active node",
+        )
 
 
-@rule("drbd-other-address", "drbd.conf(5), address: it belongs to the host whose section contains it", SHOWN_BY_POWER_LOSS)
+@rule(
+    "drbd-other-address", "drbd.conf(5), address: it belongs to the host whose section contains it", SHOWN_BY_POWER_LOSS
+)
 def check_host_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD hosts have swapped addresses, or addresses in different networks."""
     nodes = nodes_of(config.corosync) if config.corosync else []
-    owners = {address: short_name(name.value) for node in nodes if (name := node.last("name", "name:"))
-              for address in ring_addresses(node).values()}
+    owners = {
+        address: short_name(name.value)
+        for node in nodes
+        if (name := node.last("name", "name:"))
+        for address in ring_addresses(node).values()
+    }
     links = {address: link for node in nodes for link, address in ring_addresses(node).items()}
-    addresses_by_resource = [(resource, [(on, address) for on in resource.block.all("on") if (address := on.last("address"))])
-             for resource in drbd_resources(config) if not resource.is_stacked]
-    yield from _inconsistent_addresses([(resource, host_addresses) for resource, host_addresses in addresses_by_resource if len({_ip_address(address) for _, address in host_addresses}) == len(host_addresses)
-                        and not any(_ip_address(address) in owners for _, address in host_addresses)])
+    addresses_by_resource = [
+        (resource, [(on, address) for on in resource.block.all("on") if (address := on.last("address"))])
+        for resource in drbd_resources(config)
+        if not resource.is_stacked
+    ]
+    yield from _inconsistent_addresses(
+        [
+            (resource, host_addresses)
+            for resource, host_addresses in addresses_by_resource
+            if len({_ip_address(address) for _, address in host_addresses}) == len(host_addresses)
+            and not any(_ip_address(address) in owners for _, address in host_addresses)
+        ]
+    )
     for resource, host_addresses in addresses_by_resource:
         host_links = [links.get(_ip_address(address), "") for _, address in host_addresses]
         if all(host_links) and len(set(host_links)) > 1:
             # Blame the host that is alone in its network, or the later of two.
             outlier = min(reversed(range(len(host_links))), key=lambda index: host_links.count(host_links[index]))
-            yield diagnostic_at(resource.file.at(host_addresses[outlier][1]), *(resource.file.at(address) for _, address in host_addresses),
-                     message=f"{resource.block.value}: {host_addresses[outlier][1].words[-1]} is in a different network from the other node's address: the nodes may not connect, and the loss of either network disconnects them")
-        wrong = [on.value for on, address in host_addresses
-                 if owners.get(_ip_address(address), short_name(on.value)) != short_name(on.value)]
+            yield diagnostic_at(
+                resource.file.at(host_addresses[outlier][1]),
+                *(resource.file.at(address) for _, address in host_addresses),
+                message=f"{resource.block.value}: {host_addresses[outlier][1].words[-1]} is in a different network from the other node's address: the nodes may not connect, and the loss of either network disconnects them",
+            )
+        wrong = [
+            on.value
+            for on, address in host_addresses
+            if owners.get(_ip_address(address), short_name(on.value)) != short_name(on.value)
+        ]
         if len(wrong) > 1:
-            yield diagnostic_at(*(resource.file.at(address) for on, address in host_addresses if on.value in wrong),
-                     message=f"{resource.block.value}: {' and '.join(wrong)} have each other's addresses: they never connect")
+            yield diagnostic_at(
+                *(resource.file.at(address) for on, address in host_addresses if on.value in wrong),
+                message=f"{resource.block.value}: {' and '.join(wrong)} have each other's addresses: they never connect",
+            )
 
 
-def _inconsistent_addresses(addresses_by_resource: list[tuple[DrbdResource, list[tuple[Directive, Directive]]]]) -> Iterator[Diagnostic]:
+def _inconsistent_addresses(
+    addresses_by_resource: list[tuple[DrbdResource, list[tuple[Directive, Directive]]]],
+) -> Iterator[Diagnostic]:
     """Report resources that disagree about the nodes' addresses, for addresses that the nodelist does not have."""
     seen: dict[str, tuple[str, str]] = {}
     networks: dict[tuple[str, str], tuple[str, str]] = {}
@@ -145,12 +209,19 @@ def _inconsistent_addresses(addresses_by_resource: list[tuple[DrbdResource, list
         for (on, address), (_, other) in zip(host_addresses, reversed(host_addresses), strict=True):
             host, location = seen.setdefault(_ip_address(address), (short_name(on.value), resource.file.at(address)))
             # The network in which another resource connects this host to the same peer.
-            first_network, first_location = networks.setdefault((short_name(on.value), _ip_address(other)), (_network_prefix(address), resource.file.at(address)))
+            first_network, first_location = networks.setdefault(
+                (short_name(on.value), _ip_address(other)), (_network_prefix(address), resource.file.at(address))
+            )
             if host != short_name(on.value) or (first_network == _network_prefix(other) != _network_prefix(address)):
-                wrong.append((resource.file.at(address), location if host != short_name(on.value) else first_location, address))
+                wrong.append(
+                    (resource.file.at(address), location if host != short_name(on.value) else first_location, address)
+                )
         if wrong:
-            yield diagnostic_at(*(location for location, _, _ in wrong), *(location for _, location, _ in wrong),
-                     message=f"{resource.block.value}: {' and '.join(_ip_address(address) for _, _, address in wrong)}: another resource uses a different address for the node: the hosts probably cannot connect")
+            yield diagnostic_at(
+                *(location for location, _, _ in wrong),
+                *(location for _, location, _ in wrong),
+                message=f"{resource.block.value}: {' and '.join(_ip_address(address) for _, _, address in wrong)}: another resource uses a different address for the node: the hosts probably cannot connect",
+            )
 
 
 def _network_prefix(address: Directive) -> str:
@@ -162,8 +233,11 @@ def _ip_address(address: Directive) -> str:
     return re.sub(r":\d+$", "", address.words[-1])
 
 
-@rule("drbd-fenced-by-old-script", "drbd-utils, scripts/crm-fence-peer.sh: it reads the disks' states in /proc/drbd, "
-      "where DRBD 9 has none", SHOWN_BY_REPLICATION_LOSS)
+@rule(
+    "drbd-fenced-by-old-script",
+    "drbd-utils, scripts/crm-fence-peer.sh: it reads the disks' states in /proc/drbd, where DRBD 9 has none",
+    SHOWN_BY_REPLICATION_LOSS,
+)
 def check_fence_peer_script(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD 9 uses the fence-peer handler of DRBD 8.4, which always fails."""
     locations: dict[str, list[str]] = {}
@@ -171,15 +245,23 @@ def check_fence_peer_script(config: SourceConfig, _budget: float) -> Iterator[Di
         if resource.value(("net", "disk"), "fencing") not in ("resource-only", "resource-and-stonith"):
             continue  # The handler is never called.
         is_drbd9 = any(True for on in resource.block.all("on") for _ in on.all("node-id")) or any(
-            True for _ in resource.block.all("connection-mesh"))
+            True for _ in resource.block.all("connection-mesh")
+        )
         for file, directive in resource.all(("handlers",), "fence-peer")[-1:] if is_drbd9 else ():
             if re.search(r"/crm-fence-peer\.sh\b", directive.value):
                 locations.setdefault(file.at(directive), []).append(resource.block.value)
     for location, names in locations.items():
-        yield diagnostic_at(location, message=f"{', '.join(names)}: crm-fence-peer.sh is for DRBD 8.4, but this is DRBD 9: it finds no disk states and bans no node; use crm-fence-peer.9.sh")
+        yield diagnostic_at(
+            location,
+            message=f"{', '.join(names)}: crm-fence-peer.sh is for DRBD 8.4, but this is DRBD 9: it finds no disk states and bans no node; use crm-fence-peer.9.sh",
+        )
 
 
-@rule("drbd-stacked-wrong", "DRBD user's guide, Creating a three-node setup: stacked-on-top-of, address", SHOWN_BY_POWER_LOSS)
+@rule(
+    "drbd-stacked-wrong",
+    "DRBD user's guide, Creating a three-node setup: stacked-on-top-of, address",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_stacked_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A stacked DRBD resource has an undefined lower resource, or an address that does not fail over."""
     known = [resource.block.value for resource in drbd_resources(config)]
@@ -189,28 +271,58 @@ def check_stacked_resource(config: SourceConfig, _budget: float) -> Iterator[Dia
             address = block.last("address")
             ip = re.sub(r":\d+$", "", address.words[-1]) if address else ""
             if block.value not in known:
-                yield diagnostic_at(resource.file.at(block), message=f"{resource.block.value}: the resource {block.value} is not defined (defined: {', '.join(name for name in known if name != resource.block.value)})")
+                yield diagnostic_at(
+                    resource.file.at(block),
+                    message=f"{resource.block.value}: the resource {block.value} is not defined (defined: {', '.join(name for name in known if name != resource.block.value)})",
+                )
             elif address and floating and ip and ip not in floating:
-                yield diagnostic_at(resource.file.at(address), message=f"{resource.block.value}: {ip} is not a floating address ({', '.join(sorted(floating))}): the third site is disconnected after a failover")
+                yield diagnostic_at(
+                    resource.file.at(address),
+                    message=f"{resource.block.value}: {ip} is not a floating address ({', '.join(sorted(floating))}): the third site is disconnected after a failover",
+                )
 
 
-@rule("drbd-lower-disk", "DRBD user's guide: a file system is made and mounted on the DRBD device", SHOWN_BY_REPLICATION_LOSS)
+@rule(
+    "drbd-lower-disk",
+    "DRBD user's guide: a file system is made and mounted on the DRBD device",
+    SHOWN_BY_REPLICATION_LOSS,
+)
 def check_backing_disk_unused(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The backing device of a DRBD resource is mounted or exported directly, which bypasses replication."""
-    disks = {directive.words[-1]: resource.block.value for resource in drbd_resources(config) if not resource.is_stacked
-             for outer in (resource.block, *resource.block.all("on", "volume")) for directive in outer.all("disk")
-             if directive.body is None}
-    lower_names = {block.value for resource in drbd_resources(config) for block in resource.block.all("stacked-on-top-of")}
-    lower_devices = {device: resource.block.value for resource in drbd_resources(config) if resource.block.value in lower_names
-             for device in device_paths(resource.block)}
+    disks = {
+        directive.words[-1]: resource.block.value
+        for resource in drbd_resources(config)
+        if not resource.is_stacked
+        for outer in (resource.block, *resource.block.all("on", "volume"))
+        for directive in outer.all("disk")
+        if directive.body is None
+    }
+    lower_names = {
+        block.value for resource in drbd_resources(config) for block in resource.block.all("stacked-on-top-of")
+    }
+    lower_devices = {
+        device: resource.block.value
+        for resource in drbd_resources(config)
+        if resource.block.value in lower_names
+        for device in device_paths(resource.block)
+    }
     resources = config.cib.resources if config.cib else []
-    logical_units = [(resource.value("path"), "", resource.parameters["path"][1]) for resource in resources
-             if resource.type == "iSCSILogicalUnit" and "path" in resource.parameters]
+    logical_units = [
+        (resource.value("path"), "", resource.parameters["path"][1])
+        for resource in resources
+        if resource.type == "iSCSILogicalUnit" and "path" in resource.parameters
+    ]
     for device, _, location in (*mounted_devices(config), *logical_units):
         if device in lower_devices:
-            yield diagnostic_at(location, message=f"{device} is used directly, but another DRBD resource is stacked on it ({lower_devices[device]}): its writes are not replicated to the third site")
+            yield diagnostic_at(
+                location,
+                message=f"{device} is used directly, but another DRBD resource is stacked on it ({lower_devices[device]}): its writes are not replicated to the third site",
+            )
         if device in disks:
-            yield diagnostic_at(location, message=f"{device} is used directly, but is the backing disk of the DRBD resource {disks[device]}: its writes are not replicated to the other node")
+            yield diagnostic_at(
+                location,
+                message=f"{device} is used directly, but is the backing disk of the DRBD resource {disks[device]}: its writes are not replicated to the other node",
+            )
 
 
 @rule("drbd-not-connected", "drbd.conf(5), DRBD 9: node-id, connection-mesh, connection", SHOWN_BY_POWER_LOSS)
@@ -218,13 +330,21 @@ def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnost
     """DRBD 9 hosts have duplicate node ids, or a connection is missing or names an unknown host."""
     # Stacked resources are connected through the hosts of their lower resources.
     for resource in (resource for resource in drbd_resources(config) if not resource.is_stacked):
-        hosts = {short_name(keyword): on for on in resource.block.all("on") if on.body is not None for keyword in on.words[1:]}
+        hosts = {
+            short_name(keyword): on
+            for on in resource.block.all("on")
+            if on.body is not None
+            for keyword in on.words[1:]
+        }
         seen: dict[str, Directive] = {}
         for on in hosts.values():
             directive = on.last("node-id")
             if directive is not None and (first := seen.setdefault(directive.value, directive)) is not directive:
-                yield diagnostic_at(resource.file.at(directive), resource.file.at(first),
-                         message=f"{resource.block.value}: two nodes have the node-id {directive.value}: drbdadm rejects the resource")
+                yield diagnostic_at(
+                    resource.file.at(directive),
+                    resource.file.at(first),
+                    message=f"{resource.block.value}: two nodes have the node-id {directive.value}: drbdadm rejects the resource",
+                )
         meshes = [directive for mesh in resource.block.all("connection-mesh") for directive in mesh.all("hosts")]
         connections = [(directive, list(map(short_name, directive.words[1:]))) for directive in meshes]
         connections += [(connection, _connection_hosts(connection)) for connection in resource.block.all("connection")]
@@ -232,11 +352,19 @@ def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnost
             unknown = [name for name in names if name not in hosts]
             # Another rule reports a host section whose name differs from the member's.
             if unknown and not (set(unknown) <= set(config.members) and set(hosts) - set(config.members)):
-                yield diagnostic_at(resource.file.at(directive), message=f"{resource.block.value}: {', '.join(unknown)} has no host section (found: {', '.join(hosts)}): drbdadm rejects the resource")
+                yield diagnostic_at(
+                    resource.file.at(directive),
+                    message=f"{resource.block.value}: {', '.join(unknown)} has no host section (found: {', '.join(hosts)}): drbdadm rejects the resource",
+                )
         if len(hosts) < 3 or any(set(names) - hosts.keys() for _, names in connections):
             continue
-        missing = [f"{left} and {right}" for left, right in combinations(hosts, 2)
-                   if not any({left, right} <= set(names) for _, names in connections)]
+        missing = [
+            f"{left} and {right}"
+            for left, right in combinations(hosts, 2)
+            if not any({left, right} <= set(names) for _, names in connections)
+        ]
         if missing:
-            yield diagnostic_at(*(resource.file.at(directive) for directive, _ in connections or [(resource.block, [])]),
-                     message=f"{resource.block.value}: no connection between {', '.join(missing)}: writes on one never reach the other")
+            yield diagnostic_at(
+                *(resource.file.at(directive) for directive, _ in connections or [(resource.block, [])]),
+                message=f"{resource.block.value}: no connection between {', '.join(missing)}: writes on one never reach the other",
+            )

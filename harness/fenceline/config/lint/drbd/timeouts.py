@@ -10,14 +10,18 @@ from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.source_config import SourceConfig
 
 _MIN_RESYNC_BYTES_PER_S = 1024 * 1024  # at this rate a terabyte takes twelve days
-_RATE_UNITS = {"": 1024, "k": 1024, "m": 1024 ** 2, "g": 1024 ** 3}
+_RATE_UNITS = {"": 1024, "k": 1024, "m": 1024**2, "g": 1024**3}
 
 
 def _integer_or(text: str, default: int) -> int:
     return int(text) if text.isdigit() else default
 
 
-@rule("drbd-times", "drbd.conf(5): timeout, lower than connect-int and ping-int; c-max-rate, resync-rate", SHOWN_BY_POWER_LOSS)
+@rule(
+    "drbd-times",
+    "drbd.conf(5): timeout, lower than connect-int and ping-int; c-max-rate, resync-rate",
+    SHOWN_BY_POWER_LOSS,
+)
 def drbd_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """DRBD's network timeout is not shorter than ping-int and connect-int, or its resync rate is very low."""
     seen = set()
@@ -27,13 +31,29 @@ def drbd_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 interval_s = _integer_or(resource.value(("net",), keyword), 10)
                 if _integer_or(directive.value, 60) >= 10 * interval_s and file.at(directive) not in seen:
                     seen.add(file.at(directive))
-                    yield diagnostic_at(file.at(directive), *(interval_file.at(interval) for interval_file, interval in resource.all(("net",), keyword)[-1:]),
-                             message=f"timeout is {int(directive.value) / 10:g} s and {keyword} is {interval_s} s, but timeout must be the shorter one: writes hang for that long when the peer is lost")
+                    yield diagnostic_at(
+                        file.at(directive),
+                        *(
+                            interval_file.at(interval)
+                            for interval_file, interval in resource.all(("net",), keyword)[-1:]
+                        ),
+                        message=f"timeout is {int(directive.value) / 10:g} s and {keyword} is {interval_s} s, but timeout must be the shorter one: writes hang for that long when the peer is lost",
+                    )
         # With the dynamic controller, DRBD uses the available bandwidth up to c-max-rate.
         has_fixed_rate = resource.value(("disk", "syncer"), "c-plan-ahead") == "0"
-        rates = [*resource.all(("syncer",), "rate"), *resource.all(("disk",), "c-max-rate", *(["resync-rate"] if has_fixed_rate else []))]
+        rates = [
+            *resource.all(("syncer",), "rate"),
+            *resource.all(("disk",), "c-max-rate", *(["resync-rate"] if has_fixed_rate else [])),
+        ]
         for file, directive in rates:
             match = re.fullmatch(r"(\d+)([kmg]?)", directive.value.lower())
-            if match and 0 < int(match[1]) * _RATE_UNITS[match[2]] < _MIN_RESYNC_BYTES_PER_S and file.at(directive) not in seen:
+            if (
+                match
+                and 0 < int(match[1]) * _RATE_UNITS[match[2]] < _MIN_RESYNC_BYTES_PER_S
+                and file.at(directive) not in seen
+            ):
                 seen.add(file.at(directive))
-                yield diagnostic_at(file.at(directive), message=f"{directive.name} {directive.value} is {int(match[1]) * _RATE_UNITS[match[2]] // 1024} KiB/s: a returning node needs days to resynchronize and cannot take over until then")
+                yield diagnostic_at(
+                    file.at(directive),
+                    message=f"{directive.name} {directive.value} is {int(match[1]) * _RATE_UNITS[match[2]] // 1024} KiB/s: a returning node needs days to resynchronize and cannot take over until then",
+                )

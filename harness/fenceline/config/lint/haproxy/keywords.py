@@ -14,9 +14,16 @@ from fenceline.config.source.typos import intended_name
 @rule("proxy-word-unknown", "HAProxy, Configuration Manual: keywords", SHOWN_BY_POWER_LOSS)
 def check_haproxy_keywords(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A keyword in haproxy.cfg is misspelt."""
-    for section in (section for file in sections(config) for section in file
-                if section.kind in ("global", "defaults", "frontend", "backend", "listen")):
+    for section in (
+        section
+        for file in sections(config)
+        for section in file
+        if section.kind in ("global", "defaults", "frontend", "backend", "listen")
+    ):
         for number, tokens in section.lines:
             name = tokens[1] if tokens[0] == "no" and len(tokens) > 1 else tokens[0]
             if len(name) > 3 and (intended := intended_name(name, KEYWORDS["haproxy"])):
-                yield diagnostic_at(section.source.at(number), message=f"{name} is not a keyword (did you mean {intended}?): HAProxy does not start")
+                yield diagnostic_at(
+                    section.source.at(number),
+                    message=f"{name} is not a keyword (did you mean {intended}?): HAProxy does not start",
+                )

@@ -8,7 +8,17 @@ from collections.abc import Iterator
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
 from fenceline.config.formats.ha_cf import TIMES
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.diagnostic import Diagnostic, RULES, SHOWN_BY_COLD_START, SHOWN_BY_LINK_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    Diagnostic,
+    RULES,
+    SHOWN_BY_COLD_START,
+    SHOWN_BY_LINK_LOSS,
+    SHOWN_BY_NOTHING,
+    SHOWN_BY_PARTITION,
+    SHOWN_BY_POWER_LOSS,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.lint.heartbeat.haresources import misspelled_nodes
 from fenceline.config.source.line_files import LineFile
 from fenceline.config.source.source_config import SourceConfig
@@ -29,49 +39,73 @@ def _time_setting(settings: LineFile, directive: str) -> tuple[float, str] | Non
 @rule("haresources-differ", "heartbeat's documentation: haresources is the same on all nodes", SHOWN_BY_NOTHING)
 def haresources_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The nodes have different copies of haresources, ha.cf or authkeys."""
-    for files, file_name in ((config.haresources, "haresources"), (config.ha_cf, "ha.cf"),
-                             (config.authkeys, "authkeys")):
+    for files, file_name in (
+        (config.haresources, "haresources"),
+        (config.ha_cf, "ha.cf"),
+        (config.authkeys, "authkeys"),
+    ):
         for other in files[1:]:
             first = files[0]
             # The order of the lines does not matter, but the order within a line does.
-            first_lines, other_lines = (sorted(_normalized(tokens) for _, tokens in file.lines) for file in (first, other))
+            first_lines, other_lines = (
+                sorted(_normalized(tokens) for _, tokens in file.lines) for file in (first, other)
+            )
             if file_name == "ha.cf":
-                first_lines, other_lines = ([tokens for tokens in lines if tokens[0] not in _PER_NODE_DIRECTIVES]
-                                            for lines in (first_lines, other_lines))
+                first_lines, other_lines = (
+                    [tokens for tokens in lines if tokens[0] not in _PER_NODE_DIRECTIVES]
+                    for lines in (first_lines, other_lines)
+                )
             if first_lines != other_lines:
                 first_location, other_location = _first_difference(first, other)
-                differing = sorted({token for tokens in first_lines for token in tokens}
-                                   ^ {token for tokens in other_lines for token in tokens})
+                differing = sorted(
+                    {token for tokens in first_lines for token in tokens}
+                    ^ {token for tokens in other_lines for token in tokens}
+                )
                 # Never print the keys in authkeys.
-                detail = "" if file_name == "authkeys" else f": {', '.join(differing)}" if differing else " in their order"
-                yield diagnostic_at(other_location, first_location,
-                         message=f"{other.source.name} and {first.source.name} differ{detail}: the nodes behave differently after a takeover")
+                detail = (
+                    "" if file_name == "authkeys" else f": {', '.join(differing)}" if differing else " in their order"
+                )
+                yield diagnostic_at(
+                    other_location,
+                    first_location,
+                    message=f"{other.source.name} and {first.source.name} differ{detail}: the nodes behave differently after a takeover",
+                )
 
 
 def _normalized(tokens: tuple[str, ...]) -> tuple[str, ...]:
     """Return the tokens of a line with times in seconds, and with ``IPaddr::`` before each bare address."""
     if tokens[0].lower() in TIMES and len(tokens) > 1 and (time_s := parse_seconds(tokens[1])) is not None:
         return tokens[0].lower(), f"{time_s:g}"
-    return tuple(re.sub(r"^(?=\d+\.\d+\.\d+\.\d+(/|$))", "IPaddr::", token) if index else token
-                 for index, token in enumerate(tokens))
+    return tuple(
+        re.sub(r"^(?=\d+\.\d+\.\d+\.\d+(/|$))", "IPaddr::", token) if index else token
+        for index, token in enumerate(tokens)
+    )
 
 
 def _first_difference(first: LineFile, other: LineFile) -> tuple[str, str]:
     """Return the location of the first differing line in each file, ignoring the per-node directives."""
     first_lines, other_lines = (
-        [(number, text.split()) for number, line in enumerate(file.source.text.splitlines(), 1)
-         if (text := line.partition("#")[0].strip()) and text.split()[0] not in _PER_NODE_DIRECTIVES]
-        for file in (first, other))
+        [
+            (number, text.split())
+            for number, line in enumerate(file.source.text.splitlines(), 1)
+            if (text := line.partition("#")[0].strip()) and text.split()[0] not in _PER_NODE_DIRECTIVES
+        ]
+        for file in (first, other)
+    )
     both_ways = (first_lines, other_lines), (other_lines, first_lines)
     numbers = []
     for lines, compared in both_ways:
         compared_tokens = [tokens for _, tokens in compared]
         numbers.append(next((number for number, tokens in lines if tokens not in compared_tokens), 0))
     if not any(numbers):  # the same lines in a different order
-        numbers = [next((left[0] for left, right in zip(lines, compared, strict=False) if left[1] != right[1]), 1)
-                   for lines, compared in both_ways]
-    numbers = [number or (lines[-1][0] if lines else 1)
-               for number, lines in zip(numbers, (first_lines, other_lines), strict=True)]
+        numbers = [
+            next((left[0] for left, right in zip(lines, compared, strict=False) if left[1] != right[1]), 1)
+            for lines, compared in both_ways
+        ]
+    numbers = [
+        number or (lines[-1][0] if lines else 1)
+        for number, lines in zip(numbers, (first_lines, other_lines), strict=True)
+    ]
     return first.at(numbers[0]), other.at(numbers[1])
 
 
@@ -91,24 +125,41 @@ def deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             text += f" before the peer is fenced, after {dead[0] / beat[0]:g} beats of {beat[0]:g} s"
             break
         if dead and dead[0] >= _IMPLAUSIBLE_DEADTIME_S and not text:
-            locations, text = [dead[1]], (f"deadtime is {dead[0]:g} s (a number without a unit means seconds): it takes that long to detect a lost node")
+            locations, text = (
+                [dead[1]],
+                (
+                    f"deadtime is {dead[0]:g} s (a number without a unit means seconds): it takes that long to detect a lost node"
+                ),
+            )
             break
     if locations:
         # Also report the same lines in the other nodes' files.
-        times = {directive: [setting[1] for file in config.ha_cf if (setting := _time_setting(file, directive))]
-                 for directive in ("deadtime", "warntime", "keepalive")}
-        yield diagnostic_at(*locations, *(location for same in times.values() if not set(locations).isdisjoint(same) for location in same),
-                 message=text)
+        times = {
+            directive: [setting[1] for file in config.ha_cf if (setting := _time_setting(file, directive))]
+            for directive in ("deadtime", "warntime", "keepalive")
+        }
+        yield diagnostic_at(
+            *locations,
+            *(location for same in times.values() if not set(locations).isdisjoint(same) for location in same),
+            message=text,
+        )
 
 
 @rule("deadping", "heartbeat's source, config.c: deadping is more than two keepalives", SHOWN_BY_POWER_LOSS)
 def deadping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """deadping is not longer than two heartbeats, so Heartbeat rejects ha.cf."""
-    too_short = [(ping, beat) for file in config.ha_cf if (ping := _time_setting(file, "deadping")) and (
-        beat := _time_setting(file, "keepalive")) and ping[0] <= 2 * beat[0]]
+    too_short = [
+        (ping, beat)
+        for file in config.ha_cf
+        if (ping := _time_setting(file, "deadping"))
+        and (beat := _time_setting(file, "keepalive"))
+        and ping[0] <= 2 * beat[0]
+    ]
     if too_short:
-        yield diagnostic_at(*(location for pair in too_short for _, location in pair),
-                 message=f"deadping {too_short[0][0][0]:g} s is not longer than two beats of {too_short[0][1][0]:g} s: Heartbeat does not start")
+        yield diagnostic_at(
+            *(location for pair in too_short for _, location in pair),
+            message=f"deadping {too_short[0][0][0]:g} s is not longer than two beats of {too_short[0][1][0]:g} s: Heartbeat does not start",
+        )
 
 
 @rule("deadtime-short", "ha.cf(5), deadtime: choose it from the warntime messages logged under load", _SHOWN_BY_PAUSE)
@@ -116,43 +167,86 @@ def deadtime_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     """deadtime is below one second, so a briefly overloaded node is declared dead."""
     too_short = [dead for file in config.ha_cf if (dead := _time_setting(file, "deadtime")) and dead[0] < 1]
     if too_short:
-        yield diagnostic_at(*(location for _, location in too_short), message=f"deadtime is {too_short[0][0]:g} s: a node that is busy for that long is declared dead, and both nodes run the services")
+        yield diagnostic_at(
+            *(location for _, location in too_short),
+            message=f"deadtime is {too_short[0][0]:g} s: a node that is busy for that long is declared dead, and both nodes run the services",
+        )
 
 
 @rule("initdead", "ha.cf(5): initdead is at least twice deadtime", SHOWN_BY_COLD_START)
 def initdead(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """initdead is less than twice deadtime, so a slowly booting peer is declared dead."""
-    too_short = [(initial, dead) for file in config.ha_cf if (initial := _time_setting(file, "initdead"))
-            and (dead := _time_setting(file, "deadtime")) and initial[0] < 2 * dead[0]]
+    too_short = [
+        (initial, dead)
+        for file in config.ha_cf
+        if (initial := _time_setting(file, "initdead"))
+        and (dead := _time_setting(file, "deadtime"))
+        and initial[0] < 2 * dead[0]
+    ]
     if too_short and too_short[0][0][0] >= too_short[0][1][0]:
         initial, dead = too_short[0]
-        yield diagnostic_at(initial[1], dead[1], is_note=True, message=f"initdead {initial[0]:g} s is less than twice deadtime {dead[0]:g} s: the network and the peer need more time when the whole cluster starts")
+        yield diagnostic_at(
+            initial[1],
+            dead[1],
+            is_note=True,
+            message=f"initdead {initial[0]:g} s is less than twice deadtime {dead[0]:g} s: the network and the peer need more time when the whole cluster starts",
+        )
     elif too_short:
         initial, dead = too_short[0]
-        yield diagnostic_at(*(location for pair in too_short for _, location in pair),
-                 message=f"initdead {initial[0]:g} s is shorter than deadtime {dead[0]:g} s: at startup the peer is declared dead too early")
+        yield diagnostic_at(
+            *(location for pair in too_short for _, location in pair),
+            message=f"initdead {initial[0]:g} s is shorter than deadtime {dead[0]:g} s: at startup the peer is declared dead too early",
+        )
 
 
 @rule("heartbeat-not-fenced", "ha.cf(5): stonith, stonith_host", SHOWN_BY_PARTITION)
 def heartbeat_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Heartbeat has no STONITH configuration, or no other node can fence one of the nodes."""
-    shared = [tokens for file in config.haresources for _, tokens in file.lines
-              if any(token.startswith(("Filesystem::", "drbddisk::", "LVM::")) for token in tokens)]
+    shared = [
+        tokens
+        for file in config.haresources
+        for _, tokens in file.lines
+        if any(token.startswith(("Filesystem::", "drbddisk::", "LVM::")) for token in tokens)
+    ]
     for file in config.ha_cf[:1]:
         if not file.all("stonith") and not file.all("stonith_host"):
             uses_drbd = any(token.startswith("drbddisk::") for tokens in shared for token in tokens)
-            damage = ", and each writes to its own DRBD replica" if uses_drbd else ", and mount the same disk" if shared else ""
-            yield diagnostic_at(file.source.at(1), message=f"no stonith is configured: in a split brain both nodes run the services{damage}")
+            damage = (
+                ", and each writes to its own DRBD replica"
+                if uses_drbd
+                else ", and mount the same disk"
+                if shared
+                else ""
+            )
+            yield diagnostic_at(
+                file.source.at(1),
+                message=f"no stonith is configured: in a split brain both nodes run the services{damage}",
+            )
     locations = [file.at(line) for file in config.ha_cf for line, _ in file.all("stonith_host")]
     targets_by_node = {name: _fence_targets(config, name) for name in config.members}
     # Another rule reports a node name that is missing from one of the files.
-    known = set.intersection(*({name for _, tokens in file.all("node") for name in tokens} for file in config.ha_cf)) \
-        if config.ha_cf else set()
-    unfenced = [name for name in targets_by_node if locations and name in known - misspelled_nodes(config).keys() and not any(
-        targets is None or name.split(".")[0] in targets for other, targets in targets_by_node.items() if other != name)]
+    known = (
+        set.intersection(*({name for _, tokens in file.all("node") for name in tokens} for file in config.ha_cf))
+        if config.ha_cf
+        else set()
+    )
+    unfenced = [
+        name
+        for name in targets_by_node
+        if locations
+        and name in known - misspelled_nodes(config).keys()
+        and not any(
+            targets is None or name.split(".")[0] in targets
+            for other, targets in targets_by_node.items()
+            if other != name
+        )
+    ]
     # A misspelled node name also leaves a node unfenced, and node-misspelt reports that.
     if unfenced and next(RULES["node-misspelt"](config, _budget), None) is None:
-        yield diagnostic_at(*locations, message=f"no other node can fence {' and '.join(sorted(unfenced))}: when it is lost, its services are started although they may still run there")
+        yield diagnostic_at(
+            *locations,
+            message=f"no other node can fence {' and '.join(sorted(unfenced))}: when it is lost, its services are started although they may still run there",
+        )
 
 
 def _fence_targets(config: SourceConfig, name: str) -> set[str] | None:
@@ -161,10 +255,17 @@ def _fence_targets(config: SourceConfig, name: str) -> set[str] | None:
     Only ``external/`` plugins take the target as their first argument. Each node may have its own ha.cf.
     """
     own_file = next((file for file in config.ha_cf if file.node == name), None)
-    entries = [arguments for file in ([own_file] if own_file else config.ha_cf) for _, arguments in file.all("stonith_host")
-            if arguments and arguments[0].lower() in (name.lower(), "*")]
-    if any(file.all("stonith") for file in config.ha_cf) or (not entries and own_file is None) or any(
-            len(arguments) < 3 or not arguments[1].startswith("external/") for arguments in entries):
+    entries = [
+        arguments
+        for file in ([own_file] if own_file else config.ha_cf)
+        for _, arguments in file.all("stonith_host")
+        if arguments and arguments[0].lower() in (name.lower(), "*")
+    ]
+    if (
+        any(file.all("stonith") for file in config.ha_cf)
+        or (not entries and own_file is None)
+        or any(len(arguments) < 3 or not arguments[1].startswith("external/") for arguments in entries)
+    ):
         return None
     targets = {name.split(".")[0] for arguments in entries for name in arguments[2].split(",")}
     # For plugins other than IPMI, the first argument may be a list or something else.
@@ -177,18 +278,27 @@ def check_heartbeat_links(config: SourceConfig, _budget: float) -> Iterator[Diag
     """ha.cf defines no heartbeat link, or both nodes send their unicast heartbeats to the same address."""
     for file in config.ha_cf:
         if not any(file.all(medium) for medium in ("ucast", "bcast", "mcast", "udp", "serial", "ucast6", "mcast6")):
-            yield diagnostic_at(file.at(file.lines[0][0]), message="there is no ucast, bcast or mcast link: Heartbeat does not start")
+            yield diagnostic_at(
+                file.at(file.lines[0][0]), message="there is no ucast, bcast or mcast link: Heartbeat does not start"
+            )
     ends_by_device: dict[str, list[tuple[str, set[str]]]] = {}
     for file in config.ha_cf if len(config.ha_cf) == len(config.members) > 1 else ():
         lines = [(line, arguments) for line, arguments in file.all("ucast") if len(arguments) > 1]
         for device in sorted({arguments[0] for _, arguments in lines}):
-            ends_by_device.setdefault(device, []).append((
-                next(file.at(line) for line, arguments in lines if arguments[0] == device),
-                {arguments[1] for _, arguments in lines if arguments[0] == device}))
+            ends_by_device.setdefault(device, []).append(
+                (
+                    next(file.at(line) for line, arguments in lines if arguments[0] == device),
+                    {arguments[1] for _, arguments in lines if arguments[0] == device},
+                )
+            )
     for device, ends in ends_by_device.items():
-        if len(ends) == len(config.ha_cf) and all(addresses == ends[0][1] and len(addresses) == 1 for _, addresses in ends):
-            yield diagnostic_at(*(location for location, _ in ends),
-                     message=f"ucast {device}: both nodes send to {next(iter(ends[0][1]))}, which is one of them: the other node receives nothing on this link")
+        if len(ends) == len(config.ha_cf) and all(
+            addresses == ends[0][1] and len(addresses) == 1 for _, addresses in ends
+        ):
+            yield diagnostic_at(
+                *(location for location, _ in ends),
+                message=f"ucast {device}: both nodes send to {next(iter(ends[0][1]))}, which is one of them: the other node receives nothing on this link",
+            )
 
 
 @rule("heartbeat-other-group", "ha.cf(5), mcast: group and port are the same on all nodes", SHOWN_BY_LINK_LOSS)
@@ -197,18 +307,25 @@ def heartbeat_other_group(config: SourceConfig, _budget: float) -> Iterator[Diag
     groups = [(file.at(line), arguments[1:3]) for file in config.ha_cf for line, arguments in file.all("mcast")]
     unmatched = [(location, group) for location, group in groups if sum(other == group for _, other in groups) == 1]
     if len(config.ha_cf) > 1 and len(unmatched) == 2:
-        yield diagnostic_at(*(location for location, _ in reversed(unmatched)),
-                 message=f"mcast is {' '.join(unmatched[1][1])} here but {' '.join(unmatched[0][1])} on the other node: the nodes cannot hear each other on this link")
+        yield diagnostic_at(
+            *(location for location, _ in reversed(unmatched)),
+            message=f"mcast is {' '.join(unmatched[1][1])} here but {' '.join(unmatched[0][1])} on the other node: the nodes cannot hear each other on this link",
+        )
 
 
-@rule("heartbeat-toy", "the plugin's own description: for tests only", "no scenario: the test cluster uses external/ipmi")
+@rule(
+    "heartbeat-toy", "the plugin's own description: for tests only", "no scenario: the test cluster uses external/ipmi"
+)
 def check_test_only_stonith(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The STONITH plugin is meant for tests, or needs a person to confirm."""
     for file in config.ha_cf:
         for directive, plugin_index in (("stonith_host", 1), ("stonith", 0)):
             for line, arguments in file.all(directive):
-                if arguments[plugin_index:plugin_index + 1] and arguments[plugin_index] in TEST_ONLY_AGENTS:
-                    yield diagnostic_at(file.at(line), message=f"{directive}: {arguments[plugin_index]} does not fence reliably and is meant for tests only")
+                if arguments[plugin_index : plugin_index + 1] and arguments[plugin_index] in TEST_ONLY_AGENTS:
+                    yield diagnostic_at(
+                        file.at(line),
+                        message=f"{directive}: {arguments[plugin_index]} does not fence reliably and is meant for tests only",
+                    )
 
 
 @rule("heartbeat-auth", "authkeys(5): crc is no authentication", SHOWN_BY_LINK_LOSS)
@@ -219,4 +336,8 @@ def heartbeat_auth(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             if len(tokens) == 2 and tokens[1] in ("md5", "sha1") and tokens[0].isdigit():
                 yield diagnostic_at(file.at(line), message=f"{tokens[1]} has no key: Heartbeat does not start")
             if len(tokens) > 1 and tokens[1] == "crc":
-                yield diagnostic_at(file.at(line), message="crc does not authenticate: any host on the network can impersonate a node", is_note=True)
+                yield diagnostic_at(
+                    file.at(line),
+                    message="crc does not authenticate: any host on the network can impersonate a node",
+                    is_note=True,
+                )

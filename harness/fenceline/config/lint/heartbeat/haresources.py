@@ -15,8 +15,10 @@ from fenceline.config.formats.lvm_paths import parse_lvm_path
 
 _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/|::|$)")
 #: Resources that need no file system, or that exist to provide one.
-_INFRASTRUCTURE = re.compile(r"(Filesystem|LVM|drbddisk|drbdupper|IPaddr2?|IPv6addr|IPsrcaddr|MailTo|portblock|SendArp|"
-                         r"Raid1|WinPopup|AudibleAlarm|Delay)(::|$)|\d+\.\d+\.\d+\.\d+|.*(iscsi|multipath|nfs-common|rpc|portmap)")
+_INFRASTRUCTURE = re.compile(
+    r"(Filesystem|LVM|drbddisk|drbdupper|IPaddr2?|IPv6addr|IPsrcaddr|MailTo|portblock|SendArp|"
+    r"Raid1|WinPopup|AudibleAlarm|Delay)(::|$)|\d+\.\d+\.\d+\.\d+|.*(iscsi|multipath|nfs-common|rpc|portmap)"
+)
 
 
 def _node_names(config: SourceConfig) -> tuple[set[str], list[set[str]]]:
@@ -25,10 +27,23 @@ def _node_names(config: SourceConfig) -> tuple[set[str], list[set[str]]]:
     The other sources are the stonith_host lines, the input folders, DRBD's ``on`` sections and haresources.
     """
     known = {name for file in config.ha_cf for _, tokens in file.all("node") for name in tokens}
-    return known, [{tokens[2] for file in config.ha_cf for _, tokens in file.all("stonith_host") if tokens[1:2] == (
-        "external/ipmi",) and len(tokens) > 2}, {file.node for file in config.ha_cf if file.node},
-        {name for file in config.drbd for block in file.root.all("resource") for on in block.all("on")
-         for name in on.words[1:]}, {tokens[0] for file in config.haresources for _, tokens in file.lines}]
+    return known, [
+        {
+            tokens[2]
+            for file in config.ha_cf
+            for _, tokens in file.all("stonith_host")
+            if tokens[1:2] == ("external/ipmi",) and len(tokens) > 2
+        },
+        {file.node for file in config.ha_cf if file.node},
+        {
+            name
+            for file in config.drbd
+            for block in file.root.all("resource")
+            for on in block.all("on")
+            for name in on.words[1:]
+        },
+        {tokens[0] for file in config.haresources for _, tokens in file.lines},
+    ]
 
 
 def misspelled_nodes(config: SourceConfig) -> dict[str, str]:
@@ -46,16 +61,28 @@ def misspelled_nodes(config: SourceConfig) -> dict[str, str]:
 def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """ha.cf misspells or omits a node that the other files name."""
     for name, intended in misspelled_nodes(config).items():
-        locations = [file.at_word(line, name) for file in config.ha_cf for line, tokens in file.all("node") if name in tokens]
-        yield diagnostic_at(*locations, message=f"node {name}: all other files call it {intended}: heartbeat does not start on that node, and its peer waits for a node that does not exist")
+        locations = [
+            file.at_word(line, name) for file in config.ha_cf for line, tokens in file.all("node") if name in tokens
+        ]
+        yield diagnostic_at(
+            *locations,
+            message=f"node {name}: all other files call it {intended}: heartbeat does not start on that node, and its peer waits for a node that does not exist",
+        )
     known, others = _node_names(config)
     locations = [file.at(line) for file in config.ha_cf for line, _ in file.all("node")]
-    for name in sorted(set().union(*others) - known - set(misspelled_nodes(config).values())) if len(known) == 1 else ():
+    for name in (
+        sorted(set().union(*others) - known - set(misspelled_nodes(config).values())) if len(known) == 1 else ()
+    ):
         if sum(name in names for names in others) > 1:
-            yield diagnostic_at(*locations, message=f"{name} is not among the nodes ({' '.join(known)}): heartbeat does not start there, so no node can take over")
+            yield diagnostic_at(
+                *locations,
+                message=f"{name} is not among the nodes ({' '.join(known)}): heartbeat does not start there, so no node can take over",
+            )
 
 
-@rule("haresources-node", "heartbeat's documentation: haresources names a node as uname -n and ha.cf do", SHOWN_BY_NOTHING)
+@rule(
+    "haresources-node", "heartbeat's documentation: haresources names a node as uname -n and ha.cf do", SHOWN_BY_NOTHING
+)
 def check_haresources_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """haresources names a node that is not in ha.cf."""
     known = {name.lower() for file in config.ha_cf for _, tokens in file.all("node") for name in tokens}
@@ -66,7 +93,10 @@ def check_haresources_node(config: SourceConfig, _budget: float) -> Iterator[Dia
             if known and tokens[0].lower() not in known and tokens[0] not in intended:
                 locations.setdefault(tokens[0], []).append(file.at(line))
     for name, node_locations in locations.items():
-        yield diagnostic_at(*node_locations, message=f"{name} is not a node in ha.cf ({', '.join(sorted(known))}): heartbeat does not start (Bad nodename in haresources)")
+        yield diagnostic_at(
+            *node_locations,
+            message=f"{name} is not a node in ha.cf ({', '.join(sorted(known))}): heartbeat does not start (Bad nodename in haresources)",
+        )
 
 
 def _resource_lines(config: SourceConfig) -> Iterator[tuple[LineFile, int, list[str]]]:
@@ -76,31 +106,63 @@ def _resource_lines(config: SourceConfig) -> Iterator[tuple[LineFile, int, list[
             yield file, line, list(tokens[1:])
 
 
-@rule("haresources-order", "heartbeat's documentation: a line of haresources is started from left to right", SHOWN_BY_POWER_LOSS)
+@rule(
+    "haresources-order",
+    "heartbeat's documentation: a line of haresources is started from left to right",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_start_order(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A haresources line starts a resource before the storage that it needs."""
     for file, line, tokens in _resource_lines(config):
         for index, token in enumerate(tokens):
             device = token.split("::")[1] if token.startswith("Filesystem::") else ""
-            later_provider = next((other for other in tokens[index:] if (
-                other.startswith("drbddisk") if device.startswith("/dev/drbd") else
-                other.startswith("LVM::") and other[5:] in device.split("/"))), None) if device else None
+            later_provider = (
+                next(
+                    (
+                        other
+                        for other in tokens[index:]
+                        if (
+                            other.startswith("drbddisk")
+                            if device.startswith("/dev/drbd")
+                            else other.startswith("LVM::") and other[5:] in device.split("/")
+                        )
+                    ),
+                    None,
+                )
+                if device
+                else None
+            )
             is_promoted = any(other.startswith("drbddisk") for other in tokens[:index])
             if later_provider is not None and not is_promoted:
-                yield diagnostic_at(file.at_word(line, token), message=f"{device} is mounted before {later_provider}, which provides it")
+                yield diagnostic_at(
+                    file.at_word(line, token), message=f"{device} is mounted before {later_provider}, which provides it"
+                )
             elif device.startswith("/dev/drbd") and not is_promoted:
-                yield diagnostic_at(file.at_word(line, token),
-                         message=f"{device} is mounted, and no drbddisk promotes it: the mount fails")
-            elif device.startswith("/dev/drbd") and (owner := _drbd_resource_of(config, device)) and not {
-                    "drbddisk", f"drbddisk::{owner}"} & set(tokens[:index]) and all(
-                        other.partition("::")[2] in _drbd_resources(config) for other in tokens
-                        if other.startswith("drbddisk::")):  # Another rule reports an undefined resource.
-                yield diagnostic_at(file.at_word(line, token), message=f"{device} belongs to the DRBD resource {owner}, but another resource is promoted: the mount fails")
+                yield diagnostic_at(
+                    file.at_word(line, token),
+                    message=f"{device} is mounted, and no drbddisk promotes it: the mount fails",
+                )
+            elif (
+                device.startswith("/dev/drbd")
+                and (owner := _drbd_resource_of(config, device))
+                and not {"drbddisk", f"drbddisk::{owner}"} & set(tokens[:index])
+                and all(
+                    other.partition("::")[2] in _drbd_resources(config)
+                    for other in tokens
+                    if other.startswith("drbddisk::")
+                )
+            ):  # Another rule reports an undefined resource.
+                yield diagnostic_at(
+                    file.at_word(line, token),
+                    message=f"{device} belongs to the DRBD resource {owner}, but another resource is promoted: the mount fails",
+                )
         mounts = [index for index, token in enumerate(tokens) if token.startswith("Filesystem::")]
         services = [index for index, token in enumerate(tokens) if not _INFRASTRUCTURE.match(token)]
         if mounts and services and services[-1] < mounts[0]:
-            yield diagnostic_at(file.at_word(line, tokens[services[-1]]),
-                     message=f"{' and '.join(tokens[index] for index in services)} starts before {tokens[mounts[0]].split('::')[1]} is mounted, and no application starts after the mount")
+            yield diagnostic_at(
+                file.at_word(line, tokens[services[-1]]),
+                message=f"{' and '.join(tokens[index] for index in services)} starts before {tokens[mounts[0]].split('::')[1]} is mounted, and no application starts after the mount",
+            )
 
 
 def _drbd_resources(config: SourceConfig) -> set[str]:
@@ -109,22 +171,39 @@ def _drbd_resources(config: SourceConfig) -> set[str]:
 
 def _drbd_resource_of(config: SourceConfig, device: str) -> str:
     """Return the name of the DRBD resource that provides ``device``, or ""."""
-    return next((block.words[1] for file in config.drbd for block in file.root.all("resource")
-                 if len(block.words) > 1 and device in device_paths(block)), "")
+    return next(
+        (
+            block.words[1]
+            for file in config.drbd
+            for block in file.root.all("resource")
+            if len(block.words) > 1 and device in device_paths(block)
+        ),
+        "",
+    )
 
 
-@rule("haresources-words", "heartbeat's documentation: two colons precede each argument of an agent", SHOWN_BY_POWER_LOSS)
+@rule(
+    "haresources-words", "heartbeat's documentation: two colons precede each argument of an agent", SHOWN_BY_POWER_LOSS
+)
 def check_argument_separators(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A haresources entry separates its arguments with one colon instead of two."""
     for file, line, tokens in _resource_lines(config):
         for token in tokens:
             agent, device, folder, *_ = [*token.split("::"), "", ""]
             if re.match(r"(Filesystem|drbddisk|LVM):[^:]", token) or (
-                    agent == "Filesystem" and device and not folder.startswith("/")):
-                yield diagnostic_at(file.at_word(line, token), message=f"{token}: each argument of {token.partition(':')[0]} must follow two colons: the agent gets no directory or device, and never starts")
+                agent == "Filesystem" and device and not folder.startswith("/")
+            ):
+                yield diagnostic_at(
+                    file.at_word(line, token),
+                    message=f"{token}: each argument of {token.partition(':')[0]} must follow two colons: the agent gets no directory or device, and never starts",
+                )
 
 
-@rule("haresources-twice", "heartbeat's documentation: each resource is in exactly one line of haresources", SHOWN_BY_POWER_LOSS)
+@rule(
+    "haresources-twice",
+    "heartbeat's documentation: each resource is in exactly one line of haresources",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address is in two haresources lines, or is a node's fixed address."""
     seen: dict[tuple[int, str], int] = {}
@@ -132,19 +211,31 @@ def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Di
     for file, line, tokens in _resource_lines(config):
         for address in sorted({match[1] for token in tokens if (match := _ADDRESS.match(token))}):
             if address in fixed:
-                yield diagnostic_at(file.at_word(line, address), message=f"{address} is a node's fixed address (ucast): both nodes hold it when the service runs on the other node")
+                yield diagnostic_at(
+                    file.at_word(line, address),
+                    message=f"{address} is a node's fixed address (ucast): both nodes hold it when the service runs on the other node",
+                )
             first = seen.setdefault((id(file), address), line)
             if first != line:
-                yield diagnostic_at(file.at(line), file.at(first), message=f"{address} is in two lines: two nodes have it at once")
+                yield diagnostic_at(
+                    file.at(line), file.at(first), message=f"{address} is in two lines: two nodes have it at once"
+                )
 
 
-@rule("haresources-shared", "heartbeat's documentation: each resource is in exactly one line of haresources", SHOWN_BY_POWER_LOSS)
+@rule(
+    "haresources-shared",
+    "heartbeat's documentation: each resource is in exactly one line of haresources",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_duplicate_resource(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An application, device or mount point is in two haresources lines."""
     seen: dict[tuple[int, str], int] = {}
     for file, line, tokens in _resource_lines(config):
-        messages = {token: f"{token} is in two lines: when one of them moves it is stopped for the other as well"
-                for token in tokens if not _INFRASTRUCTURE.match(token)}
+        messages = {
+            token: f"{token} is in two lines: when one of them moves it is stopped for the other as well"
+            for token in tokens
+            if not _INFRASTRUCTURE.match(token)
+        }
         for token in tokens:
             agent, device, folder, fstype, *_ = [*token.split("::"), "", "", "", ""]
             if agent == "Filesystem" and not fstype.startswith("nfs") and fstype not in CLUSTER_FILESYSTEMS:
@@ -156,21 +247,35 @@ def check_duplicate_resource(config: SourceConfig, _budget: float) -> Iterator[D
                 yield diagnostic_at(file.at_word(line, key), file.at_word(first, key), message=text)
 
 
-@rule("haresources-volume-group", "heartbeat's documentation: LVM::GROUP comes before the file systems on it", SHOWN_BY_POWER_LOSS)
+@rule(
+    "haresources-volume-group",
+    "heartbeat's documentation: LVM::GROUP comes before the file systems on it",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_volume_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A haresources line mounts a logical volume without activating its volume group.
 
     The rule applies only if some line activates a volume group.
     """
     lines = list(_resource_lines(config))
-    for file, line, tokens in lines if any(token.startswith("LVM::") for _, _, other_tokens in lines for token in other_tokens) else ():
+    for file, line, tokens in (
+        lines if any(token.startswith("LVM::") for _, _, other_tokens in lines for token in other_tokens) else ()
+    ):
         groups = {token.split("::")[1] for token in tokens if token.startswith("LVM::")}
         for token in tokens:
             device = token.split("::")[1] if token.startswith("Filesystem::") else ""
             name = parse_lvm_path(device)[0]
-            if name and name not in groups and not any(  # Another rule reports a device that is in two lines.
-                    device in other for _, number, other_tokens in lines if number != line for other in other_tokens):
-                yield diagnostic_at(file.at_word(line, token), message=f"{device} is mounted, but this line has no LVM::{name}: nothing activates the volume group")
+            if (
+                name
+                and name not in groups
+                and not any(  # Another rule reports a device that is in two lines.
+                    device in other for _, number, other_tokens in lines if number != line for other in other_tokens
+                )
+            ):
+                yield diagnostic_at(
+                    file.at_word(line, token),
+                    message=f"{device} is mounted, but this line has no LVM::{name}: nothing activates the volume group",
+                )
 
 
 @rule("ipfail-alone", "ha.cf(5): respawn ipfail; ping, ping_group", SHOWN_BY_NOTHING)
@@ -179,23 +284,34 @@ def check_ipfail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for file in config.ha_cf:
         ipfail_lines = [line for line, tokens in file.all("respawn") if tokens and tokens[-1].endswith("/ipfail")]
         if ipfail_lines and not file.all("ping") and not file.all("ping_group"):
-            yield diagnostic_at(file.at(ipfail_lines[0]), message="ipfail has no ping node: a node that clients cannot reach keeps the services")
+            yield diagnostic_at(
+                file.at(ipfail_lines[0]),
+                message="ipfail has no ping node: a node that clients cannot reach keeps the services",
+            )
         ping_lines = [line for token in ("ping", "ping_group") for line, _ in file.all(token)]
         if ping_lines and not ipfail_lines and config.haresources:
-            yield diagnostic_at(file.at(ping_lines[0]), message="a ping node is set, but ipfail does not run: a node that clients cannot reach keeps the services")
+            yield diagnostic_at(
+                file.at(ping_lines[0]),
+                message="a ping node is set, but ipfail does not run: a node that clients cannot reach keeps the services",
+            )
 
 
 @rule("ping-itself", "ha.cf(5), ping: a host outside the cluster, such as a router", SHOWN_BY_NOTHING)
 def check_ping_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ping node is a cluster node or a floating address."""
-    floating = {match[1] for _, _, tokens in _resource_lines(config) for token in tokens if (match := _ADDRESS.match(token))}
+    floating = {
+        match[1] for _, _, tokens in _resource_lines(config) for token in tokens if (match := _ADDRESS.match(token))
+    }
     fixed = {tokens[1] for file in config.ha_cf for _, tokens in file.all("ucast") if len(tokens) > 1}
     for file in config.ha_cf:
         for line, tokens in (*file.all("ping"), *((line, tokens[1:]) for line, tokens in file.all("ping_group"))):
             for address in tokens:
                 if address in fixed | floating | set(config.members):
                     description = "a floating address" if address in floating else "a node"
-                    yield diagnostic_at(file.at(line), message=f"the ping node {address} is {description}: the node that holds it always gets a reply, so this does not test the network")
+                    yield diagnostic_at(
+                        file.at(line),
+                        message=f"the ping node {address} is {description}: the node that holds it always gets a reply, so this does not test the network",
+                    )
 
 
 @rule("no-such-key", "authkeys(5): auth NUMBER, and a line with that number", SHOWN_BY_NOTHING)
@@ -204,7 +320,12 @@ def check_auth_key(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     for file in config.authkeys:
         known = {tokens[0] for _, tokens in file.lines if tokens[0].isdigit()}
         if known and not file.all("auth"):
-            yield diagnostic_at(file.at(file.lines[0][0]), message="no line selects a key (auth 1): heartbeat does not start")
+            yield diagnostic_at(
+                file.at(file.lines[0][0]), message="no line selects a key (auth 1): heartbeat does not start"
+            )
         for line, tokens in file.all("auth"):
             if tokens and tokens[0] not in known:
-                yield diagnostic_at(file.at(line), message=f"key {tokens[0]} is not defined (defined: {', '.join(sorted(known)) or 'none'}): heartbeat does not start")
+                yield diagnostic_at(
+                    file.at(line),
+                    message=f"key {tokens[0]} is not defined (defined: {', '.join(sorted(known)) or 'none'}): heartbeat does not start",
+                )

@@ -14,7 +14,8 @@ from fenceline.config.source.typos import intended_name
 #: {ha.cf keyword: (pattern of its valid values, explanation)}
 _VALUE_PATTERNS = {
     "auto_failback": (f"^({'|'.join(booleans.HEARTBEAT.spellings)}|legacy)$", "the value must be on, off or legacy"),
-    "mcast": (r"^\S+ (22[4-9]|23\d)\.", "the group must be between 224.0.0.0 and 239.255.255.255")}
+    "mcast": (r"^\S+ (22[4-9]|23\d)\.", "the group must be between 224.0.0.0 and 239.255.255.255"),
+}
 
 
 @rule("heartbeat-word-unknown", "ha.cf(5); heartbeat's source, config.c: Illegal directive", SHOWN_BY_POWER_LOSS)
@@ -23,8 +24,13 @@ def check_heartbeat_keywords(config: SourceConfig, _budget: float) -> Iterator[D
     for file in config.ha_cf:
         for line, tokens in file.lines:
             if intended := intended_name(tokens[0].lower(), KEYWORDS["heartbeat"]):
-                yield diagnostic_at(file.at(line), message=f"{tokens[0]} is not a keyword (did you mean {intended}?): heartbeat does not start")
+                yield diagnostic_at(
+                    file.at(line),
+                    message=f"{tokens[0]} is not a keyword (did you mean {intended}?): heartbeat does not start",
+                )
         for keyword, (pattern, explanation) in _VALUE_PATTERNS.items():
             for line, tokens in file.all(keyword):
                 if tokens and not re.search(pattern, " ".join(tokens).lower()):
-                    yield diagnostic_at(file.at(line), message=f"{keyword} {' '.join(tokens)}: {explanation}: heartbeat does not start")
+                    yield diagnostic_at(
+                        file.at(line), message=f"{keyword} {' '.join(tokens)}: {explanation}: heartbeat does not start"
+                    )

@@ -8,7 +8,13 @@ from dataclasses import dataclass, field
 from difflib import get_close_matches
 
 from fenceline.config.formats import booleans
-from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    SHOWN_BY_REAL_SERVER_LOSS,
+    SHOWN_BY_POWER_LOSS,
+    Diagnostic,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.addresses import floating_addresses
@@ -29,8 +35,12 @@ class VirtualServer:
 
 
 def _files(config: SourceConfig) -> Iterator[InputFile]:
-    return (file for file in config.service_files if re.search(r"^virtual\s*=", file.source.text, re.MULTILINE)
-            and re.search(r"^\s+real\s*=", file.source.text, re.MULTILINE))
+    return (
+        file
+        for file in config.service_files
+        if re.search(r"^virtual\s*=", file.source.text, re.MULTILINE)
+        and re.search(r"^\s+real\s*=", file.source.text, re.MULTILINE)
+    )
 
 
 def virtual_servers(config: SourceConfig) -> Iterator[VirtualServer]:
@@ -58,14 +68,20 @@ def check_virtual_address(config: SourceConfig, _budget: float) -> Iterator[Diag
     for server in virtual_servers(config):
         address = re.sub(r":\w+$", "", server.address)
         if re.fullmatch(r"[\d.]+\.[\d.]+", address) and floating and address not in floating:
-            yield diagnostic_at(server.location, message=f"virtual={server.address}: this is not one of the floating addresses ({', '.join(sorted(floating))}): nothing answers there")
+            yield diagnostic_at(
+                server.location,
+                message=f"virtual={server.address}: this is not one of the floating addresses ({', '.join(sorted(floating))}): nothing answers there",
+            )
     names = [input_file.basename for input_file in _files(config)]
     for file in config.haresources:
         for line, tokens in file.lines:
             for token in tokens:
                 file_name = token.partition("ldirectord::")[2].rpartition("/")[2]
                 if file_name and file_name not in names and get_close_matches(file_name, names, 1, 0.8):
-                    yield diagnostic_at(file.at_word(line, token), message=f"{token}: the file is named {' and '.join(sorted(set(names)))}: ldirectord does not start")
+                    yield diagnostic_at(
+                        file.at_word(line, token),
+                        message=f"{token}: the file is named {' and '.join(sorted(set(names)))}: ldirectord does not start",
+                    )
 
 
 @rule("ldirectord-servers", "ldirectord(8): real, checktype, quiescent", SHOWN_BY_REAL_SERVER_LOSS)
@@ -77,23 +93,44 @@ def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         for text, location in server.settings.get("real", ()):
             address, method, *_ = [*text.split(), ""]
             if (first := seen.setdefault(address, location)) != location:
-                yield diagnostic_at(location, first, message=f"real={address} is listed twice: there is one server fewer than it seems")
+                yield diagnostic_at(
+                    location, first, message=f"real={address} is listed twice: there is one server fewer than it seems"
+                )
             port, virtual_port = (endpoint.rpartition(":")[2] for endpoint in (address, server.address))
             if method in ("gate", "ipip") and ":" in server.address and ":" in address and port != virtual_port:
-                yield diagnostic_at(location, message=f"real={address}: {method} cannot change the port {virtual_port}: the server gets requests on a port that it does not listen on")
+                yield diagnostic_at(
+                    location,
+                    message=f"real={address}: {method} cannot change the port {virtual_port}: the server gets requests on a port that it does not listen on",
+                )
             methods.setdefault(method, location)
         if len(methods) > 1:
-            yield diagnostic_at(*reversed(methods.values()), message=f"virtual={server.address}: its servers mix {' and '.join(methods)}: they are set up for only one forwarding method")
+            yield diagnostic_at(
+                *reversed(methods.values()),
+                message=f"virtual={server.address}: its servers mix {' and '.join(methods)}: they are set up for only one forwarding method",
+            )
         port = server.last("checkport")[0] or server.address.rpartition(":")[2]
         protocol, protocol_location = server.last("service")
         if {protocol: port} in ({"http": "443"}, {"https": "80"}) and server.last("checktype")[0] in ("", "negotiate"):
-            yield diagnostic_at(protocol_location, message=f"virtual={server.address}: service={protocol} is checked on port {port}, which uses another protocol: all servers are marked down")
+            yield diagnostic_at(
+                protocol_location,
+                message=f"virtual={server.address}: service={protocol} is checked on port {port}, which uses another protocol: all servers are marked down",
+            )
         kind, location = server.last("checktype")
         if kind in ("off", "on"):
-            yield diagnostic_at(location, message=f"virtual={server.address}: checktype={kind}: " + (
-                "no server is ever used" if kind == "off" else "clients are also sent to a server that is down"))
-    quiescent = [(location, persistent) for server in virtual_servers(config) for value, location in [server.last("quiescent")]
-             if booleans.LDIRECTORD.is_true(value) and (persistent := server.last("persistent"))[0]]
+            yield diagnostic_at(
+                location,
+                message=f"virtual={server.address}: checktype={kind}: "
+                + ("no server is ever used" if kind == "off" else "clients are also sent to a server that is down"),
+            )
+    quiescent = [
+        (location, persistent)
+        for server in virtual_servers(config)
+        for value, location in [server.last("quiescent")]
+        if booleans.LDIRECTORD.is_true(value) and (persistent := server.last("persistent"))[0]
+    ]
     if quiescent:
-        yield diagnostic_at(*(location for location, _ in quiescent), *(location for _, (_, location) in quiescent),
-                 message=f"quiescent=yes with persistent={quiescent[0][1][0]}: clients stay assigned to a server after it has failed")
+        yield diagnostic_at(
+            *(location for location, _ in quiescent),
+            *(location for _, (_, location) in quiescent),
+            message=f"quiescent=yes with persistent={quiescent[0][1][0]}: clients stay assigned to a server after it has failed",
+        )

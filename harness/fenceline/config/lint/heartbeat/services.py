@@ -10,7 +10,11 @@ from fenceline.config.source.equivalent_cib import with_haresources_cib
 from fenceline.config.source.source_config import SourceConfig
 
 
-@rule("heartbeat-services", "Heartbeat's documentation: a service keeps its data on the disk of its haresources line", SHOWN_BY_POWER_LOSS)
+@rule(
+    "heartbeat-services",
+    "Heartbeat's documentation: a service keeps its data on the disk of its haresources line",
+    SHOWN_BY_POWER_LOSS,
+)
 def heartbeat_services(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
     """An application's own files do not match the haresources line that starts it."""
     if config.haresources and config.cib is None:

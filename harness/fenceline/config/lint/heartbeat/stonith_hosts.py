@@ -11,7 +11,11 @@ from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.source_config import SourceConfig
 
 
-@rule("heartbeat-wrong-bmc", "ha.cf(5), stonith_host: the plug-in's arguments describe the node to be fenced", SHOWN_BY_HANG)
+@rule(
+    "heartbeat-wrong-bmc",
+    "ha.cf(5), stonith_host: the plug-in's arguments describe the node to be fenced",
+    SHOWN_BY_HANG,
+)
 def check_stonith_host_bmcs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The stonith_host lines have swapped BMCs, or use one BMC for both nodes."""
     bmcs_by_node: dict[str, set[str]] = {}
@@ -24,8 +28,14 @@ def check_stonith_host_bmcs(config: SourceConfig, _budget: float) -> Iterator[Di
                 locations.setdefault(name, []).append(file.at(line))
     bmc_of = {name: next(iter(addresses)) for name, addresses in bmcs_by_node.items() if len(addresses) == 1}
     if pair := swapped_nodes(config, bmc_of):
-        yield diagnostic_at(*(location for name in pair for location in locations[name]), message=SWAPPED_BMCS_MESSAGE.format(" and ".join(pair)))
+        yield diagnostic_at(
+            *(location for name in pair for location in locations[name]),
+            message=SWAPPED_BMCS_MESSAGE.format(" and ".join(pair)),
+        )
     for node, other in combinations(bmc_of, 2):
         if bmc_of[node] == bmc_of[other]:
-            yield diagnostic_at(*locations[other], *locations[node],
-                     message=f"{node} and {other} are fenced by the same BMC ({bmc_of[node]}): fencing one of them powers off the other")
+            yield diagnostic_at(
+                *locations[other],
+                *locations[node],
+                message=f"{node} and {other} are fenced by the same BMC ({bmc_of[node]}): fencing one of them powers off the other",
+            )

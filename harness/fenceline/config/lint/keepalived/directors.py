@@ -8,7 +8,14 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 from pathlib import PurePosixPath
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    SHOWN_BY_KILL,
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REJOIN,
+    Diagnostic,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
@@ -38,8 +45,11 @@ def _interface_prefix(name: str) -> str:
     return re.sub(r"[\d.]+.*", "", name)
 
 
-@rule("directors-apart", "keepalived.conf(5), vrrp_instance: interface; RFC 5798: a virtual router belongs to one network",
-      SHOWN_BY_POWER_LOSS)
+@rule(
+    "directors-apart",
+    "keepalived.conf(5), vrrp_instance: interface; RFC 5798: a virtual router belongs to one network",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The directors run one virtual router on different interfaces or networks."""
     for name, peers in instances(config).items():
@@ -49,23 +59,38 @@ def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             network = _instance_network(first)
             sources = _source_address(first), _source_address(other)
             # Different hardware may name the same interface by another scheme.
-            if interface != first_interface and interface and first_interface and _interface_prefix(interface) == _interface_prefix(first_interface):
-                yield diagnostic_at(other.at("interface"), first.at("interface"),
-                         message=f"{name}: this director uses {interface}, but the other uses {first_interface}: they miss each other's adverts, or put the addresses in different networks")
+            if (
+                interface != first_interface
+                and interface
+                and first_interface
+                and _interface_prefix(interface) == _interface_prefix(first_interface)
+            ):
+                yield diagnostic_at(
+                    other.at("interface"),
+                    first.at("interface"),
+                    message=f"{name}: this director uses {interface}, but the other uses {first_interface}: they miss each other's adverts, or put the addresses in different networks",
+                )
             elif network and all(sources) and (sources[0] in network) != (sources[1] in network):
                 outlier = other if sources[0] in network else first
-                yield diagnostic_at(outlier.at("unicast_src_ip", "mcast_src_ip"),
-                         message=f"{name}: {_source_address(outlier)} is not in {network}, where the other director and the addresses are: the addresses are unreachable after a failover")
+                yield diagnostic_at(
+                    outlier.at("unicast_src_ip", "mcast_src_ip"),
+                    message=f"{name}: {_source_address(outlier)} is not in {network}, where the other director and the addresses are: the addresses are unreachable after a failover",
+                )
 
 
-@rule("tracks-no-card", "keepalived.conf(5), track_interface: an interface that is down is a fault", SHOWN_BY_POWER_LOSS)
+@rule(
+    "tracks-no-card", "keepalived.conf(5), track_interface: an interface that is down is a fault", SHOWN_BY_POWER_LOSS
+)
 def check_tracked_interface(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance tracks an interface with another naming scheme than its own, such as eth0 next to ens3."""
     for instance in (instance for peers in instances(config).values() for instance in peers):
         prefix = _interface_prefix(instance.option("interface"))
         for tracked in instance.block.inside("track_interface"):
             if {prefix[:2], _interface_prefix(tracked.name)[:2]} == {"en", "et"}:
-                yield diagnostic_at(instance.file.at(tracked), message=f"{instance.block.words[1]} runs on {instance.option('interface')}, but tracks {tracked.name}: if that interface does not exist, the instance starts in the FAULT state and no node holds the addresses")
+                yield diagnostic_at(
+                    instance.file.at(tracked),
+                    message=f"{instance.block.words[1]} runs on {instance.option('interface')}, but tracks {tracked.name}: if that interface does not exist, the instance starts in the FAULT state and no node holds the addresses",
+                )
 
 
 @rule("address-in-two-instances", "keepalived.conf(5), virtual_ipaddress", SHOWN_BY_REJOIN)
@@ -75,9 +100,15 @@ def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Di
     for name, peers in instances(config).items():
         for instance in peers:
             for address, location in _addresses(instance):
-                first, first_location = seen.setdefault((id(instance.file), address.partition("/")[0]), (name, location))
+                first, first_location = seen.setdefault(
+                    (id(instance.file), address.partition("/")[0]), (name, location)
+                )
                 if first_location != location and first != name:
-                    yield diagnostic_at(location, first_location, message=f"{address.partition('/')[0]} is in both {first} and {name}: when one of them moves, the address disappears or is held twice")
+                    yield diagnostic_at(
+                        location,
+                        first_location,
+                        message=f"{address.partition('/')[0]} is in both {first} and {name}: when one of them moves, the address disappears or is held twice",
+                    )
 
 
 @rule("preempt-delay-void", "keepalived.conf(5), preempt_delay: the initial state must be BACKUP", SHOWN_BY_REJOIN)
@@ -86,22 +117,32 @@ def check_preempt_delay(config: SourceConfig, _budget: float) -> Iterator[Diagno
     for name, peers in instances(config).items():
         for instance in peers:
             if instance.is_master and instance.block.last("preempt_delay") is not None:
-                yield diagnostic_at(instance.at("preempt_delay"),
-                         message=f"{name}: preempt_delay with the initial state MASTER: keepalived clears it, and takes "
-                              "the addresses back as soon as the lost node returns")
+                yield diagnostic_at(
+                    instance.at("preempt_delay"),
+                    message=f"{name}: preempt_delay with the initial state MASTER: keepalived clears it, and takes "
+                    "the addresses back as soon as the lost node returns",
+                )
 
 
-@rule("virtual-server-elsewhere", "keepalived.conf(5), virtual_server: its address must be a virtual address", SHOWN_BY_POWER_LOSS)
+@rule(
+    "virtual-server-elsewhere",
+    "keepalived.conf(5), virtual_server: its address must be a virtual address",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_virtual_server_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server has an address that no director holds."""
     floating = floating_addresses(config)
-    static = {address.name.partition("/")[0] for file in config.keepalived
-             for address in file.root.inside("static_ipaddress")}
+    static = {
+        address.name.partition("/")[0] for file in config.keepalived for address in file.root.inside("static_ipaddress")
+    }
     for file in config.keepalived:
         for server in file.root.all("virtual_server"):
             address = server.words[1] if len(server.words) > 1 else ""
             if re.fullmatch(r"\d+(\.\d+){3}", address) and floating and address not in floating | static:
-                yield diagnostic_at(file.at(server), message=f"virtual_server {address}: no instance has this address (found: {', '.join(sorted(floating))}): nothing answers there")
+                yield diagnostic_at(
+                    file.at(server),
+                    message=f"virtual_server {address}: no instance has this address (found: {', '.join(sorted(floating))}): nothing answers there",
+                )
 
 
 @rule("sync-group-unknown", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
@@ -112,30 +153,48 @@ def check_sync_group_members(config: SourceConfig, _budget: float) -> Iterator[D
         for group in file.root.all("vrrp_sync_group"):
             for member in group.inside("group"):
                 if member.name not in known:
-                    yield diagnostic_at(file.at(member), message=f"{group.value}: vrrp_instance {member.name} is not defined (defined: {', '.join(sorted(known))}): the intended instance does not move with the others")
+                    yield diagnostic_at(
+                        file.at(member),
+                        message=f"{group.value}: vrrp_instance {member.name} is not defined (defined: {', '.join(sorted(known))}): the intended instance does not move with the others",
+                    )
 
 
 @rule("sync-group-alone", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
 def check_single_member_sync_group(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A sync group has one member, while another instance that prefers the same director is in no group."""
-    preferred_director = {name: id(max(peers, key=lambda instance: instance.priority).file) for name, peers in instances(config).items()}
+    preferred_director = {
+        name: id(max(peers, key=lambda instance: instance.priority).file) for name, peers in instances(config).items()
+    }
     for file in config.keepalived:
-        groups = [(group, {member.name for member in group.inside("group")})
-                  for group in file.root.all("vrrp_sync_group")]
-        ungrouped = {block.value for block in file.root.all("vrrp_instance")} - {name for _, members in groups for name in members}
+        groups = [
+            (group, {member.name for member in group.inside("group")}) for group in file.root.all("vrrp_sync_group")
+        ]
+        ungrouped = {block.value for block in file.root.all("vrrp_instance")} - {
+            name for _, members in groups for name in members
+        }
         for group, members in groups:
-            ungrouped = {name for name in ungrouped if preferred_director.get(name) in {preferred_director.get(member) for member in members}}
+            ungrouped = {
+                name
+                for name in ungrouped
+                if preferred_director.get(name) in {preferred_director.get(member) for member in members}
+            }
             if len(members) == 1 and ungrouped:
-                yield diagnostic_at(*(file.at(directive) for block in group.all("group") for directive in (block, *(block.body or ()))),
-                         file.at(group),
-                         message=f"{group.value} contains only {' '.join(members)}: nothing moves with it, and {' and '.join(sorted(ungrouped))} may be on the other director")
+                yield diagnostic_at(
+                    *(file.at(directive) for block in group.all("group") for directive in (block, *(block.body or ()))),
+                    file.at(group),
+                    message=f"{group.value} contains only {' '.join(members)}: nothing moves with it, and {' and '.join(sorted(ungrouped))} may be on the other director",
+                )
 
 
 #: Shell syntax after commands that fail on such arguments. pidof is not listed: `pidof a || exit 1` still finds a.
-_NEEDS_SHELL = re.compile(r"(?:\S*/)?(?!(?:ba|da|k|z)?sh\s)(?:\S+\s.*(`|\$\()|(?:ps|killall|pgrep|curl|wget|nc|ping|"
-                          r"netstat|ss|test|cat|echo|grep|mysql(?:admin)?)\s.*\s(\|\|?|&&|;)\s)")
-_DISRUPTIVE_COMMAND = re.compile(r"(?:\S*/)?(?:killall|pkill)\s(?!(?:.*\s)?-(?:0|s\s?0)\b)|"
-                    r"(?:\S*/)?(?:systemctl\s(?:\S+\s)*(?:restart|stop)\b|service\s\S+\s(?:restart|stop)\b)")
+_NEEDS_SHELL = re.compile(
+    r"(?:\S*/)?(?!(?:ba|da|k|z)?sh\s)(?:\S+\s.*(`|\$\()|(?:ps|killall|pgrep|curl|wget|nc|ping|"
+    r"netstat|ss|test|cat|echo|grep|mysql(?:admin)?)\s.*\s(\|\|?|&&|;)\s)"
+)
+_DISRUPTIVE_COMMAND = re.compile(
+    r"(?:\S*/)?(?:killall|pkill)\s(?!(?:.*\s)?-(?:0|s\s?0)\b)|"
+    r"(?:\S*/)?(?:systemctl\s(?:\S+\s)*(?:restart|stop)\b|service\s\S+\s(?:restart|stop)\b)"
+)
 
 
 def _commands(config: SourceConfig) -> Iterator[tuple[str, str]]:
@@ -160,32 +219,69 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
     """A health check can never fail, can never succeed, or disrupts the service that it checks."""
     for command, location in _commands(config):
         if match := _NEEDS_SHELL.match(command):
-            yield diagnostic_at(location, message=f"{command}: since keepalived 1.3 no shell interprets the command, so {match[1] or match[2]} is an ordinary argument and the check always fails: use sh -c '...'")
+            yield diagnostic_at(
+                location,
+                message=f"{command}: since keepalived 1.3 no shell interprets the command, so {match[1] or match[2]} is an ordinary argument and the check always fails: use sh -c '...'",
+            )
         elif _DISRUPTIVE_COMMAND.match(command):
-            yield diagnostic_at(location, message=f"{command}: each check stops the process that it should test" + (
-                ": it sends a signal other than 0" if "kill" in command else ""))
+            yield diagnostic_at(
+                location,
+                message=f"{command}: each check stops the process that it should test"
+                + (": it sends a signal other than 0" if "kill" in command else ""),
+            )
     checks = list(_check_scripts(config))
-    used = {PurePosixPath(token).name for input_file in config.files for token in re.findall(r"/[\w./-]+", input_file.source.text)}
-    haproxy_ports = {port for input_file in config.service_files for port in re.findall(r"^\s*bind\s+\S*:(\d+)", input_file.source.text, re.M)}
+    used = {
+        PurePosixPath(token).name
+        for input_file in config.files
+        for token in re.findall(r"/[\w./-]+", input_file.source.text)
+    }
+    haproxy_ports = {
+        port
+        for input_file in config.service_files
+        for port in re.findall(r"^\s*bind\s+\S*:(\d+)", input_file.source.text, re.M)
+    }
     for path, location, file in checks:
         name = PurePosixPath(path).name
         if file is None:
-            similar = get_close_matches(name, [input_file.basename for input_file in config.service_files if input_file.basename not in used], 1, 0.75)
+            similar = get_close_matches(
+                name,
+                [input_file.basename for input_file in config.service_files if input_file.basename not in used],
+                1,
+                0.75,
+            )
             if similar and name:
-                yield diagnostic_at(location, message=f"{path}: this script is not among the input files, but the unused {similar[0]} is: a check that cannot run always fails")
+                yield diagnostic_at(
+                    location,
+                    message=f"{path}: this script is not among the input files, but the unused {similar[0]} is: a check that cannot run always fails",
+                )
             continue
-        lines = [(number, line.strip()) for number, line in enumerate(file.source.text.splitlines(), 1)
-                 if line.strip() and not line.lstrip().startswith("#")]
-        if lines and lines[-1][1] == "exit 0" and not re.search(
-                r"\bexit\s+([1-9]|\$|\"\$)|\bset\s+-\w*e|\bexec\b|\bkill\b|\bsystemctl\s+stop", file.source.text):
+        lines = [
+            (number, line.strip())
+            for number, line in enumerate(file.source.text.splitlines(), 1)
+            if line.strip() and not line.lstrip().startswith("#")
+        ]
+        if (
+            lines
+            and lines[-1][1] == "exit 0"
+            and not re.search(
+                r"\bexit\s+([1-9]|\$|\"\$)|\bset\s+-\w*e|\bexec\b|\bkill\b|\bsystemctl\s+stop", file.source.text
+            )
+        ):
             command_locations = [other_location for _, other_location, other in checks if other is file]
             if location == command_locations[0]:  # Report the script once for all directors that run it.
-                yield diagnostic_at(file.source.at(lines[-1][0]), *command_locations,
-                         message=f"{file.basename} always exits with status 0: the check never fails")
+                yield diagnostic_at(
+                    file.source.at(lines[-1][0]),
+                    *command_locations,
+                    message=f"{file.basename} always exits with status 0: the check never fails",
+                )
         for number, line in lines:
             port = re.search(r"https?://(?:127\.0\.0\.1|localhost):(\d+)", line)
             if port and haproxy_ports and port[1] not in haproxy_ports:
-                yield diagnostic_at(file.source.at(number), location, message=f"{file.basename} connects to port {port[1]}, but HAProxy listens on {', '.join(sorted(haproxy_ports))}: the check always fails")
+                yield diagnostic_at(
+                    file.source.at(number),
+                    location,
+                    message=f"{file.basename} connects to port {port[1]}, but HAProxy listens on {', '.join(sorted(haproxy_ports))}: the check always fails",
+                )
 
 
 @rule("real-server-wrong", "keepalived.conf(5), virtual_server: lb_kind, real_server", SHOWN_BY_POWER_LOSS)
@@ -198,11 +294,23 @@ def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             for real in server.all("real_server"):
                 location = file.at(real)
                 if real.words[1:2] == server.words[1:2]:
-                    yield diagnostic_at(location, message=f"{' '.join(real.words)} is the virtual server itself: requests are forwarded in a loop")
+                    yield diagnostic_at(
+                        location,
+                        message=f"{' '.join(real.words)} is the virtual server itself: requests are forwarded in a loop",
+                    )
                 elif seen.setdefault(real.words, location) != location:
-                    yield diagnostic_at(location, seen[real.words], message=f"{' '.join(real.words)} is listed twice: keepalived drops one entry, and the intended server gets no clients")
+                    yield diagnostic_at(
+                        location,
+                        seen[real.words],
+                        message=f"{' '.join(real.words)} is listed twice: keepalived drops one entry, and the intended server gets no clients",
+                    )
             method = server.last("lb_kind", "lvs_method")
-            kind, first_location = kinds.setdefault(server.words, (method.value.upper() if method else "",
-                                                          file.at(method or server)))
+            kind, first_location = kinds.setdefault(
+                server.words, (method.value.upper() if method else "", file.at(method or server))
+            )
             if method and kind != method.value.upper():
-                yield diagnostic_at(file.at(method), first_location, message=f"{' '.join(server.words)}: this director uses {method.value}, but the other uses {kind or 'no method'}: the real servers are set up for only one forwarding method")
+                yield diagnostic_at(
+                    file.at(method),
+                    first_location,
+                    message=f"{' '.join(server.words)}: this director uses {method.value}, but the other uses {kind or 'no method'}: the real servers are set up for only one forwarding method",
+                )

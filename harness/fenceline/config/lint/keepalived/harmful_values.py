@@ -14,33 +14,59 @@ _SCRIPT_IN_TMP = re.compile(r"[\"']?(\S*\b(sh|bash|dash|python\d?|perl)\s+)?/(va
 _SLOW_ADVERT_S = 10.0  # the default is 1 s
 
 
-@rule("not-announced", "keepalived.conf(5): garp_master_repeat, vrrp_garp_master_repeat", SHOWN_BY_POWER_LOSS, severity="note")
+@rule(
+    "not-announced",
+    "keepalived.conf(5): garp_master_repeat, vrrp_garp_master_repeat",
+    SHOWN_BY_POWER_LOSS,
+    severity="note",
+)
 def not_announced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """garp_master_repeat is 0, so keepalived before 2.0.7 sends no gratuitous ARP after a failover.
 
     Since 2.0.7, keepalived treats 0 as 1.
     """
     for file in config.keepalived:
-        for directive in (directive for block in file.root.all("global_defs", "vrrp_instance")
-                     for directive in block.all("garp_master_repeat", "vrrp_garp_master_repeat")):
+        for directive in (
+            directive
+            for block in file.root.all("global_defs", "vrrp_instance")
+            for directive in block.all("garp_master_repeat", "vrrp_garp_master_repeat")
+        ):
             if directive.value == "0":
-                yield diagnostic_at(file.at(directive), message=f"{directive.name} is 0: keepalived before 2.0.7 does not announce the VIPs, so clients keep sending to the lost node")
+                yield diagnostic_at(
+                    file.at(directive),
+                    message=f"{directive.name} is 0: keepalived before 2.0.7 does not announce the VIPs, so clients keep sending to the lost node",
+                )
 
 
-@rule("director-value-voids", "keepalived.conf(5): interface, accept, advert_int, script, enable_script_security",
-      SHOWN_BY_POWER_LOSS)
+@rule(
+    "director-value-voids",
+    "keepalived.conf(5): interface, accept, advert_int, script, enable_script_security",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_keepalived_harmful_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A keepalived setting stops adverts or client traffic, slows the failover, or runs a script from /tmp."""
     for file in config.keepalived:
         for block in file.root.all("vrrp_instance"):
             interface = block.last("interface")
             if interface is not None and interface.value == "lo":  # unicast adverts also use this interface
-                yield diagnostic_at(file.at(interface), message="interface is lo: no other director receives the adverts, so all directors take the VIPs")
+                yield diagnostic_at(
+                    file.at(interface),
+                    message="interface is lo: no other director receives the adverts, so all directors take the VIPs",
+                )
             for directive in block.all("no_accept"):
-                yield diagnostic_at(file.at(directive), message="no_accept drops all client traffic to the VIPs, unless the priority is 255")
+                yield diagnostic_at(
+                    file.at(directive),
+                    message="no_accept drops all client traffic to the VIPs, unless the priority is 255",
+                )
             for directive in block.all("advert_int"):
                 if (interval_s := parse_seconds(directive.value) or 0.0) >= _SLOW_ADVERT_S:
-                    yield diagnostic_at(file.at(directive), message=f"advert_int is {directive.value}: it takes three intervals, {3 * interval_s:g} s, to detect a lost director")
+                    yield diagnostic_at(
+                        file.at(directive),
+                        message=f"advert_int is {directive.value}: it takes three intervals, {3 * interval_s:g} s, to detect a lost director",
+                    )
         for directive in (directive for block in file.root.all("vrrp_script") for directive in block.all("script")):
             if _SCRIPT_IN_TMP.match(" ".join(directive.words[1:])):
-                yield diagnostic_at(file.at(directive), message=f"{directive.value}: this directory is emptied at boot, and any user can put a script there for keepalived to run")
+                yield diagnostic_at(
+                    file.at(directive),
+                    message=f"{directive.value}: this directory is emptied at boot, and any user can put a script there for keepalived to run",
+                )

@@ -11,9 +11,15 @@ from fenceline.config.source.source_config import SourceConfig
 
 _SCHEDULERS = ("rr", "wrr", "lc", "wlc", "lblc", "lblcr", "sh", "mh", "dh", "fo", "ovf", "sed", "nq", "twos")
 #: The valid values of keepalived.conf keywords.
-_KEYWORD_VALUES = {"state": ("MASTER", "BACKUP"), "auth_type": ("PASS", "AH"), "lb_algo": _SCHEDULERS,
-               "lvs_sched": _SCHEDULERS, "lb_kind": ("NAT", "DR", "TUN"), "lvs_method": ("NAT", "DR", "TUN"),
-               "protocol": ("TCP", "UDP", "SCTP")}
+_KEYWORD_VALUES = {
+    "state": ("MASTER", "BACKUP"),
+    "auth_type": ("PASS", "AH"),
+    "lb_algo": _SCHEDULERS,
+    "lvs_sched": _SCHEDULERS,
+    "lb_kind": ("NAT", "DR", "TUN"),
+    "lvs_method": ("NAT", "DR", "TUN"),
+    "protocol": ("TCP", "UDP", "SCTP"),
+}
 #: The minimum and maximum of numeric keywords.
 _KEYWORD_RANGES = {"priority": (1, 255)}
 
@@ -21,17 +27,32 @@ _KEYWORD_RANGES = {"priority": (1, 255)}
 @rule("keepalived-refuses", "keepalived.conf(5); keepalived --config-test", SHOWN_BY_POWER_LOSS)
 def check_keyword_values(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A keepalived keyword has an invalid value, so keepalived uses its default or skips the block."""
+
     def settings_in(block: Directive) -> Iterator[Directive]:
         yield from (directive for directive in block.body or () if directive.body is None)
+
     for file in config.keepalived:
         for block in file.root.all("vrrp_instance", "virtual_server"):
-            directives = [*settings_in(block), *(directive for outer in block.all("authentication") for directive in settings_in(outer))]
+            directives = [
+                *settings_in(block),
+                *(directive for outer in block.all("authentication") for directive in settings_in(outer)),
+            ]
             for directive in directives:
                 allowed, limits = _KEYWORD_VALUES.get(directive.name), _KEYWORD_RANGES.get(directive.name)
-                if allowed and directive.words[1:] and directive.words[1].upper() not in {value.upper() for value in allowed}:
-                    yield diagnostic_at(file.at(directive), message=f"{' '.join(block.words)}: {directive.name} is {directive.value}, but must be one of {', '.join(allowed)}: keepalived rejects the value")
+                if (
+                    allowed
+                    and directive.words[1:]
+                    and directive.words[1].upper() not in {value.upper() for value in allowed}
+                ):
+                    yield diagnostic_at(
+                        file.at(directive),
+                        message=f"{' '.join(block.words)}: {directive.name} is {directive.value}, but must be one of {', '.join(allowed)}: keepalived rejects the value",
+                    )
                 elif limits and directive.value.isdigit() and not limits[0] <= int(directive.value) <= limits[1]:
-                    yield diagnostic_at(file.at(directive), message=f"{' '.join(block.words)}: {directive.name} is {directive.value}, but must be {limits[0]} to {limits[1]}: keepalived rejects the value")
+                    yield diagnostic_at(
+                        file.at(directive),
+                        message=f"{' '.join(block.words)}: {directive.name} is {directive.value}, but must be {limits[0]} to {limits[1]}: keepalived rejects the value",
+                    )
 
 
 @rule("keepalived-word-unknown", "keepalived.conf(5)", SHOWN_BY_POWER_LOSS)
@@ -39,4 +60,6 @@ def check_keepalived_keywords(config: SourceConfig, _budget: float) -> Iterator[
     """A keyword in keepalived.conf is misspelt."""
     for file in config.keepalived:
         for location, typo, intended in find_typos(file, file.root, KEYWORDS["keepalived"], KEYWORDS["blocks"]):
-            yield diagnostic_at(location, message=f"{typo} is not a keyword (did you mean {intended}?): keepalived ignores it")
+            yield diagnostic_at(
+                location, message=f"{typo} is not a keyword (did you mean {intended}?): keepalived ignores it"
+            )

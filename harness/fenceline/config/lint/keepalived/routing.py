@@ -24,7 +24,10 @@ def check_ip_forwarding(config: SourceConfig, _budget: float) -> Iterator[Diagno
     if config.keepalived and any(_ROUTER_MARKER.search(file.source.text) for file in config.service_files):
         for source, number, line in numbered_lines(config.service_files):
             if re.match(r"\s*net[./]ipv4[./]ip_forward\s*=\s*0\b", line):
-                yield diagnostic_at(source.at(number), message="ip_forward is 0, but this node is a router: it forwards nothing when it has the VIPs")
+                yield diagnostic_at(
+                    source.at(number),
+                    message="ip_forward is 0, but this node is a router: it forwards nothing when it has the VIPs",
+                )
 
 
 @rule("connections-not-copied", "conntrackd.conf(5), UDP: IPv4_address, IPv4_Destination_Address", SHOWN_BY_POWER_LOSS)
@@ -41,11 +44,25 @@ def check_conntrackd_peer(config: SourceConfig, _budget: float) -> Iterator[Diag
     for settings in all_settings:
         for family in ("ipv4", "ipv6"):
             local, destination = settings.get(f"{family}_address"), settings.get(f"{family}_destination_address")
-            peers = [other[f"{family}_address"] for other in all_settings if other is not settings and f"{family}_address" in other]
+            peers = [
+                other[f"{family}_address"]
+                for other in all_settings
+                if other is not settings and f"{family}_address" in other
+            ]
             if destination and local and destination[0] == local[0]:
-                yield diagnostic_at(destination[1], local[1], message=f"conntrackd sends to {destination[0]}, which is its own address: the other firewall knows no connections, so all of them break in a failover")
-            elif destination and peers and all(other[0] != destination[0] for other in peers) and len(all_settings) == 2:
-                yield diagnostic_at(destination[1], peers[0][1], message=f"conntrackd sends to {destination[0]}, but the other firewall is {peers[0][0]}: it knows no connections, so all of them break in a failover")
+                yield diagnostic_at(
+                    destination[1],
+                    local[1],
+                    message=f"conntrackd sends to {destination[0]}, which is its own address: the other firewall knows no connections, so all of them break in a failover",
+                )
+            elif (
+                destination and peers and all(other[0] != destination[0] for other in peers) and len(all_settings) == 2
+            ):
+                yield diagnostic_at(
+                    destination[1],
+                    peers[0][1],
+                    message=f"conntrackd sends to {destination[0]}, but the other firewall is {peers[0][0]}: it knows no connections, so all of them break in a failover",
+                )
 
 
 @rule("route-leads-nowhere", "keepalived.conf(5): virtual_routes; ip-route(8): via", SHOWN_BY_POWER_LOSS)
@@ -53,16 +70,26 @@ def check_virtual_route_gateway(config: SourceConfig, _budget: float) -> Iterato
     """The gateway of a virtual route is a VIP of the cluster, or is outside the director's networks."""
     vips = floating_addresses(config)
     for file in config.keepalived:
-        networks = [net for block in file.root.all("vrrp_instance") for address in block.inside(*ADDRESS_BLOCKS)
-                  if "/" in address.name and (net := ipv4_network(address.name)) and net.prefixlen < 32]
+        networks = [
+            net
+            for block in file.root.all("vrrp_instance")
+            for address in block.inside(*ADDRESS_BLOCKS)
+            if "/" in address.name and (net := ipv4_network(address.name)) and net.prefixlen < 32
+        ]
         for route in (route for block in file.root.all("vrrp_instance") for route in block.inside("virtual_routes")):
-            via = route.words[route.words.index("via") + 1:][:1] if "via" in route.words else ()
+            via = route.words[route.words.index("via") + 1 :][:1] if "via" in route.words else ()
             for address in via if ipv4_network("".join(via)) else ():
                 similar = [net for net in networks if network_24(str(net.network_address)) == network_24(address)]
                 if address in vips:
-                    yield diagnostic_at(file.at(route), message=f"{' '.join(route.words)}: the gateway {address} is a VIP of the cluster: the route leads nowhere")
+                    yield diagnostic_at(
+                        file.at(route),
+                        message=f"{' '.join(route.words)}: the gateway {address} is a VIP of the cluster: the route leads nowhere",
+                    )
                 elif similar and not any(ipaddress.IPv4Address(address) in net for net in networks):
-                    yield diagnostic_at(file.at(route), message=f"{' '.join(route.words)}: the gateway {address} is not in the director's network {similar[0]}: the route cannot be used")
+                    yield diagnostic_at(
+                        file.at(route),
+                        message=f"{' '.join(route.words)}: the gateway {address} is not in the director's network {similar[0]}: the route cannot be used",
+                    )
 
 
 @rule("routes-differ", "keepalived.conf(5): virtual_routes, of each director", SHOWN_BY_POWER_LOSS)
@@ -72,19 +99,30 @@ def routes_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     Only the destinations are compared, because each director may have its own gateway.
     """
     for name, copies in instances(config).items():
-        routes_by_copy = [{_destination(route): instance.file.at(route) for route in instance.block.inside("virtual_routes")} for instance in copies]
+        routes_by_copy = [
+            {_destination(route): instance.file.at(route) for route in instance.block.inside("virtual_routes")}
+            for instance in copies
+        ]
         for instance, routes in zip(copies, routes_by_copy, strict=True):
             if missing := set().union(*routes_by_copy) - routes.keys():
-                locations = [location for other in routes_by_copy for destination, location in other.items() if destination in missing]
-                yield diagnostic_at(instance.at("virtual_routes"), *locations,
-                         message=f"{name}: this director has no route to {', '.join(sorted(missing))}, but the others do: the destination is unreachable after a failover")
+                locations = [
+                    location
+                    for other in routes_by_copy
+                    for destination, location in other.items()
+                    if destination in missing
+                ]
+                yield diagnostic_at(
+                    instance.at("virtual_routes"),
+                    *locations,
+                    message=f"{name}: this director has no route to {', '.join(sorted(missing))}, but the others do: the destination is unreachable after a failover",
+                )
 
 
 def _destination(route: Directive) -> str:
     """Return the destination of a route, with ``/0`` normalized to "default" and without a host mask."""
     tokens = list(route.words)
     while tokens[:1] and tokens[0] in ("src", "to", "unicast", "blackhole", "unreachable", "prohibit"):
-        del tokens[:2 if tokens[0] == "src" else 1]
+        del tokens[: 2 if tokens[0] == "src" else 1]
     target = "".join(tokens[:1])
     return "default" if target.endswith("/0") else re.sub(r"/(32|128)$", "", target)
 
@@ -92,15 +130,24 @@ def _destination(route: Directive) -> str:
 @rule("answers-go-past", "LVS-HOWTO, LVS-NAT: the real servers' default gateway is the director", SHOWN_BY_POWER_LOSS)
 def check_nat_default_gateway(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A real server behind LVS-NAT does not use the VIP as its default gateway."""
-    real_addresses = {real.words[1] for keepalived_conf in config.keepalived for server in keepalived_conf.root.all("virtual_server")
-             if (kind := server.last("lb_kind", "lvs_method")) and kind.value.upper() == "NAT"
-             for real in server.all("real_server") if len(real.words) > 1}
+    real_addresses = {
+        real.words[1]
+        for keepalived_conf in config.keepalived
+        for server in keepalived_conf.root.all("virtual_server")
+        if (kind := server.last("lb_kind", "lvs_method")) and kind.value.upper() == "NAT"
+        for real in server.all("real_server")
+        if len(real.words) > 1
+    }
     inner_vips = {vip for vip in floating_addresses(config) if network_24(vip) in set(map(network_24, real_addresses))}
     for file in config.service_files if real_addresses and inner_vips else ():
         text = file.source.text
         address = re.search(r"^\s*(?:IPADDR\d*\s*=|address\s)\s*[\"']?([\d.]+)", text, re.MULTILINE)
         gateway = re.search(r"^\s*(?:GATEWAY\s*=|gateway\s)\s*[\"']?([\d.]+)", text, re.MULTILINE)
         if address and gateway and address[1] in real_addresses and gateway[1] not in inner_vips:
-            description = "the fixed address of one director" if gateway[1] in node_addresses(config) else "which is not a VIP"
-            yield diagnostic_at(file.source.at(file.source.line_of(gateway.start(1))),
-                     message=f"the real server {address[1]} uses the gateway {gateway[1]}, {description}, instead of {', '.join(sorted(inner_vips))}: after a failover its replies do not reach the clients")
+            description = (
+                "the fixed address of one director" if gateway[1] in node_addresses(config) else "which is not a VIP"
+            )
+            yield diagnostic_at(
+                file.source.at(file.source.line_of(gateway.start(1))),
+                message=f"the real server {address[1]} uses the gateway {gateway[1]}, {description}, instead of {', '.join(sorted(inner_vips))}: after a failover its replies do not reach the clients",
+            )

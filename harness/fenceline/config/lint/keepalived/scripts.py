@@ -33,8 +33,12 @@ def _are_swapped(commands: dict[str, Directive]) -> bool:
     if len(commands) < 2:
         return False
     on_master, on_backup = (command.value for command in commands.values())
-    return bool(_PASSIVE.search(on_master) and _ACTIVE.search(on_backup) and not _ACTIVE.search(on_master)
-                and _PASSIVE.sub("", on_master) == _ACTIVE.sub("", on_backup))
+    return bool(
+        _PASSIVE.search(on_master)
+        and _ACTIVE.search(on_backup)
+        and not _ACTIVE.search(on_master)
+        and _PASSIVE.sub("", on_master) == _ACTIVE.sub("", on_backup)
+    )
 
 
 @rule("roles-exchanged", "keepalived.conf(5): notify_master, notify_backup", SHOWN_BY_POWER_LOSS)
@@ -42,12 +46,19 @@ def check_swapped_notify_scripts(config: SourceConfig, _budget: float) -> Iterat
     """The notify_master and notify_backup commands are swapped."""
     for file in config.keepalived:
         for block in file.root.all("vrrp_instance", "vrrp_sync_group"):
-            commands = {keyword: command for keyword in ("notify_master", "notify_backup") if (command := block.last(keyword))}
-            wrong = [command for keyword, command in commands.items()
-                     if _are_swapped(commands) or _role(command) not in ("", keyword.removeprefix("notify_"))]
+            commands = {
+                keyword: command for keyword in ("notify_master", "notify_backup") if (command := block.last(keyword))
+            }
+            wrong = [
+                command
+                for keyword, command in commands.items()
+                if _are_swapped(commands) or _role(command) not in ("", keyword.removeprefix("notify_"))
+            ]
             if wrong:
-                yield diagnostic_at(*map(file.at, wrong),
-                         message=f"{block.value}: {' and '.join(' '.join(swapped.words) for swapped in wrong)}: this is the command for the other role, so the node with the VIPs does not serve and the node without them does")
+                yield diagnostic_at(
+                    *map(file.at, wrong),
+                    message=f"{block.value}: {' and '.join(' '.join(swapped.words) for swapped in wrong)}: this is the command for the other role, so the node with the VIPs does not serve and the node without them does",
+                )
 
 
 def _minimum_duration_s(script: str) -> float:
@@ -64,8 +75,12 @@ def check_never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
     """The timeout of a check is shorter than a successful run of its script."""
     for file in config.keepalived:
         checks = [(block, "script", "timeout") for block in file.root.all("vrrp_script")]
-        checks += [(check, "misc_path", "misc_timeout") for server in file.root.all("virtual_server")
-                   for real in server.all("real_server") for check in real.all("MISC_CHECK")]
+        checks += [
+            (check, "misc_path", "misc_timeout")
+            for server in file.root.all("virtual_server")
+            for real in server.all("real_server")
+            for check in real.all("MISC_CHECK")
+        ]
         for block, command_keyword, timeout_keyword in checks:
             command_line, timeout = block.last(command_keyword), block.last(timeout_keyword)
             if command_line is None or timeout is None or not (timeout_s := parse_seconds(timeout.value)):
@@ -73,8 +88,11 @@ def check_never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             script = find_script(config, command_line.value)
             duration_s = _minimum_duration_s(script.source.text if script else command_line.value)
             if duration_s >= timeout_s:
-                yield diagnostic_at(file.at(timeout), file.at(command_line),
-                         message=f"{timeout_keyword} is {timeout.value}, but a successful check takes {duration_s:g} s: the check is killed before it ends and always fails")
+                yield diagnostic_at(
+                    file.at(timeout),
+                    file.at(command_line),
+                    message=f"{timeout_keyword} is {timeout.value}, but a successful check takes {duration_s:g} s: the check is killed before it ends and always fails",
+                )
 
 
 def _tracked(block: Directive, *keywords: str) -> set[str]:
@@ -86,19 +104,41 @@ def _tracked(block: Directive, *keywords: str) -> set[str]:
 def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VRRP instance does not track a check that its sibling tracks, or no instance tracks any check."""
     all_instances = [instance for copies in instances(config).values() for instance in copies]
-    tracked = {name for instance in all_instances for block in (instance.block, instance.sync_group or instance.block)
-               for name in _tracked(block, *_TRACK_KEYWORDS)}
+    tracked = {
+        name
+        for instance in all_instances
+        for block in (instance.block, instance.sync_group or instance.block)
+        for name in _tracked(block, *_TRACK_KEYWORDS)
+    }
     for instance in all_instances:
-        siblings = [other for other in all_instances if other.file is instance.file and other.option("interface") == instance.option("interface")]
+        siblings = [
+            other
+            for other in all_instances
+            if other.file is instance.file and other.option("interface") == instance.option("interface")
+        ]
         tracking = [other for other in siblings if any(any(other.block.all(keyword)) for keyword in _TRACK_KEYWORDS)]
         # Keep the siblings that track the same and also a process. A different check may belong to a different service.
-        tracking = [other for other in tracking if instance not in tracking or (
-            _tracked(other.block, *_TRACK_KEYWORDS) > _tracked(instance.block, *_TRACK_KEYWORDS)
-            and _tracked(other.block, "track_process") > _tracked(instance.block, "track_process"))]
+        tracking = [
+            other
+            for other in tracking
+            if instance not in tracking
+            or (
+                _tracked(other.block, *_TRACK_KEYWORDS) > _tracked(instance.block, *_TRACK_KEYWORDS)
+                and _tracked(other.block, "track_process") > _tracked(instance.block, "track_process")
+            )
+        ]
         if instance.sync_group is None and tracking and all(other.sync_group is None for other in tracking):
-            untracked = " ".join(sorted(_tracked(tracking[0].block, *_TRACK_KEYWORDS) - _tracked(instance.block, *_TRACK_KEYWORDS)))
-            yield diagnostic_at(instance.file.at(instance.block), instance.at(*_TRACK_KEYWORDS),
-                     message=f"{instance.block.words[1]} does not track {untracked}, although {tracking[0].block.words[1]} does: when the service dies, the VIPs stay on a node that does not answer")
+            untracked = " ".join(
+                sorted(_tracked(tracking[0].block, *_TRACK_KEYWORDS) - _tracked(instance.block, *_TRACK_KEYWORDS))
+            )
+            yield diagnostic_at(
+                instance.file.at(instance.block),
+                instance.at(*_TRACK_KEYWORDS),
+                message=f"{instance.block.words[1]} does not track {untracked}, although {tracking[0].block.words[1]} does: when the service dies, the VIPs stay on a node that does not answer",
+            )
     for file in config.keepalived if not tracked else ():
         for block in file.root.all("vrrp_script", "vrrp_track_process"):
-            yield diagnostic_at(file.at(block), message=f"no instance tracks {' '.join(block.words)}: when it fails, the VIPs do not move")
+            yield diagnostic_at(
+                file.at(block),
+                message=f"no instance tracks {' '.join(block.words)}: when it fails, the VIPs do not move",
+            )

@@ -13,17 +13,30 @@ from fenceline.config.source.source_config import SourceConfig
 _OPTIONS_WITH_ADDRESS = ("broadcast", "brd", "peer", "netmask", "mask")
 
 
-@rule("address-ignored", "keepalived.conf(5), virtual_ipaddress: one address per line, with its options", SHOWN_BY_POWER_LOSS)
+@rule(
+    "address-ignored",
+    "keepalived.conf(5), virtual_ipaddress: one address per line, with its options",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_ignored_address(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """keepalived ignores a virtual address that has too long a label or shares a line with another."""
     for file in config.keepalived:
-        for line in (line for block in file.root.all("vrrp_instance")
-                     for line in block.inside("virtual_ipaddress", "virtual_ipaddress_excluded")):
+        for line in (
+            line
+            for block in file.root.all("vrrp_instance")
+            for line in block.inside("virtual_ipaddress", "virtual_ipaddress_excluded")
+        ):
             for previous, token in zip(line.words, line.words[1:], strict=False):
                 if previous == "label" and len(token) > MAX_LABEL_LENGTH:
-                    yield diagnostic_at(file.at(line), message=f"the label {token} is longer than {MAX_LABEL_LENGTH} characters: keepalived ignores {line.name}")
+                    yield diagnostic_at(
+                        file.at(line),
+                        message=f"the label {token} is longer than {MAX_LABEL_LENGTH} characters: keepalived ignores {line.name}",
+                    )
                 elif previous not in _OPTIONS_WITH_ADDRESS and _is_address(token):
-                    yield diagnostic_at(file.at(line), message=f"{token} is the second address on this line: keepalived uses only the first, so no node gets this one")
+                    yield diagnostic_at(
+                        file.at(line),
+                        message=f"{token} is the second address on this line: keepalived uses only the first, so no node gets this one",
+                    )
 
 
 def _is_address(token: str) -> bool:

@@ -7,7 +7,14 @@ from collections import Counter
 from collections.abc import Iterator
 
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_NOTHING, SHOWN_BY_POWER_LOSS, SHOWN_BY_REAL_SERVER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    Diagnostic,
+    SHOWN_BY_NOTHING,
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REAL_SERVER_LOSS,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 
 #: {keyword that must be the same on all directors: its synonyms}
@@ -23,17 +30,25 @@ def _weight(real: Directive) -> int:
     return int(weight.value) if weight is not None and weight.value.isdigit() else 1
 
 
-@rule("pool-never-up", "keepalived.conf(5), virtual_server: quorum is of the servers' weights", SHOWN_BY_REAL_SERVER_LOSS)
+@rule(
+    "pool-never-up", "keepalived.conf(5), virtual_server: quorum is of the servers' weights", SHOWN_BY_REAL_SERVER_LOSS
+)
 def pool_never_up(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual server's quorum exceeds its total weight, or its sorry_server is one of its real servers."""
     for file, server in _virtual_servers(config):
         reals = list(server.all("real_server"))
         quorum, total_weight = server.last("quorum"), sum(map(_weight, reals))
         if quorum is not None and quorum.value.isdigit() and int(quorum.value) > total_weight:
-            yield diagnostic_at(file.at(quorum), message=f"{' '.join(server.words)}: quorum is {quorum.value}, but the weights of all servers add up to {total_weight}: it is never up")
+            yield diagnostic_at(
+                file.at(quorum),
+                message=f"{' '.join(server.words)}: quorum is {quorum.value}, but the weights of all servers add up to {total_weight}: it is never up",
+            )
         sorry = server.last("sorry_server")
         if sorry is not None and any(real.words[1:] == sorry.words[1:] for real in reals):
-            yield diagnostic_at(file.at(sorry), message=f"{' '.join(server.words)}: the sorry_server {sorry.value} is one of the real servers: it is down when it is needed")
+            yield diagnostic_at(
+                file.at(sorry),
+                message=f"{' '.join(server.words)}: the sorry_server {sorry.value} is one of the real servers: it is down when it is needed",
+            )
 
 
 @rule("asked-by-tcp", "keepalived.conf(5), virtual_server: protocol", SHOWN_BY_POWER_LOSS)
@@ -42,14 +57,24 @@ def check_virtual_server_protocol(config: SourceConfig, _budget: float) -> Itera
 
     UDP is accepted if the same port is also served over TCP, as it is for HTTP/3.
     """
-    tcp_servers = {server.words for _, server in _virtual_servers(config) if not (protocol := server.last("protocol"))
-              or protocol.value.upper() == "TCP"}
+    tcp_servers = {
+        server.words
+        for _, server in _virtual_servers(config)
+        if not (protocol := server.last("protocol")) or protocol.value.upper() == "TCP"
+    }
     for file, server in _virtual_servers(config):
         protocol = server.last("protocol")
         checks = {check.name for check in server.inside("real_server")}
-        if protocol and protocol.value.upper() == "UDP" and server.words not in tcp_servers and checks & {
-                "HTTP_GET", "SSL_GET", "SMTP_CHECK"}:
-            yield diagnostic_at(file.at(protocol), message=f"{' '.join(server.words)}: the protocol is UDP, but its servers are checked over TCP: clients get no answer")
+        if (
+            protocol
+            and protocol.value.upper() == "UDP"
+            and server.words not in tcp_servers
+            and checks & {"HTTP_GET", "SSL_GET", "SMTP_CHECK"}
+        ):
+            yield diagnostic_at(
+                file.at(protocol),
+                message=f"{' '.join(server.words)}: the protocol is UDP, but its servers are checked over TCP: clients get no answer",
+            )
 
 
 @rule("server-left-out", "keepalived.conf(5), real_server: weight", SHOWN_BY_REAL_SERVER_LOSS)
@@ -59,21 +84,39 @@ def check_zero_weight(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         reals = list(server.all("real_server"))
         for real in reals:
             if _weight(real) == 0 and any(map(_weight, reals)):
-                yield diagnostic_at(file.at(real.last("weight") or real), message=f"{' '.join(real.words)} has weight 0 and gets no clients: the pool has one server fewer than it seems")
+                yield diagnostic_at(
+                    file.at(real.last("weight") or real),
+                    message=f"{' '.join(real.words)} has weight 0 and gets no clients: the pool has one server fewer than it seems",
+                )
 
 
 @rule("checked-elsewhere", "keepalived.conf(5), real_server: connect_port", SHOWN_BY_REAL_SERVER_LOSS)
 def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """One real server is checked on a different port than all the others."""
     for file, server in _virtual_servers(config):
-        check_ports = {id(real): (port.value if (port := next((connect_port for check in real.body or () if (
-            connect_port := check.last("connect_port"))), None)) else "", port) for real in server.all("real_server")
-            if real.body is not None}
+        check_ports = {
+            id(real): (
+                port.value
+                if (
+                    port := next(
+                        (connect_port for check in real.body or () if (connect_port := check.last("connect_port"))),
+                        None,
+                    )
+                )
+                else "",
+                port,
+            )
+            for real in server.all("real_server")
+            if real.body is not None
+        }
         counts = Counter(value for value, _ in check_ports.values())
         if len(check_ports) > 2 and len(counts) == 2 and min(counts.values()) == 1:
             for value, directive in check_ports.values():
                 if directive is not None and counts[value] == 1:
-                    yield diagnostic_at(file.at(directive), message=f"connect_port is {value}, but the other servers of {' '.join(server.words)} are checked on another port: this server is out of the pool, or stays in it when it is down")
+                    yield diagnostic_at(
+                        file.at(directive),
+                        message=f"connect_port is {value}, but the other servers of {' '.join(server.words)} are checked on another port: this server is out of the pool, or stays in it when it is down",
+                    )
 
 
 @rule("checks-another", "keepalived.conf(5), MISC_CHECK: misc_path; connect_ip", SHOWN_BY_REAL_SERVER_LOSS)
@@ -82,11 +125,18 @@ def check_health_check_target(config: SourceConfig, _budget: float) -> Iterator[
     for file, server in _virtual_servers(config):
         reals = {real.words[1] for real in server.all("real_server") if len(real.words) > 1}
         for real in server.all("real_server"):
-            for directive in (directive for check in real.body or () if check.body
-                         for directive in check.all("misc_path", "connect_ip")):
+            for directive in (
+                directive
+                for check in real.body or ()
+                if check.body
+                for directive in check.all("misc_path", "connect_ip")
+            ):
                 checked = set(re.findall(r"(?<![\d.])\d+(?:\.\d+){3}(?![\d.])", " ".join(directive.words)))
                 if checked & reals and real.words[1] not in checked:
-                    yield diagnostic_at(file.at(directive), message=f"{' '.join(real.words)}: its check tests {' '.join(checked & reals)}: it gets clients when it is down, and none when the other server is down")
+                    yield diagnostic_at(
+                        file.at(directive),
+                        message=f"{' '.join(real.words)}: its check tests {' '.join(checked & reals)}: it gets clients when it is down, and none when the other server is down",
+                    )
 
 
 @rule("group-of-servers-unknown", "keepalived.conf(5), virtual_server_group", SHOWN_BY_POWER_LOSS)
@@ -95,7 +145,10 @@ def check_unknown_virtual_server_group(config: SourceConfig, _budget: float) -> 
     known = {group.value for file in config.keepalived for group in file.root.all("virtual_server_group")}
     for file, server in _virtual_servers(config):
         if server.words[1:2] == ("group",) and len(server.words) > 2 and server.words[2] not in known:
-            yield diagnostic_at(file.at(server), message=f"there is no virtual_server_group {server.words[2]} (defined: {', '.join(sorted(known)) or 'none'}): nothing answers on its addresses")
+            yield diagnostic_at(
+                file.at(server),
+                message=f"there is no virtual_server_group {server.words[2]} (defined: {', '.join(sorted(known)) or 'none'}): nothing answers on its addresses",
+            )
 
 
 def _identity(server: Directive) -> tuple[tuple[str, ...], str]:
@@ -106,8 +159,10 @@ def _identity(server: Directive) -> tuple[tuple[str, ...], str]:
 
 def _pools(file: BlockFile) -> dict[tuple[tuple[str, ...], str], tuple[str, frozenset[str]]]:
     """Return {identity of a virtual server: (location, its real servers)}."""
-    return {_identity(server): (file.at(server), frozenset(" ".join(real.words[1:]) for real in server.all("real_server")))
-            for server in file.root.all("virtual_server")}
+    return {
+        _identity(server): (file.at(server), frozenset(" ".join(real.words[1:]) for real in server.all("real_server")))
+        for server in file.root.all("virtual_server")
+    }
 
 
 @rule("virtual-servers-differ", "keepalived.conf(5): the same virtual_server on all directors", SHOWN_BY_NOTHING)
@@ -116,37 +171,72 @@ def virtual_servers_differ(config: SourceConfig, _budget: float) -> Iterator[Dia
     directors = [file for file in config.keepalived if any(True for _ in file.root.all("vrrp_instance"))]
     for other in directors[1:]:
         first_pools, other_pools = _pools(directors[0]), _pools(other)
-        changed = [key for key in dict.fromkeys((*first_pools, *other_pools))
-                   if first_pools.get(key, ("", None))[1] != other_pools.get(key, ("", None))[1]]
+        changed = [
+            key
+            for key in dict.fromkeys((*first_pools, *other_pools))
+            if first_pools.get(key, ("", None))[1] != other_pools.get(key, ("", None))[1]
+        ]
         if changed:
-            yield diagnostic_at(*(pools[key][0] for key in changed for pools in (other_pools, first_pools) if key in pools),
-                     message=f"virtual_server {', '.join(' '.join(address) for address, _ in changed)}: the directors have different real servers: after a failover clients go to other servers, or to none")
+            yield diagnostic_at(
+                *(pools[key][0] for key in changed for pools in (other_pools, first_pools) if key in pools),
+                message=f"virtual_server {', '.join(' '.join(address) for address, _ in changed)}: the directors have different real servers: after a failover clients go to other servers, or to none",
+            )
     seen: dict[tuple[tuple[str, ...], str], tuple[BlockFile, Directive]] = {}
     for file, server in _virtual_servers(config):
         first, first_server = seen.setdefault(_identity(server), (file, server))
         for keyword, aliases in _SHARED_KEYWORDS.items() if first is not file else ():
             setting, first_setting = server.last(keyword, *aliases), first_server.last(keyword, *aliases)
             if (setting.words[1:] if setting else ()) != (first_setting.words[1:] if first_setting else ()):
-                yield diagnostic_at(file.at(setting or server), first.at(first_setting or first_server),
-                         message=f"{' '.join(server.words)}: {keyword} is {setting.value if setting else 'missing'} here, but {first_setting.value if first_setting else 'missing'} on the other director: the service behaves differently after a failover")
+                yield diagnostic_at(
+                    file.at(setting or server),
+                    first.at(first_setting or first_server),
+                    message=f"{' '.join(server.words)}: {keyword} is {setting.value if setting else 'missing'} here, but {first_setting.value if first_setting else 'missing'} on the other director: the service behaves differently after a failover",
+                )
 
 
-@rule("real-server-answers-arp", "LVS-HOWTO, LVS-DR: arp_ignore, arp_announce; ip_forward of a director", SHOWN_BY_POWER_LOSS)
+@rule(
+    "real-server-answers-arp",
+    "LVS-HOWTO, LVS-DR: arp_ignore, arp_announce; ip_forward of a director",
+    SHOWN_BY_POWER_LOSS,
+)
 def real_server_answers_arp(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Real servers answer ARP requests for the VIP (DR, TUN), or the director does not forward (NAT)."""
-    kinds = {method.value.upper() for _, server in _virtual_servers(config) if (method := server.last("lb_kind", "lvs_method"))}
-    needed_by = {"arp_ignore": kinds & {"DR", "TUN"}, "arp_announce": kinds & {"DR", "TUN"}, "ip_forward": kinds & {"NAT"}}
+    kinds = {
+        method.value.upper()
+        for _, server in _virtual_servers(config)
+        if (method := server.last("lb_kind", "lvs_method"))
+    }
+    needed_by = {
+        "arp_ignore": kinds & {"DR", "TUN"},
+        "arp_announce": kinds & {"DR", "TUN"},
+        "ip_forward": kinds & {"NAT"},
+    }
     for file in config.service_files if kinds else ():
-        lines = [(number, match) for number, line in enumerate(file.source.text.splitlines(), 1) if (match := re.match(
-            r"\s*net\.ipv4\.(?:conf\.([\w-]+)\.)?(arp_ignore|arp_announce|ip_forward)\s*=\s*(\d)", line))]
+        lines = [
+            (number, match)
+            for number, line in enumerate(file.source.text.splitlines(), 1)
+            if (
+                match := re.match(
+                    r"\s*net\.ipv4\.(?:conf\.([\w-]+)\.)?(arp_ignore|arp_announce|ip_forward)\s*=\s*(\d)", line
+                )
+            )
+        ]
         for number, match in lines:
             # The kernel uses the larger of the values for "all" and for the interface.
-            if match[3] == "0" and needed_by[match[2]] and not any(
-                    other[2] == match[2] and other[3] != "0" for _, other in lines):
-                consequence = "the director forwards nothing to its real servers" if match[2] == "ip_forward" else \
-                    "a real server answers ARP requests for the VIP, so clients bypass the director"
-                yield diagnostic_at(file.source.at(number), message=f"{match[2]} is 0 with "
-                                                    f"{' '.join(sorted(needed_by[match[2]]))}: {consequence}")
+            if (
+                match[3] == "0"
+                and needed_by[match[2]]
+                and not any(other[2] == match[2] and other[3] != "0" for _, other in lines)
+            ):
+                consequence = (
+                    "the director forwards nothing to its real servers"
+                    if match[2] == "ip_forward"
+                    else "a real server answers ARP requests for the VIP, so clients bypass the director"
+                )
+                yield diagnostic_at(
+                    file.source.at(number),
+                    message=f"{match[2]} is 0 with {' '.join(sorted(needed_by[match[2]]))}: {consequence}",
+                )
 
 
 @rule("sync-daemon-unknown", "keepalived.conf(5), lvs_sync_daemon: interface, vrrp_instance", SHOWN_BY_POWER_LOSS)
@@ -154,9 +244,14 @@ def sync_daemon_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagno
     """lvs_sync_daemon names a VRRP instance that does not exist."""
     for file in config.keepalived:
         known = [block.value for block in file.root.all("vrrp_instance")]
-        for directive in (directive for block in file.root.all("global_defs") for directive in block.all("lvs_sync_daemon")):
+        for directive in (
+            directive for block in file.root.all("global_defs") for directive in block.all("lvs_sync_daemon")
+        ):
             if len(directive.words) > 2 and known and directive.words[2] not in known:
-                yield diagnostic_at(file.at(directive), message=f"lvs_sync_daemon: there is no vrrp_instance {directive.words[2]} (defined: {', '.join(known)}): the other director knows no connections, so all of them break in a failover")
+                yield diagnostic_at(
+                    file.at(directive),
+                    message=f"lvs_sync_daemon: there is no vrrp_instance {directive.words[2]} (defined: {', '.join(known)}): the other director knows no connections, so all of them break in a failover",
+                )
 
 
 @rule("server-not-checked", "keepalived.conf(5), real_server: its checkers", SHOWN_BY_REAL_SERVER_LOSS)
@@ -165,9 +260,21 @@ def server_not_checked(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     for file, server in _virtual_servers(config):
         kind = server.last("lb_kind", "lvs_method")
         for real in server.all("real_server"):
-            if real.body is not None and not any(directive.name.endswith(("_CHECK", "_GET")) for directive in real.body):
-                yield diagnostic_at(file.at(real), message=f"{' '.join(real.words)} has no check: it gets clients even when it is down")
-            if (kind is not None and kind.value.upper() in ("DR", "TUN") and len(real.words) > 2
-                    and len(server.words) > 2 and server.words[1] not in ("group", "fwmark")
-                    and real.words[2] not in ("0", server.words[2])):
-                yield diagnostic_at(file.at(real), message=f"{' '.join(real.words)}: {kind.value} cannot change the port {server.words[2]}: clients arrive on a port on which the server does not listen")
+            if real.body is not None and not any(
+                directive.name.endswith(("_CHECK", "_GET")) for directive in real.body
+            ):
+                yield diagnostic_at(
+                    file.at(real), message=f"{' '.join(real.words)} has no check: it gets clients even when it is down"
+                )
+            if (
+                kind is not None
+                and kind.value.upper() in ("DR", "TUN")
+                and len(real.words) > 2
+                and len(server.words) > 2
+                and server.words[1] not in ("group", "fwmark")
+                and real.words[2] not in ("0", server.words[2])
+            ):
+                yield diagnostic_at(
+                    file.at(real),
+                    message=f"{' '.join(real.words)}: {kind.value} cannot change the port {server.words[2]}: clients arrive on a port on which the server does not listen",
+                )

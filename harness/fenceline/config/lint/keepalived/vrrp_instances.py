@@ -12,7 +12,16 @@ from itertools import permutations
 from pathlib import PurePosixPath
 
 from fenceline.config.source.typos import intended_name
-from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, SHOWN_BY_REJOIN, RULES, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    SHOWN_BY_KILL,
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_NOTHING,
+    SHOWN_BY_REJOIN,
+    RULES,
+    Diagnostic,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
@@ -22,11 +31,16 @@ from fenceline.config.convert.keepalived.track_scripts import is_web_check
 from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, VrrpInstance, advert_mismatches
 
 #: Matches a command that stops keepalived itself.
-_STOPS_KEEPALIVED = re.compile(r"^[^#\n]*(keepalived(\.service)?\s+stop\b|\b(stop|p?kill|killall)\s(?!-0)[^\n;|&]*keepalived)",
-                   re.MULTILINE)
+_STOPS_KEEPALIVED = re.compile(
+    r"^[^#\n]*(keepalived(\.service)?\s+stop\b|\b(stop|p?kill|killall)\s(?!-0)[^\n;|&]*keepalived)", re.MULTILINE
+)
 #: For each tracking block, the block that defines its entries.
-_TRACK_DEFINITIONS = {"track_script": "vrrp_script", "track_process": "vrrp_track_process", "track_interface": "",
-           "track_file": "vrrp_track_file"}
+_TRACK_DEFINITIONS = {
+    "track_script": "vrrp_script",
+    "track_process": "vrrp_track_process",
+    "track_interface": "",
+    "track_file": "vrrp_track_file",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,9 +57,18 @@ class Instance(VrrpInstance):
     def sync_group(self) -> Directive | None:
         """The instance's sync group, even if its name is misspelt there. Another rule reports the typo."""
         names = {block.words[1] for block in self.file.root.all("vrrp_instance") if len(block.words) > 1}
-        return next((group for group in self.file.root.all("vrrp_sync_group") if any(
-            self.block.words[1] in (name, intended_name(name, names)) for member in group.inside("group")
-            for name in member.words)), None)
+        return next(
+            (
+                group
+                for group in self.file.root.all("vrrp_sync_group")
+                if any(
+                    self.block.words[1] in (name, intended_name(name, names))
+                    for member in group.inside("group")
+                    for name in member.words
+                )
+            ),
+            None,
+        )
 
 
 def instances(config: SourceConfig) -> dict[str, list[Instance]]:
@@ -55,29 +78,43 @@ def instances(config: SourceConfig) -> dict[str, list[Instance]]:
     """
     by_name: dict[str, list[Instance]] = {}
     for file in config.keepalived:
-        file_instances = [Instance(file.root, block, file) for block in file.root.all("vrrp_instance")
-                if block.body is not None and len(block.words) > 1]
+        file_instances = [
+            Instance(file.root, block, file)
+            for block in file.root.all("vrrp_instance")
+            if block.body is not None and len(block.words) > 1
+        ]
         names = {instance.block.words[1] for instance in file_instances}
         for instance in file_instances:
             router_id, name = instance.option("virtual_router_id"), instance.block.words[1]
-            same_id_names = [other for other, peers in by_name.items() if router_id and other not in names
-                    and peers[0].file is not file and peers[0].option("virtual_router_id") == router_id]
+            same_id_names = [
+                other
+                for other, peers in by_name.items()
+                if router_id
+                and other not in names
+                and peers[0].file is not file
+                and peers[0].option("virtual_router_id") == router_id
+            ]
             by_name.setdefault(name if name in by_name or not same_id_names else same_id_names[0], []).append(instance)
     return by_name
 
 
 def find_definition(config: SourceConfig, home: BlockFile, tag: str, name: str) -> tuple[BlockFile, Directive] | None:
-    """Return the file and block that define ``tag name``, from the director's file ``home`` or from an included file.
-    """
-    candidates = [(file, block) for file in config.keepalived for block in file.root.all(tag) if block.words[1:2] == (name,)
-             and (file is home or not any(True for _ in file.root.all("vrrp_instance")))]
+    """Return the file and block that define ``tag name``, from the director's file ``home`` or from an included file."""
+    candidates = [
+        (file, block)
+        for file in config.keepalived
+        for block in file.root.all(tag)
+        if block.words[1:2] == (name,) and (file is home or not any(True for _ in file.root.all("vrrp_instance")))
+    ]
     return next((pair for pair in candidates if pair[0] is home), candidates[0] if candidates else None)
 
 
 def find_script(config: SourceConfig, command: str) -> InputFile | None:
     """Return the script that ``command`` runs, if it is among the input files."""
     paths = [token.strip("\"'") for token in command.split() if "/" in token]
-    return next((file for path in paths[:1] for file in config.service_files if file.basename == PurePosixPath(path).name), None)
+    return next(
+        (file for path in paths[:1] for file in config.service_files if file.basename == PurePosixPath(path).name), None
+    )
 
 
 def _ignores_weights(group: Directive | None) -> bool:
@@ -92,7 +129,7 @@ def _weighted_checks(config: SourceConfig, instance: Instance) -> Iterator[tuple
     """
     for keyword, tag in _TRACK_DEFINITIONS.items():
         for tracked in instance.block.inside(keyword):
-            inline_weight = tracked.words[tracked.words.index("weight") + 1:][:1] if "weight" in tracked.words else ()
+            inline_weight = tracked.words[tracked.words.index("weight") + 1 :][:1] if "weight" in tracked.words else ()
             definition = find_definition(config, instance.file, tag, tracked.name) if tag else None
             defined_weight = definition[1].last("weight") if definition else None
             text = inline_weight[0] if inline_weight else defined_weight.value if defined_weight is not None else "0"
@@ -102,10 +139,19 @@ def _weighted_checks(config: SourceConfig, instance: Instance) -> Iterator[tuple
                 continue
             # The weight of a tracked file depends on its content, which is unknown. In a sync group an interface has no
             # weight, and causes FAULT when it goes down.
-            if text.lstrip("+-").isdigit() and int(text) and keyword != "track_file" and not (
-                    keyword == "track_interface" and _ignores_weights(instance.sync_group)):
-                yield tracked.name, int(text), definition[0].at(defined_weight) if definition and defined_weight is not None and not inline_weight else \
-                    instance.file.at(tracked)
+            if (
+                text.lstrip("+-").isdigit()
+                and int(text)
+                and keyword != "track_file"
+                and not (keyword == "track_interface" and _ignores_weights(instance.sync_group))
+            ):
+                yield (
+                    tracked.name,
+                    int(text),
+                    definition[0].at(defined_weight)
+                    if definition and defined_weight is not None and not inline_weight
+                    else instance.file.at(tracked),
+                )
 
 
 def proxy_weight(config: SourceConfig) -> int:
@@ -131,8 +177,11 @@ def check_master_nopreempt(config: SourceConfig, _budget: float) -> Iterator[Dia
                 locations.append(instance.at("nopreempt"))
                 names.append(name)
     if locations:
-        yield diagnostic_at(*locations, message=f"nopreempt with the initial state MASTER ({', '.join(dict.fromkeys(names))}): "
-                               "keepalived clears it, and the addresses go back as soon as the lost node returns")
+        yield diagnostic_at(
+            *locations,
+            message=f"nopreempt with the initial state MASTER ({', '.join(dict.fromkeys(names))}): "
+            "keepalived clears it, and the addresses go back as soon as the lost node returns",
+        )
 
 
 @rule("two-masters", "keepalived.conf(5), state, priority", SHOWN_BY_REJOIN)
@@ -141,28 +190,49 @@ def check_priorities(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
     for name, peers in instances(config).items():
         priorities = [instance.priority for instance in peers]
         if len(set(priorities)) < len(priorities) and sum(instance.is_master for instance in peers) > 1:
-            yield diagnostic_at(*(instance.at("priority") for instance in peers),
-                     message=f"{name}: two MASTERs of the same priority {priorities[0]}: the higher address decides")
+            yield diagnostic_at(
+                *(instance.at("priority") for instance in peers),
+                message=f"{name}: two MASTERs of the same priority {priorities[0]}: the higher address decides",
+            )
         elif len(set(priorities)) < len(priorities) == 2 and any(instance.is_master for instance in peers):
-            yield diagnostic_at(*(instance.at("priority") for instance in reversed(peers)),
-                     message=f"{name}: MASTER and BACKUP have the same priority {priorities[0]}: when the lost node returns, both briefly hold the addresses, and the higher address wins")
-        if len(peers) == 2 and len(set(priorities)) == 1 and not any(instance.is_master or instance.block.last("nopreempt")
-                                                               for instance in peers):
-            yield diagnostic_at(*(instance.at("priority") for instance in reversed(peers)), is_note=True,
-                     message=f"{name}: both directors have the priority {priorities[0]}: it is unpredictable which one holds the addresses")
+            yield diagnostic_at(
+                *(instance.at("priority") for instance in reversed(peers)),
+                message=f"{name}: MASTER and BACKUP have the same priority {priorities[0]}: when the lost node returns, both briefly hold the addresses, and the higher address wins",
+            )
+        if (
+            len(peers) == 2
+            and len(set(priorities)) == 1
+            and not any(instance.is_master or instance.block.last("nopreempt") for instance in peers)
+        ):
+            yield diagnostic_at(
+                *(instance.at("priority") for instance in reversed(peers)),
+                is_note=True,
+                message=f"{name}: both directors have the priority {priorities[0]}: it is unpredictable which one holds the addresses",
+            )
         tied = [instance for instance in peers if len(peers) > 2 and priorities.count(instance.priority) == 2]
         if len(tied) == 2 and len(set(priorities)) > 1:
-            yield diagnostic_at(*(instance.at("priority") for instance in reversed(tied)),
-                     message=f"{name}: two of {len(peers)} directors have the priority {tied[0].priority}: when the master is lost, both briefly hold the addresses, and the higher address wins")
+            yield diagnostic_at(
+                *(instance.at("priority") for instance in reversed(tied)),
+                message=f"{name}: two of {len(peers)} directors have the priority {tied[0].priority}: when the master is lost, both briefly hold the addresses, and the higher address wins",
+            )
         if pair := _outranked_master(peers):
-            yield diagnostic_at(*(instance.at("priority") for instance in pair),
-                     message=f"{name}: the initial MASTER has priority {pair[0].priority}, but the other director has {pair[1].priority}: it loses the addresses as soon as the other starts")
+            yield diagnostic_at(
+                *(instance.at("priority") for instance in pair),
+                message=f"{name}: the initial MASTER has priority {pair[0].priority}, but the other director has {pair[1].priority}: it loses the addresses as soon as the other starts",
+            )
 
 
 def _outranked_master(peers: list[Instance]) -> tuple[Instance, Instance] | None:
     """Return the only MASTER and the preempting instance that has a higher priority, if there are such."""
-    masters, best = [instance for instance in peers if instance.is_master], max(peers, key=lambda instance: instance.priority)
-    return (masters[0], best) if len(masters) == 1 and masters[0].priority < best.priority and not best.effective_nopreempt else None
+    masters, best = (
+        [instance for instance in peers if instance.is_master],
+        max(peers, key=lambda instance: instance.priority),
+    )
+    return (
+        (masters[0], best)
+        if len(masters) == 1 and masters[0].priority < best.priority and not best.effective_nopreempt
+        else None
+    )
 
 
 @rule("sync-group-torn", "keepalived.conf(5), vrrp_sync_group", SHOWN_BY_REJOIN)
@@ -173,28 +243,48 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
         for instance in grouped:
             file_groups = groups.setdefault(id(instance.file), {})
             if (group := instance.sync_group) is not None:
-                key = next((names for names, (location, _) in file_groups.items() if location == instance.file.at(group)), frozenset())
+                key = next(
+                    (names for names, (location, _) in file_groups.items() if location == instance.file.at(group)),
+                    frozenset(),
+                )
                 _, members = file_groups.pop(key, ("", []))
                 file_groups[key | {name}] = (instance.file.at(group), [*members, instance])
     # A group with one member synchronises nothing.
-    first, *others = [{names: entry for names, entry in file_groups.items() if len(names) > 1}
-                      for file_groups in groups.values()] or [{}]
+    first, *others = [
+        {names: entry for names, entry in file_groups.items() if len(names) > 1} for file_groups in groups.values()
+    ] or [{}]
     is_reported = next(RULES["sync-group-alone"](config, _budget), None) is not None
     for other in others:
         if first.keys() != other.keys() and not is_reported:
-            unmatched = [pair[0] for left, right in ((other, first), (first, other)) for names, pair in left.items()
-                     if names not in right]
-            yield diagnostic_at(*unmatched, message="the directors do not have the same sync groups: instances that move together on one director move separately on the other")
+            unmatched = [
+                pair[0]
+                for left, right in ((other, first), (first, other))
+                for names, pair in left.items()
+                if names not in right
+            ]
+            yield diagnostic_at(
+                *unmatched,
+                message="the directors do not have the same sync groups: instances that move together on one director move separately on the other",
+            )
     for names, (_, members) in first.items():
         synced = [candidates for name, candidates in instances(config).items() if name in names]
-        best = {id(max(candidates, key=lambda instance: instance.priority).file) for candidates in synced
-                if len({instance.priority for instance in candidates}) > 1}
+        best = {
+            id(max(candidates, key=lambda instance: instance.priority).file)
+            for candidates in synced
+            if len({instance.priority for instance in candidates}) > 1
+        }
         if len(best) > 1 and not any(map(_outranked_master, synced)):
-            yield diagnostic_at(*(instance.at("priority") for instance in members),
-                     message=f"{' and '.join(sorted(names))} must move together, but prefer different directors: it is unpredictable which one holds them")
+            yield diagnostic_at(
+                *(instance.at("priority") for instance in members),
+                message=f"{' and '.join(sorted(names))} must move together, but prefer different directors: it is unpredictable which one holds them",
+            )
 
 
-@rule("weight-cannot-matter", "keepalived.conf(5), vrrp_script: weight; nopreempt; sync_group_tracking_weight", SHOWN_BY_KILL)
+@rule(
+    "weight-cannot-matter",
+    "keepalived.conf(5), vrrp_script: weight; nopreempt; sync_group_tracking_weight",
+    SHOWN_BY_KILL,
+)
 def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A health check has a weight that cannot trigger a failover."""
     details: dict[str, tuple[str, ...]] = {}
@@ -207,60 +297,126 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
             continue
         best, other = ranked[:2]
         for name, check_weight, location in _weighted_checks(config, best):
-            failed_priority, peer_priority = (best.priority + check_weight, other.priority) if check_weight < 0 else (
-                best.priority, other.priority + check_weight)
+            failed_priority, peer_priority = (
+                (best.priority + check_weight, other.priority)
+                if check_weight < 0
+                else (best.priority, other.priority + check_weight)
+            )
             group = best.sync_group
             if best.priority == OWNER_PRIORITY:
-                reason = f"priority {OWNER_PRIORITY} owns the address: weights are ignored", best.at("priority", "state")
+                reason = (
+                    f"priority {OWNER_PRIORITY} owns the address: weights are ignored",
+                    best.at("priority", "state"),
+                )
             elif group is not None and _ignores_weights(group):
-                reason = (f"{group.value} is a sync group without sync_group_tracking_weight, in which a check with a "
-                       "weight is ignored"), best.file.at(group)
+                reason = (
+                    (
+                        f"{group.value} is a sync group without sync_group_tracking_weight, in which a check with a "
+                        "weight is ignored"
+                    ),
+                    best.file.at(group),
+                )
             elif failed_priority >= peer_priority:
-                reason = f"when the check fails, the director has priority {failed_priority}, and the other has {peer_priority}", location
+                reason = (
+                    f"when the check fails, the director has priority {failed_priority}, and the other has {peer_priority}",
+                    location,
+                )
             elif other.effective_nopreempt is not None:
-                reason = ("the other director has nopreempt, so it never takes over from one that still sends adverts, whatever its priority; a check without a weight would stop the adverts"), other.file.at(other.effective_nopreempt)
+                reason = (
+                    (
+                        "the other director has nopreempt, so it never takes over from one that still sends adverts, whatever its priority; a check without a weight would stop the adverts"
+                    ),
+                    other.file.at(other.effective_nopreempt),
+                )
             else:
                 continue
-            peer_locations = [other_location for peer in ranked[1:] for tracked, tracked_weight, other_location in _weighted_checks(config, peer)
-                    if (tracked, tracked_weight) == (name, check_weight)]
+            peer_locations = [
+                other_location
+                for peer in ranked[1:]
+                for tracked, tracked_weight, other_location in _weighted_checks(config, peer)
+                if (tracked, tracked_weight) == (name, check_weight)
+            ]
             if location not in details:
                 causes.setdefault(reason[0], []).append(location)
                 details[location] = f"weight {check_weight} of {name}", reason[1], *peer_locations
     for peers in instances(config).values():
         groups = [(instance, instance.sync_group) for instance in peers if instance.sync_group is not None]
-        ignoring = [(instance, group) for instance, group in groups if _ignores_weights(group) and any(_weighted_checks(config, instance))]
+        ignoring = [
+            (instance, group)
+            for instance, group in groups
+            if _ignores_weights(group) and any(_weighted_checks(config, instance))
+        ]
         # The loop above reports the preferred director.
-        if ignoring and max(peers, key=lambda instance: instance.priority) not in [instance for instance, _ in ignoring]:
-            yield diagnostic_at(*(instance.file.at(group) for instance, group in ignoring), *(instance.file.at(group) for instance, group in groups),
-                     message="sync_group_tracking_weight is not set on all directors: where it is missing, a weighted check is ignored, and the addresses stay on a director whose service is down")
+        if ignoring and max(peers, key=lambda instance: instance.priority) not in [
+            instance for instance, _ in ignoring
+        ]:
+            yield diagnostic_at(
+                *(instance.file.at(group) for instance, group in ignoring),
+                *(instance.file.at(group) for instance, group in groups),
+                message="sync_group_tracking_weight is not set on all directors: where it is missing, a weighted check is ignored, and the addresses stay on a director whose service is down",
+            )
     for cause, locations in causes.items():  # One diagnostic for each cause.
         cause_locations = [details[location][1] for location in locations]
         others = [other for location in locations for other in details[location][2:]]
-        yield diagnostic_at(*locations, *others, *cause_locations, message=f"{' and '.join(details[location][0] for location in locations)} has no effect: {cause}: the addresses stay on a director whose service is down")
+        yield diagnostic_at(
+            *locations,
+            *others,
+            *cause_locations,
+            message=f"{' and '.join(details[location][0] for location in locations)} has no effect: {cause}: the addresses stay on a director whose service is down",
+        )
 
 
-@rule("directors-differ", "keepalived.conf(5): the same virtual_router_id, advert_int and addresses on all", SHOWN_BY_NOTHING)
+@rule(
+    "directors-differ",
+    "keepalived.conf(5): the same virtual_router_id, advert_int and addresses on all",
+    SHOWN_BY_NOTHING,
+)
 def check_directors_match(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The directors ignore each other's adverts, or have different virtual addresses."""
     for name, peers in instances(config).items():
         first, *others = peers
         mismatches = [mismatch for other in others for mismatch in _advert_mismatches(first, other)]
         for locations, reason in (*mismatches, *(() if mismatches else _unlisted_unicast_sources(peers))):
-            yield diagnostic_at(*locations, message=f"{name}: {reason}: the directors ignore each other's adverts, and both hold the addresses")
+            yield diagnostic_at(
+                *locations,
+                message=f"{name}: {reason}: the directors ignore each other's adverts, and both hold the addresses",
+            )
         for other in others:
-            first_addresses, other_addresses = ({address.name.removesuffix("/32"): address for address in instance.block.inside(*ADDRESS_BLOCKS)}
-                            for instance in (first, other))
+            first_addresses, other_addresses = (
+                {address.name.removesuffix("/32"): address for address in instance.block.inside(*ADDRESS_BLOCKS)}
+                for instance in (first, other)
+            )
             if differing := first_addresses.keys() ^ other_addresses.keys():
-                locations = [instance.file.at(next((addresses[key] for key in addresses if key in differing),
-                                           instance.block.last("virtual_ipaddress") or instance.block))
-                          for instance, addresses in ((other, other_addresses), (first, first_addresses))]
-                yield diagnostic_at(*locations, message=f"{name}: the directors have different addresses: {', '.join(sorted(differing))}")
-            for key in first_addresses.keys() & other_addresses.keys() if first.option("interface") == other.option("interface") else ():
-                interfaces = [directive.words[directive.words.index("dev") + 1:][:1] if "dev" in directive.words else (
-                    instance.option("interface"),) for instance, directive in ((first, first_addresses[key]), (other, other_addresses[key]))]
+                locations = [
+                    instance.file.at(
+                        next(
+                            (addresses[key] for key in addresses if key in differing),
+                            instance.block.last("virtual_ipaddress") or instance.block,
+                        )
+                    )
+                    for instance, addresses in ((other, other_addresses), (first, first_addresses))
+                ]
+                yield diagnostic_at(
+                    *locations,
+                    message=f"{name}: the directors have different addresses: {', '.join(sorted(differing))}",
+                )
+            for key in (
+                first_addresses.keys() & other_addresses.keys()
+                if first.option("interface") == other.option("interface")
+                else ()
+            ):
+                interfaces = [
+                    directive.words[directive.words.index("dev") + 1 :][:1]
+                    if "dev" in directive.words
+                    else (instance.option("interface"),)
+                    for instance, directive in ((first, first_addresses[key]), (other, other_addresses[key]))
+                ]
                 if interfaces[0] != interfaces[1]:
-                    yield diagnostic_at(other.file.at(other_addresses[key]), first.file.at(first_addresses[key]),
-                             message=f"{name}: {key} is on {' '.join(interfaces[1])} here, but on {' '.join(interfaces[0])} on the other director: after a failover it is in another network")
+                    yield diagnostic_at(
+                        other.file.at(other_addresses[key]),
+                        first.file.at(first_addresses[key]),
+                        message=f"{name}: {key} is on {' '.join(interfaces[1])} here, but on {' '.join(interfaces[0])} on the other director: after a failover it is in another network",
+                    )
 
 
 def _advert_mismatches(first: Instance, other: Instance) -> Iterator[tuple[tuple[str, str], str]]:
@@ -272,14 +428,19 @@ def _advert_mismatches(first: Instance, other: Instance) -> Iterator[tuple[tuple
     peers = [{peer.name for peer in instance.block.inside("unicast_peer")} for instance in (first, other)]
     if len(peers[0]) == 1 and peers[0] == peers[1]:
         wrong = first if first.option("unicast_src_ip") in peers[0] else other
-        peer, other_peer = (next(instance.block.inside("unicast_peer"))
-                     for instance in (wrong, first if wrong is other else other))
-        yield (wrong.file.at(peer), (first if wrong is other else other).file.at(other_peer)), \
-            f"both send only to {next(iter(peers[0]))}, which is one of them"
+        peer, other_peer = (
+            next(instance.block.inside("unicast_peer")) for instance in (wrong, first if wrong is other else other)
+        )
+        yield (
+            (wrong.file.at(peer), (first if wrong is other else other).file.at(other_peer)),
+            f"both send only to {next(iter(peers[0]))}, which is one of them",
+        )
         return
     if first.option("unicast_src_ip") and first.option("unicast_src_ip") == other.option("unicast_src_ip"):
-        yield (other.at("unicast_src_ip"), first.at("unicast_src_ip")), \
-            f"both send from {first.option('unicast_src_ip')}, which is one of them"
+        yield (
+            (other.at("unicast_src_ip"), first.at("unicast_src_ip")),
+            f"both send from {first.option('unicast_src_ip')}, which is one of them",
+        )
         return
 
 
@@ -292,7 +453,9 @@ def _unlisted_unicast_sources(peers: list[Instance]) -> Iterator[tuple[list[str]
         if unicast_peers and source and source not in {peer.name for peer in unicast_peers}:
             known = {other.option("unicast_src_ip") for other in peers}
             wrong_peer = next((peer for peer in unicast_peers if peer.name not in known), unicast_peers[0])
-            locations_by_source.setdefault(source, []).extend((receiver.file.at(wrong_peer), sender.at("unicast_src_ip")))
+            locations_by_source.setdefault(source, []).extend(
+                (receiver.file.at(wrong_peer), sender.at("unicast_src_ip"))
+            )
     for source, locations in locations_by_source.items():
         yield locations, f"{source} is not in the other director's unicast_peer"
 
@@ -303,8 +466,10 @@ def check_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
     for instance in (instance for peers in instances(config).values() for instance in peers):
         router_id = instance.option("virtual_router_id")
         if not router_id.startswith("$") and not (router_id.isdigit() and 1 <= int(router_id) <= 255):
-            yield diagnostic_at(instance.at("virtual_router_id"),
-                     message=f"{instance.block.words[1]}: virtual_router_id {router_id or 'is missing'}: it must be 1 to 255: keepalived does not start")
+            yield diagnostic_at(
+                instance.at("virtual_router_id"),
+                message=f"{instance.block.words[1]}: virtual_router_id {router_id or 'is missing'}: it must be 1 to 255: keepalived does not start",
+            )
 
 
 @rule("router-id-twice", "keepalived.conf(5), virtual_router_id: unique on an interface", SHOWN_BY_POWER_LOSS)
@@ -316,8 +481,11 @@ def check_duplicate_router_id(config: SourceConfig, _budget: float) -> Iterator[
             router_id = instance.option("virtual_router_id")
             key = (id(instance.file), instance.option("interface"), router_id, instance.is_ipv6)
             if router_id and key in seen:
-                yield diagnostic_at(instance.at("virtual_router_id"), seen[key].at("virtual_router_id"),
-                         message=f"{instance.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id {router_id} on {instance.option('interface')}: keepalived does not start")
+                yield diagnostic_at(
+                    instance.at("virtual_router_id"),
+                    seen[key].at("virtual_router_id"),
+                    message=f"{instance.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id {router_id} on {instance.option('interface')}: keepalived does not start",
+                )
             seen.setdefault(key, instance)
 
 
@@ -329,12 +497,24 @@ def check_vrrp_strict(config: SourceConfig, _budget: float) -> Iterator[Diagnost
     for instance in (instance for peers in instances(config).values() for instance in peers):
         if not instance.is_strict:
             continue
-        location = next((instance.file.at(directive) for block in instance.file.root.all("global_defs")
-                     for directive in block.all("vrrp_strict")), instance.at("strict_mode"))
+        location = next(
+            (
+                instance.file.at(directive)
+                for block in instance.file.root.all("global_defs")
+                for directive in block.all("vrrp_strict")
+            ),
+            instance.at("strict_mode"),
+        )
         if any(True for _ in instance.block.all("unicast_peer")):
-            locations, reason = [*locations, location], "it does not allow unicast peers, so the instance is not created"
+            locations, reason = (
+                [*locations, location],
+                "it does not allow unicast peers, so the instance is not created",
+            )
         elif instance.priority != OWNER_PRIORITY and not (instance.block.last("accept") and instance.version == "3"):
-            locations, reason = [*locations, location], f"client traffic to the addresses is dropped, except on a director with priority {OWNER_PRIORITY}"
+            locations, reason = (
+                [*locations, location],
+                f"client traffic to the addresses is dropped, except on a director with priority {OWNER_PRIORITY}",
+            )
     if locations:
         yield diagnostic_at(*locations, message=f"vrrp_strict: {reason}")
 
@@ -342,11 +522,16 @@ def check_vrrp_strict(config: SourceConfig, _budget: float) -> Iterator[Diagnost
 @rule("unknown-check", "keepalived.conf(5), track_script", SHOWN_BY_KILL)
 def check_tracked_defined(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An instance tracks a script or process that is not defined."""
-    included_files = {file.source.name for file in config.keepalived if not any(True for _ in file.root.all("vrrp_instance"))}
+    included_files = {
+        file.source.name for file in config.keepalived if not any(True for _ in file.root.all("vrrp_instance"))
+    }
     for instance in (instance for peers in instances(config).values() for instance in peers):
         if not included_files and any(True for _ in instance.file.root.all(*INCLUDES)):
             continue
         for keyword in ("track_script", "track_process"):
             for tracked in instance.block.inside(keyword):
                 if find_definition(config, instance.file, _TRACK_DEFINITIONS[keyword], tracked.name) is None:
-                    yield diagnostic_at(instance.file.at(tracked), message=f"{keyword} {tracked.name}: no such {_TRACK_DEFINITIONS[keyword]} is defined: nothing is checked")
+                    yield diagnostic_at(
+                        instance.file.at(tracked),
+                        message=f"{keyword} {tracked.name}: no such {_TRACK_DEFINITIONS[keyword]} is defined: nothing is checked",
+                    )

@@ -20,12 +20,20 @@ _USER = re.compile(r"^user\s+([\w.-]+)((?:\s+role:[\w.-]+)+)")
 def _roles_and_assignments(cib: Cib) -> tuple[dict[str, str], list[tuple[str, str, str]]]:
     """Return ``{role: location of its definition}`` and a list of ``(user, role, location)``."""
     defined = {role.get("id"): cib.at(role) for block in cib.as_written.all("acls") for role in block.all("acl_role")}
-    assignments = [(target.get("id"), role.get("id"), cib.at(role)) for block in cib.as_written.all("acls")
-            for target in block.all("acl_target", "acl_group") for role in target.all("role")]
+    assignments = [
+        (target.get("id"), role.get("id"), cib.at(role))
+        for block in cib.as_written.all("acls")
+        for target in block.all("acl_target", "acl_group")
+        for role in target.all("role")
+    ]
     for number, line in logical_lines(cib.source) if not defined and cib.source.text.lstrip()[:1] != "<" else ():
         defined |= dict.fromkeys(_ROLE.findall(line), cib.source.at(number))
-        assignments += [(name, role.removeprefix("role:"), cib.source.at(number)) for pattern in (_TARGET, _USER)
-                 for name, roles in pattern.findall(line) for role in roles.split()]
+        assignments += [
+            (name, role.removeprefix("role:"), cib.source.at(number))
+            for pattern in (_TARGET, _USER)
+            for name, roles in pattern.findall(line)
+            for role in roles.split()
+        ]
     return defined, assignments
 
 
@@ -36,8 +44,14 @@ def check_acl_roles(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     for name, role, location in assignments:
         if role not in defined:
             alternatives = f" (defined: {', '.join(defined)})" if defined else ""
-            yield diagnostic_at(location, message=f"{name}: the role {role} is not defined{alternatives}: Pacemaker rejects the configuration")
+            yield diagnostic_at(
+                location,
+                message=f"{name}: the role {role} is not defined{alternatives}: Pacemaker rejects the configuration",
+            )
     if defined and assignments and not config.cib.is_on("enable-acl", "acl enable" in config.cib.source.text):
         option = config.option("enable-acl")
-        yield diagnostic_at(option.location if option else next(iter(defined.values())), is_note=option is None,
-                 message="enable-acl is not on: the roles are ignored, and every user in the group haclient has full access")
+        yield diagnostic_at(
+            option.location if option else next(iter(defined.values())),
+            is_note=option is None,
+            message="enable-acl is not on: the roles are ignored, and every user in the group haclient has full access",
+        )

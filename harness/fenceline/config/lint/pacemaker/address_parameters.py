@@ -9,15 +9,28 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, di
 from fenceline.config.source.source_config import CibConfig
 
 #: For each agent, the parameter that must name a floating address which moves with it.
-_ADDRESS_PARAMETERS = {"nfsnotify": "source_host", "nfsserver": "nfs_ip", "portblock": "ip", "IPsrcaddr": "ipaddress",
-         "iSCSITarget": "portals", "pgsql": "master_ip", "SendArp": "ip", "ldirectord": "", "nvmet-port": "addr",
-         "Route": "source", "named": "monitor_ip"}
+_ADDRESS_PARAMETERS = {
+    "nfsnotify": "source_host",
+    "nfsserver": "nfs_ip",
+    "portblock": "ip",
+    "IPsrcaddr": "ipaddress",
+    "iSCSITarget": "portals",
+    "pgsql": "master_ip",
+    "SendArp": "ip",
+    "ldirectord": "",
+    "nvmet-port": "addr",
+    "Route": "source",
+    "named": "monitor_ip",
+}
 #: Agents for which a loopback address is valid too.
 _LOOPBACK_ALLOWED = ("named",)
 
 
-@cib_rule("address-of-another", "ocf_heartbeat_nfsserver(7), nfsnotify, portblock, iSCSITarget: the floating address",
-          SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "address-of-another",
+    "ocf_heartbeat_nfsserver(7), nfsnotify, portblock, iSCSITarget: the floating address",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_agent_address(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An agent is configured with an address that does not move with it."""
     cib = config.cib
@@ -25,10 +38,19 @@ def check_agent_address(config: CibConfig, _budget: float) -> Iterator[Diagnosti
     for resource in cib.resources if by_address else ():
         parameter = _ADDRESS_PARAMETERS.get(resource.type, "")
         colocated = colocated_units(cib, resource)
-        colocated_addresses = [address for address, providers in by_address.items() if any(provider.top_level_id in colocated for provider in providers)]
+        colocated_addresses = [
+            address
+            for address, providers in by_address.items()
+            if any(provider.top_level_id in colocated for provider in providers)
+        ]
         for address in IPV4_ADDRESS.findall(resource.value(parameter)) if parameter and colocated_addresses else ():
-            if address not in (*colocated_addresses, "0.0.0.0") and not (resource.type in _LOOPBACK_ALLOWED and address.startswith("127.")):
-                yield diagnostic_at(resource.parameters[parameter][1], message=f"{resource.id}: {parameter}={address} is not the address that moves with it ({', '.join(colocated_addresses)}): its replies do not reach clients from the floating address")
+            if address not in (*colocated_addresses, "0.0.0.0") and not (
+                resource.type in _LOOPBACK_ALLOWED and address.startswith("127.")
+            ):
+                yield diagnostic_at(
+                    resource.parameters[parameter][1],
+                    message=f"{resource.id}: {parameter}={address} is not the address that moves with it ({', '.join(colocated_addresses)}): its replies do not reach clients from the floating address",
+                )
 
 
 @cib_rule("label-too-long", "ocf_heartbeat_IPaddr2(7): iflabel", SHOWN_BY_POWER_LOSS)
@@ -36,6 +58,13 @@ def check_label_length(config: CibConfig, _budget: float) -> Iterator[Diagnostic
     """The label of an IPaddr2 resource, including the interface name, exceeds the kernel's limit."""
     for resource in config.cib.resources:
         label = f"{resource.value('nic')}:{resource.value('iflabel')}"
-        if resource.type == "IPaddr2" and resource.value("iflabel") and label.count(":") == 1 and len(label) > MAX_LABEL_LENGTH:
-            yield diagnostic_at(resource.parameters["iflabel"][1],
-                     message=f"{resource.id}: the label {label} is longer than {MAX_LABEL_LENGTH} characters: the resource never starts")
+        if (
+            resource.type == "IPaddr2"
+            and resource.value("iflabel")
+            and label.count(":") == 1
+            and len(label) > MAX_LABEL_LENGTH
+        ):
+            yield diagnostic_at(
+                resource.parameters["iflabel"][1],
+                message=f"{resource.id}: the label {label} is longer than {MAX_LABEL_LENGTH} characters: the resource never starts",
+            )

@@ -8,7 +8,14 @@ from collections.abc import Iterator
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true, parse_seconds
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_KILL, SHOWN_BY_MOVE, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import (
+    Diagnostic,
+    SHOWN_BY_KILL,
+    SHOWN_BY_MOVE,
+    SHOWN_BY_POWER_LOSS,
+    cib_rule,
+    diagnostic_at,
+)
 from fenceline.config.lint.fence_actions import NOT_FENCED, QUERY_ACTIONS
 from fenceline.config.source.agent_catalog import GUEST_AGENTS
 from fenceline.config.source.custom_agents import minimum_timeout_s
@@ -17,22 +24,40 @@ from fenceline.config.source.source_config import CibConfig
 _ZERO = r"0+(\.0+)?\s*[a-z]*"
 #: {cluster property: (pattern of its harmful values, consequence)}
 _PROPERTIES = {
-    "cluster-recheck-interval": (_ZERO, "the cluster is rechecked only after an event, so time-based rules never take effect, and before Pacemaker 2.0.3 failures never expire"),
-    "shutdown-lock": (booleans.PACEMAKER.true_pattern, "the resources of a node that is shut down are locked to it, and stay down until it returns"),
+    "cluster-recheck-interval": (
+        _ZERO,
+        "the cluster is rechecked only after an event, so time-based rules never take effect, and before Pacemaker 2.0.3 failures never expire",
+    ),
+    "shutdown-lock": (
+        booleans.PACEMAKER.true_pattern,
+        "the resources of a node that is shut down are locked to it, and stay down until it returns",
+    ),
     "stonith-max-attempts": ("0*1", "a failed fencing is not retried at once, so the failover is delayed"),
     "stonith-timeout": (r"\d{2,}000", "the unit is seconds, so a hanging fence device delays the failover for hours"),
 }
 #: {(agent, parameter): (pattern of its harmful values, consequence)}
 _PARAMETERS = {
-    ("Filesystem", "force_unmount"): (booleans.PACEMAKER.false_pattern, "a process with an open file prevents the unmount, so the stop fails and a clean move fences the node"),
+    ("Filesystem", "force_unmount"): (
+        booleans.PACEMAKER.false_pattern,
+        "a process with an open file prevents the unmount, so the stop fails and a clean move fences the node",
+    ),
     ("ping", "multiplier"): (_ZERO, "the node attribute is 0 whether or not the node reaches the ping hosts"),
-    ("VirtualDomain", "hypervisor"): (r"[\w+]+://(?!localhost|127\.|\[?::1)[^/]+/.*", "every node uses the libvirt of that one host, which fails when the host is lost"),
+    ("VirtualDomain", "hypervisor"): (
+        r"[\w+]+://(?!localhost|127\.|\[?::1)[^/]+/.*",
+        "every node uses the libvirt of that one host, which fails when the host is lost",
+    ),
     ("ping", "attempts"): (_ZERO, "no host is pinged"),
-    ("VirtualDomain", "force_stop"): (booleans.PACEMAKER.true_pattern, "every move powers the guest off. Without it, the agent does that only if the guest does not shut down"),
+    ("VirtualDomain", "force_stop"): (
+        booleans.PACEMAKER.true_pattern,
+        "every move powers the guest off. Without it, the agent does that only if the guest does not shut down",
+    ),
 }
 #: {meta attribute: (pattern of its harmful values, consequence)}
 _META = {
-    "multiple-active": ("block|stop_only", "a resource that is found on two nodes stays there, or stays stopped, until an administrator runs a cleanup"),
+    "multiple-active": (
+        "block|stop_only",
+        "a resource that is found on two nodes stays there, or stays stopped, until an administrator runs a cleanup",
+    ),
 }
 #: {fence device parameter: (pattern of its harmful values, consequence)}
 _DEVICE_PARAMETERS = {f"pcmk_{action}_action": (f"{QUERY_ACTIONS}|on", NOT_FENCED) for action in ("reboot", "off")}
@@ -50,28 +75,43 @@ def check_harmful_values(config: CibConfig, _budget: float) -> Iterator[Diagnost
     for resource in config.cib.resources:
         for (agent, key), (harmful, consequence) in _PARAMETERS.items():
             if resource.type == agent and re.fullmatch(harmful, resource.value(key).lower()):
-                yield diagnostic_at(resource.parameters[key][1], message=f"{resource.id}: {key} is {resource.value(key)}: {consequence}")
+                yield diagnostic_at(
+                    resource.parameters[key][1], message=f"{resource.id}: {key} is {resource.value(key)}: {consequence}"
+                )
         for op in resource.operations:
             if op.has_explicit_timeout and op.timeout >= _IMPLAUSIBLE_TIMEOUT_S and op.timeout % 1000 == 0:
-                yield diagnostic_at(op.location, message=f"{resource.id}: the timeout of {op.name} is {op.timeout:g}, and the unit is seconds: a hanging operation blocks recovery for hours")
+                yield diagnostic_at(
+                    op.location,
+                    message=f"{resource.id}: the timeout of {op.name} is {op.timeout:g}, and the unit is seconds: a hanging operation blocks recovery for hours",
+                )
     for key, (harmful, consequence) in _META.items():
-        values_by_location = {resource.meta[key][1]: resource.meta[key][0] for resource in config.cib.resources if key in resource.meta}
+        values_by_location = {
+            resource.meta[key][1]: resource.meta[key][0] for resource in config.cib.resources if key in resource.meta
+        }
         for location, value in values_by_location.items():
             if re.fullmatch(harmful, value.lower()):
                 yield diagnostic_at(location, message=f"{key} is {value}: {consequence}")
     for resource in config.cib.devices:
         for key, (harmful, consequence) in _DEVICE_PARAMETERS.items():
             if re.fullmatch(harmful, resource.value(key).lower()):
-                yield diagnostic_at(resource.parameters[key][1], message=f"{resource.id}: {key} is {resource.value(key)}: {consequence}")
+                yield diagnostic_at(
+                    resource.parameters[key][1], message=f"{resource.id}: {key} is {resource.value(key)}: {consequence}"
+                )
 
 
 @cib_rule("shutdown-cut-short", "Pacemaker Explained, cluster options: shutdown-escalation", SHOWN_BY_MOVE)
 def check_shutdown_escalation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """shutdown-escalation is shorter than a stop timeout, so Pacemaker may exit while a resource still runs."""
     setting = config.option("shutdown-escalation")
-    slowest = max(((op.timeout, resource.id) for resource in config.cib.resources for op in resource.ops("stop")), default=(0.0, ""))
+    slowest = max(
+        ((op.timeout, resource.id) for resource in config.cib.resources for op in resource.ops("stop")),
+        default=(0.0, ""),
+    )
     if setting is not None and 0 < (parse_seconds(setting.value) or 0.0) < slowest[0]:
-        yield diagnostic_at(setting.location, message=f"shutdown-escalation is {setting.value}, but {slowest[1]} may take {slowest[0]:g} s to stop: Pacemaker exits first and leaves it running")
+        yield diagnostic_at(
+            setting.location,
+            message=f"shutdown-escalation is {setting.value}, but {slowest[1]} may take {slowest[0]:g} s to stop: Pacemaker exits first and leaves it running",
+        )
 
 
 @cib_rule("monitor-gives-up", "Pacemaker Explained, resource operations: timeout", SHOWN_BY_KILL)
@@ -79,9 +119,15 @@ def check_short_monitor_timeout(config: CibConfig, _budget: float) -> Iterator[D
     """A monitor's timeout is one second or less, so it fails on a briefly busy node."""
     for resource in config.cib.resources:
         for op in resource.ops("monitor"):
-            if op.has_explicit_timeout and 0 < op.timeout <= _MIN_MONITOR_TIMEOUT_S and (resource.kind == "systemd" or not minimum_timeout_s(
-                    config, resource, "monitor")):  # the rule short-timeout checks agents that advise a timeout
-                yield diagnostic_at(op.location, message=f"{resource.id}: the monitor timeout is {op.timeout:g} s: on a briefly busy node, a healthy service counts as failed")
+            if (
+                op.has_explicit_timeout
+                and 0 < op.timeout <= _MIN_MONITOR_TIMEOUT_S
+                and (resource.kind == "systemd" or not minimum_timeout_s(config, resource, "monitor"))
+            ):  # the rule short-timeout checks agents that advise a timeout
+                yield diagnostic_at(
+                    op.location,
+                    message=f"{resource.id}: the monitor timeout is {op.timeout:g} s: on a briefly busy node, a healthy service counts as failed",
+                )
 
 
 @cib_rule("route-by-itself", "ocf_heartbeat_Route(7): gateway", SHOWN_BY_POWER_LOSS)
@@ -90,20 +136,41 @@ def check_route_gateway(config: CibConfig, _budget: float) -> Iterator[Diagnosti
     cluster_addresses = node_addresses(config) | floating_addresses(config)
     for resource in config.cib.resources:
         if resource.type == "Route" and resource.value("gateway") in cluster_addresses:
-            yield diagnostic_at(resource.parameters["gateway"][1], message=f"{resource.id}: the gateway {resource.value('gateway')} is an address of the cluster itself: the route leads nowhere")
+            yield diagnostic_at(
+                resource.parameters["gateway"][1],
+                message=f"{resource.id}: the gateway {resource.value('gateway')} is an address of the cluster itself: the route leads nowhere",
+            )
 
 
-@cib_rule("migration-void", "Pacemaker Explained, migrating resources: a migratable resource may depend only on clones", SHOWN_BY_MOVE)
+@cib_rule(
+    "migration-void",
+    "Pacemaker Explained, migrating resources: a migratable resource may depend only on clones",
+    SHOWN_BY_MOVE,
+)
 def check_live_migration_storage(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A virtual machine allows live migration, but its storage is active on only one node at a time."""
     for resource in config.cib.resources:
         if resource.type not in GUEST_AGENTS or not is_true(resource.meta, "allow-migrate", False):
             continue
         # Follow only its own colocations. Other guests may be colocated with it although all nodes have its disk.
-        needed_units = {resource.top_level_id, *(dependency for colocation in config.cib.constraints("rsc_colocation")
-                            for dependent, dependency in config.cib.dependencies(colocation) if dependent == resource.top_level_id)}
-        exclusive_storage = [other for other in config.cib.resources if other.top_level_id in needed_units and other.clone is None
-                  and other.type in ("Filesystem", "LVM", "LVM-activate", "ZFS", "mdraid")]
+        needed_units = {
+            resource.top_level_id,
+            *(
+                dependency
+                for colocation in config.cib.constraints("rsc_colocation")
+                for dependent, dependency in config.cib.dependencies(colocation)
+                if dependent == resource.top_level_id
+            ),
+        }
+        exclusive_storage = [
+            other
+            for other in config.cib.resources
+            if other.top_level_id in needed_units
+            and other.clone is None
+            and other.type in ("Filesystem", "LVM", "LVM-activate", "ZFS", "mdraid")
+        ]
         if exclusive_storage:
-            yield diagnostic_at(resource.meta["allow-migrate"][1],
-                     message=f"{resource.id} has allow-migrate, but its storage {exclusive_storage[0].id} is active on one node at a time: every move stops and restarts it")
+            yield diagnostic_at(
+                resource.meta["allow-migrate"][1],
+                message=f"{resource.id} has allow-migrate, but its storage {exclusive_storage[0].id} is active on one node at a time: every move stops and restarts it",
+            )

@@ -6,7 +6,14 @@ import re
 from collections.abc import Iterator
 from datetime import datetime
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
+from fenceline.config.lint.diagnostic import (
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REJOIN,
+    Diagnostic,
+    diagnostic_at,
+    cib_rule,
+    rule,
+)
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.placement import colocated_services
 from fenceline.config.convert.pacemaker.cib import transient_node_states
@@ -16,8 +23,11 @@ from fenceline.config.formats.xml_tree import Element, parse_xml
 
 def _has_expired(constraint: Element) -> bool:
     """Return whether the constraint's lifetime (``crm_resource --lifetime``) has ended."""
-    dates = " ".join(f"{expression.get('end')} {expression.get('text')}" for expression in constraint.walk()
-                    if expression.tag in ("date_expression", "other_expression"))
+    dates = " ".join(
+        f"{expression.get('end')} {expression.get('text')}"
+        for expression in constraint.walk()
+        if expression.tag in ("date_expression", "other_expression")
+    )
     ends = re.findall(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d", dates)
     return bool(ends) and all(datetime.fromisoformat(end) < datetime.now() for end in ends)  # Ignores time zones.
 
@@ -28,18 +38,34 @@ def check_leftover_constraints(config: CibConfig, _budget: float) -> Iterator[Di
     for constraint in config.cib.constraints("rsc_location"):
         name = constraint.get("id")
         if name.startswith("drbd-fence-by-handler-"):
-            yield diagnostic_at(config.cib.at(constraint), message=f"{name} was left by DRBD's fence-peer handler: the other replica was outdated, and cannot be promoted until it is up to date again")
+            yield diagnostic_at(
+                config.cib.at(constraint),
+                message=f"{name} was left by DRBD's fence-peer handler: the other replica was outdated, and cannot be promoted until it is up to date again",
+            )
         if not name.startswith(("cli-ban-", "cli-prefer-", "cli-standby-")):
             continue
-        node = constraint.get("node") or next((element.get("value") for element in constraint.walk() if element.tag == "expression"), "?")
-        is_banned = any(score_or_zero(element.get("score", "0")) < 0 for element in (constraint, *constraint.all("rule")))
-        effect = (f"{node} may never run {constraint.get('rsc')}" if is_banned or name.startswith("cli-ban-") else
-                f"{constraint.get('rsc')} always goes back to {node}")
+        node = constraint.get("node") or next(
+            (element.get("value") for element in constraint.walk() if element.tag == "expression"), "?"
+        )
+        is_banned = any(
+            score_or_zero(element.get("score", "0")) < 0 for element in (constraint, *constraint.all("rule"))
+        )
+        effect = (
+            f"{node} may never run {constraint.get('rsc')}"
+            if is_banned or name.startswith("cli-ban-")
+            else f"{constraint.get('rsc')} always goes back to {node}"
+        )
         if _has_expired(constraint):
-            yield diagnostic_at(config.cib.at(constraint), is_note=True,
-                     message=f"{name} was left by a move or a ban that has expired: it has no effect any more")
+            yield diagnostic_at(
+                config.cib.at(constraint),
+                is_note=True,
+                message=f"{name} was left by a move or a ban that has expired: it has no effect any more",
+            )
         else:
-            yield diagnostic_at(config.cib.at(constraint), message=f"{name} was left by a move or a ban that was never cleared: {effect}")
+            yield diagnostic_at(
+                config.cib.at(constraint),
+                message=f"{name} was left by a move or a ban that was never cleared: {effect}",
+            )
 
 
 @cib_rule("left-standby", "Pacemaker Explained, node attributes: standby, maintenance", SHOWN_BY_POWER_LOSS)
@@ -64,37 +90,72 @@ def check_negative_stickiness(config: SourceConfig, _budget: float) -> Iterator[
         if score_or_zero(value) < 0:
             locations.setdefault(location, []).append(resource.id)
     for location, names in locations.items():
-        yield diagnostic_at(location, message=f"resource-stickiness is less than 0 ({', '.join(names)}): the resource leaves its node whenever another node can run it")
+        yield diagnostic_at(
+            location,
+            message=f"resource-stickiness is less than 0 ({', '.join(names)}): the resource leaves its node whenever another node can run it",
+        )
 
 
-@cib_rule("goes-home-at-once", "Pacemaker Explained, location: the highest sum of scores wins", SHOWN_BY_REJOIN, severity="note")
+@cib_rule(
+    "goes-home-at-once",
+    "Pacemaker Explained, location: the highest sum of scores wins",
+    SHOWN_BY_REJOIN,
+    severity="note",
+)
 def check_automatic_failback(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A location preference outweighs a resource's stickiness, which causes an automatic failback."""
     cib = config.cib
     for constraint in cib.constraints("rsc_location"):
-        resources = [resource for name in cib.location_targets(constraint) for resource in cib.primitives_in.get(name, ())]
-        sticky_resources = [resource for resource in resources if score_or_zero(resource.meta.get("resource-stickiness", ("", ""))[0]) > 0]
+        resources = [
+            resource for name in cib.location_targets(constraint) for resource in cib.primitives_in.get(name, ())
+        ]
+        sticky_resources = [
+            resource
+            for resource in resources
+            if score_or_zero(resource.meta.get("resource-stickiness", ("", ""))[0]) > 0
+        ]
         stickiness = sum(score_or_zero(resource.meta["resource-stickiness"][0]) for resource in sticky_resources)
         score = score_or_zero(constraint.get("score"))
         # A stickiness of 1 per resource shows no intent: pcs sets it on every new cluster.
         outweighs = score >= INFINITY or score > stickiness > len(sticky_resources)
         if sticky_resources and outweighs and constraint.get("node") and not constraint.get("id").startswith("cli-"):
-            comparison = "all other nodes" if score >= INFINITY else f"other nodes by {score}, more than its stickiness of {stickiness}"
-            yield diagnostic_at(cib.at(constraint),
-                     message=f"{sticky_resources[0].top_level_id} prefers {constraint.get('node')} to {comparison}, so its resource-stickiness has no effect: it fails back, with a second outage, when that node returns")
+            comparison = (
+                "all other nodes"
+                if score >= INFINITY
+                else f"other nodes by {score}, more than its stickiness of {stickiness}"
+            )
+            yield diagnostic_at(
+                cib.at(constraint),
+                message=f"{sticky_resources[0].top_level_id} prefers {constraint.get('node')} to {comparison}, so its resource-stickiness has no effect: it fails back, with a second outage, when that node returns",
+            )
 
 
-@cib_rule("moves-to-balance", "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default", SHOWN_BY_REJOIN, severity="note")
+@cib_rule(
+    "moves-to-balance",
+    "Pacemaker Explained, meta attributes: resource-stickiness is 0 by default",
+    SHOWN_BY_REJOIN,
+    severity="note",
+)
 def check_missing_stickiness(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Several services have no stickiness, so Pacemaker rebalances them when a node returns."""
     cib = config.cib
     placed = {name for constraint in cib.constraints("rsc_location") for name in cib.location_targets(constraint)}
-    sticky = {resource.top_level_id for resource in cib.resources if score_or_zero(resource.meta.get("resource-stickiness", ("0", ""))[0])}
-    free = [members for unit, members in colocated_services(cib).items() if unit not in cib.clones.keys() | cib.constrained_ids | sticky
-            and not placed & {unit, *(resource.id for resource in members)}]
+    sticky = {
+        resource.top_level_id
+        for resource in cib.resources
+        if score_or_zero(resource.meta.get("resource-stickiness", ("0", ""))[0])
+    }
+    free = [
+        members
+        for unit, members in colocated_services(cib).items()
+        if unit not in cib.clones.keys() | cib.constrained_ids | sticky
+        and not placed & {unit, *(resource.id for resource in members)}
+    ]
     if len(free) > 1 and len(config.members) > 1:
-        yield diagnostic_at(*(members[0].location for members in free),
-                 message=f"{' and '.join(members[0].top_level_id for members in free)} have no resource-stickiness, so Pacemaker spreads them evenly: when a lost node returns, one of them moves there, with a second outage")
+        yield diagnostic_at(
+            *(members[0].location for members in free),
+            message=f"{' and '.join(members[0].top_level_id for members in free)} have no resource-stickiness, so Pacemaker spreads them evenly: when a lost node returns, one of them moves there, with a second outage",
+        )
 
 
 @rule("left-maintenance", "Pacemaker Explained, cluster options: maintenance-mode", SHOWN_BY_POWER_LOSS)
@@ -116,7 +177,9 @@ def check_stopped_resources(config: SourceConfig, _budget: float) -> Iterator[Di
         if value.lower() in ("slave", "unpromoted") and resource.clone is not None:
             locations.setdefault(location, []).append(f"{resource.id} is never promoted (target-role={value})")
         if "is-managed" in resource.meta and not is_true(resource.meta, "is-managed", True):
-            locations.setdefault(resource.meta["is-managed"][1], []).append(f"{resource.id} is not managed (is-managed=false)")
+            locations.setdefault(resource.meta["is-managed"][1], []).append(
+                f"{resource.id} is not managed (is-managed=false)"
+            )
         if is_true(resource.meta, "maintenance", False):
             locations.setdefault(resource.meta["maintenance"][1], []).append(f"{resource.id} is in maintenance")
     for location, problems in locations.items():

@@ -9,17 +9,31 @@ from fenceline.config.lint.pacemaker.misspelled_options import VALID_VALUES, mis
 from fenceline.config.source.source_config import CibConfig
 
 
-@cib_rule("no-quorum-policy", "Pacemaker Explained, cluster options: no-quorum-policy",
-          f"{SHOWN_BY_PARTITION}, or most nodes lose their power")
+@cib_rule(
+    "no-quorum-policy",
+    "Pacemaker Explained, cluster options: no-quorum-policy",
+    f"{SHOWN_BY_PARTITION}, or most nodes lose their power",
+)
 def no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """no-quorum-policy is ignore although a majority exists, or is not freeze although the cluster uses DLM."""
     setting = config.option("no-quorum-policy")
     value = setting.value.lower() if setting else "stop"
     if setting and value == "ignore" and (len(config.members) > 2 or config.has_quorum_device):
-        yield diagnostic_at(setting.location, message=f"no-quorum-policy=ignore with {len(config.members)} nodes: an isolated node acts as if it had quorum, fences the others and starts their services")
+        yield diagnostic_at(
+            setting.location,
+            message=f"no-quorum-policy=ignore with {len(config.members)} nodes: an isolated node acts as if it had quorum, fences the others and starts their services",
+        )
     lock_managers = [resource for resource in config.cib.resources if resource.type in ("controld", "o2cb")]
-    if setting is None and "no-quorum-policy" in misspelled_options(config) or setting and value not in VALID_VALUES["no-quorum-policy"]:
+    if (
+        setting is None
+        and "no-quorum-policy" in misspelled_options(config)
+        or setting
+        and value not in VALID_VALUES["no-quorum-policy"]
+    ):
         return  # word-unknown reports the typo
     if value in ("stop", "suicide", "fence") and lock_managers:
         location = setting.location if setting else lock_managers[0].location
-        yield diagnostic_at(location, message=f"no-quorum-policy={value} with a cluster file system: a node without quorum cannot unmount while DLM is blocked, so its stops time out and it is fenced when quorum returns. DLM needs freeze")
+        yield diagnostic_at(
+            location,
+            message=f"no-quorum-policy={value} with a cluster file system: a node without quorum cannot unmount while DLM is blocked, so its stops time out and it is fenced when quorum returns. DLM needs freeze",
+        )

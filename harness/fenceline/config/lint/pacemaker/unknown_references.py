@@ -16,16 +16,31 @@ from fenceline.config.source.typos import intended_name
 def unknown_nodes(config: SourceConfig, constraint: Element) -> list[str]:
     """Return the node names in ``constraint`` that are not nodes of the cluster."""
     known = config.known_nodes
-    named = [constraint.get("node"), *(expression.get("value") for expression in constraint.walk()
-                                       if expression.get("attribute") == "#uname" and expression.get("operation") == "eq")]
+    named = [
+        constraint.get("node"),
+        *(
+            expression.get("value")
+            for expression in constraint.walk()
+            if expression.get("attribute") == "#uname" and expression.get("operation") == "eq"
+        ),
+    ]
     return [name for name in named if name and known and name.lower() not in known]
 
 
-@cib_rule("constraint-unknown", "Pacemaker Explained, constraints: a constraint on an unknown resource has no effect", SHOWN_BY_STANDBY)
+@cib_rule(
+    "constraint-unknown",
+    "Pacemaker Explained, constraints: a constraint on an unknown resource has no effect",
+    SHOWN_BY_STANDBY,
+)
 def constraint_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint names a resource or node that does not exist."""
     cib = config.cib
-    known = {element.get("id"): element for block in cib.root.all("resources", "tags") for element in block.walk() if element.get("id")}
+    known = {
+        element.get("id"): element
+        for block in cib.root.all("resources", "tags")
+        for element in block.walk()
+        if element.get("id")
+    }
     lines = cib.source.text.splitlines()
     note_matches = (re.match(r"[^:]+:(\d+): ", note) for note in config.unread)
     unread = [lines[int(match[1]) - 1] for match in note_matches if match and int(match[1]) <= len(lines)]
@@ -42,26 +57,51 @@ def constraint_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic
         intended = intended_name(name, known)
         # If no constraint uses the similar name, the resource's own name may be the typo.
         locations = [cib.at(known[intended])] if intended and intended not in constraints_by_resource else []
-        yield diagnostic_at(*map(cib.at, users), *locations,
-                 message=f"{', '.join(constraint.get('id') for constraint in users)}: there is no resource {name}{f' (did you mean {intended}?)' if intended else ''}: the constraint has no effect")
+        yield diagnostic_at(
+            *map(cib.at, users),
+            *locations,
+            message=f"{', '.join(constraint.get('id') for constraint in users)}: there is no resource {name}{f' (did you mean {intended}?)' if intended else ''}: the constraint has no effect",
+        )
         dangling[name] = users
     for constraint in cib.constraints("rsc_location"):
-        nodes = [] if any(constraint.get("id") == user.get("id") for users in dangling.values() for user in users) else \
-            unknown_nodes(config, constraint)
+        nodes = (
+            []
+            if any(constraint.get("id") == user.get("id") for users in dangling.values() for user in users)
+            else unknown_nodes(config, constraint)
+        )
         if nodes:
             expressions = [cib.at(element) for element in constraint.walk() if element.get("value") in nodes]
-            yield diagnostic_at(*expressions, cib.at(constraint), message=f"{constraint.get('id')}: there is no node {' and no '.join(nodes)} (nodes: {', '.join(config.members)}): the constraint has no effect")
+            yield diagnostic_at(
+                *expressions,
+                cib.at(constraint),
+                message=f"{constraint.get('id')}: there is no node {' and no '.join(nodes)} (nodes: {', '.join(config.members)}): the constraint has no effect",
+            )
 
 
 #: {agent: the parameters that its metadata requires}
-_REQUIRED_PARAMETERS = {"IPaddr2": ("ip",), "Filesystem": ("device", "directory"), "LVM-activate": ("vgname", "vg_access_mode"),
-         "drbd": ("drbd_resource",), "exportfs": ("clientspec", "directory"), "VirtualDomain": ("config",),
-         "db2": ("instance",), "SAPInstance": ("InstanceName",), "iSCSITarget": ("iqn",), "oracle": ("sid",),
-         "oralsnr": ("sid",), "iSCSILogicalUnit": ("target_iqn", "lun", "path"), "iscsi": ("portal", "target"),
-         "ping": ("host_list",), "ethmonitor": ("interface",), "SAPHana": ("SID", "InstanceNumber"),
-         "SAPHanaTopology": ("SID", "InstanceNumber"), "galera": ("wsrep_cluster_address",),
-         "ZFS": ("pool",), "CTDB": ("ctdb_recovery_lock",),
-         "portblock": ("protocol", "portno", "action")}
+_REQUIRED_PARAMETERS = {
+    "IPaddr2": ("ip",),
+    "Filesystem": ("device", "directory"),
+    "LVM-activate": ("vgname", "vg_access_mode"),
+    "drbd": ("drbd_resource",),
+    "exportfs": ("clientspec", "directory"),
+    "VirtualDomain": ("config",),
+    "db2": ("instance",),
+    "SAPInstance": ("InstanceName",),
+    "iSCSITarget": ("iqn",),
+    "oracle": ("sid",),
+    "oralsnr": ("sid",),
+    "iSCSILogicalUnit": ("target_iqn", "lun", "path"),
+    "iscsi": ("portal", "target"),
+    "ping": ("host_list",),
+    "ethmonitor": ("interface",),
+    "SAPHana": ("SID", "InstanceNumber"),
+    "SAPHanaTopology": ("SID", "InstanceNumber"),
+    "galera": ("wsrep_cluster_address",),
+    "ZFS": ("pool",),
+    "CTDB": ("ctdb_recovery_lock",),
+    "portblock": ("protocol", "portno", "action"),
+}
 
 
 @cib_rule("parameter-missing", "the agent's metadata: required parameters; resource templates", SHOWN_BY_POWER_LOSS)
@@ -72,18 +112,29 @@ def parameter_missing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
     defined = f" (defined: {', '.join(templates)})" if templates else ""
     for primitive in cib.as_written.walk():
         if primitive.tag == "primitive" and primitive.get("template") and primitive.get("template") not in templates:
-            yield diagnostic_at(cib.at(primitive), message=f"{primitive.get('id')}: there is no template {primitive.get('template')}{defined}: the resource has no agent")
+            yield diagnostic_at(
+                cib.at(primitive),
+                message=f"{primitive.get('id')}: there is no template {primitive.get('template')}{defined}: the resource has no agent",
+            )
     for resource in cib.resources:
-        names = [name for name in _REQUIRED_PARAMETERS.get(resource.type, ()) if name not in resource.parameters
-                 and resource.provider in ("heartbeat", "linbit", "pacemaker", "suse")
-                 and not _is_set_by_variable(config, resource, name)]
+        names = [
+            name
+            for name in _REQUIRED_PARAMETERS.get(resource.type, ())
+            if name not in resource.parameters
+            and resource.provider in ("heartbeat", "linbit", "pacemaker", "suse")
+            and not _is_set_by_variable(config, resource, name)
+        ]
         # word-unknown reports a misspelled parameter.
         if names and not set(names) & misspelled_options(config).keys():
-            yield diagnostic_at(resource.location, *(location for _, location in list(resource.parameters.values())[:1]),
-                     message=f"{resource.id} ({resource.agent}) lacks the required parameter {', '.join(names)}: it never starts")
+            yield diagnostic_at(
+                resource.location,
+                *(location for _, location in list(resource.parameters.values())[:1]),
+                message=f"{resource.id} ({resource.agent}) lacks the required parameter {', '.join(names)}: it never starts",
+            )
 
 
 def _is_set_by_variable(config: SourceConfig, resource: Primitive, name: str) -> bool:
     """Return whether a script sets the parameter ``name`` from a shell variable whose value is unknown."""
-    return any(note.startswith(f"{resource.location}: ") and re.search(rf" {name}=[^ ]*\$", note)
-               for note in config.unread)
+    return any(
+        note.startswith(f"{resource.location}: ") and re.search(rf" {name}=[^ ]*\$", note) for note in config.unread
+    )

@@ -20,25 +20,38 @@ _DEVICE_SEPARATORS = r"[;,\s]+"
 @rule("sbd-msgwait", "sbd(8): msgwait is at least 2 x the watchdog's timeout", _BY_ISOLATION)
 def sbd_msgwait(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """SBD's msgwait is less than twice the watchdog timeout, so fencing may be confirmed too early."""
-    short = [(disk, values) for disk, values in config.sbd_dump if {"watchdog", "msgwait"} <= values.keys()
-             and int(values["msgwait"].value) < 2 * int(values["watchdog"].value)]
+    short = [
+        (disk, values)
+        for disk, values in config.sbd_dump
+        if {"watchdog", "msgwait"} <= values.keys() and int(values["msgwait"].value) < 2 * int(values["watchdog"].value)
+    ]
     if short:
         watchdog, msgwait = short[0][1]["watchdog"].value, short[0][1]["msgwait"].value
         locations = [values[key].location for _, values in short for key in ("watchdog", "msgwait")]
-        yield diagnostic_at(*locations, message=f"msgwait {msgwait} s is less than 2 x watchdog {watchdog} s: the survivor takes over {msgwait} s after it writes the poison pill, but a node that cannot read the disk may take {watchdog} s to reset")
+        yield diagnostic_at(
+            *locations,
+            message=f"msgwait {msgwait} s is less than 2 x watchdog {watchdog} s: the survivor takes over {msgwait} s after it writes the poison pill, but a node that cannot read the disk may take {watchdog} s to reset",
+        )
 
 
 @rule("sbd-watchdog-short", "sbd(8): the watchdog's timeout is longer than a path takes to fail", _BY_ISOLATION)
 def sbd_watchdog_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The SBD watchdog timeout is so short that a brief disk delay resets the node."""
-    timeouts = [(values["watchdog"].value, values["watchdog"].location) for _, values in config.sbd_dump
-            if "watchdog" in values]
+    timeouts = [
+        (values["watchdog"].value, values["watchdog"].location) for _, values in config.sbd_dump if "watchdog" in values
+    ]
     if not timeouts and config.sbd_settings:
-        timeouts = [(values_on_line[0], config.sbd_settings.at(line)) for line, values_on_line in config.sbd_settings.all(
-            "sbd_watchdog_timeout") if values_on_line]
+        timeouts = [
+            (values_on_line[0], config.sbd_settings.at(line))
+            for line, values_on_line in config.sbd_settings.all("sbd_watchdog_timeout")
+            if values_on_line
+        ]
     short = [(value, location) for value, location in timeouts if 0 < (parse_seconds(value) or 0.0) < _MIN_WATCHDOG_S]
     if short:
-        yield diagnostic_at(*(location for _, location in short), message=f"the watchdog timeout is {short[0][0]} s: a node resets itself if its disk stalls for that long")
+        yield diagnostic_at(
+            *(location for _, location in short),
+            message=f"the watchdog timeout is {short[0][0]} s: a node resets itself if its disk stalls for that long",
+        )
 
 
 @rule("sbd-disks", "sbd(8): one disk or three", _BY_ISOLATION)
@@ -49,26 +62,48 @@ def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         return
     lines = sysconfig.all("sbd_device")
     sbd_devices = [disk for _, values in lines for disk in re.split(_DEVICE_SEPARATORS, " ".join(values)) if disk]
-    uses_sbd = config.cib is not None and (any(is_sbd(fence_device) for fence_device in config.cib.devices)
-                                         or config.cib.has_watchdog)
-    malformed = [(line, entry) for line, values in lines for entry in " ".join(values).split(";") if re.search(
-        r"[,\s]/dev/", entry.strip())]
+    uses_sbd = config.cib is not None and (
+        any(is_sbd(fence_device) for fence_device in config.cib.devices) or config.cib.has_watchdog
+    )
+    malformed = [
+        (line, entry)
+        for line, values in lines
+        for entry in " ".join(values).split(";")
+        if re.search(r"[,\s]/dev/", entry.strip())
+    ]
     if malformed:
-        yield diagnostic_at(sysconfig.at(malformed[0][0]), message=f"{malformed[0][1].strip()} is read as one device name, because only semicolons separate devices: sbd does not start")
+        yield diagnostic_at(
+            sysconfig.at(malformed[0][0]),
+            message=f"{malformed[0][1].strip()} is read as one device name, because only semicolons separate devices: sbd does not start",
+        )
     elif repeated := sorted({disk for disk in sbd_devices if sbd_devices.count(disk) > 1}):
-        yield diagnostic_at(sysconfig.at(lines[0][0]), message=f"{', '.join(repeated)} is listed twice: one disk counts as two, so its loss leaves no majority")
+        yield diagnostic_at(
+            sysconfig.at(lines[0][0]),
+            message=f"{', '.join(repeated)} is listed twice: one disk counts as two, so its loss leaves no majority",
+        )
     elif len(sbd_devices) == 2:
-        yield diagnostic_at(sysconfig.at(lines[0][0]), message="SBD has two disks: the loss of one leaves no majority. Use one or three")
+        yield diagnostic_at(
+            sysconfig.at(lines[0][0]), message="SBD has two disks: the loss of one leaves no majority. Use one or three"
+        )
     elif not sbd_devices and uses_sbd and config.is_two_node:
-        yield diagnostic_at(sysconfig.at(sysconfig.lines[0][0] if sysconfig.lines else 1),
-                 message="SBD has no disk, and the cluster has two nodes without a quorum device: neither node can know that it must reset")
+        yield diagnostic_at(
+            sysconfig.at(sysconfig.lines[0][0] if sysconfig.lines else 1),
+            message="SBD has no disk, and the cluster has two nodes without a quorum device: neither node can know that it must reset",
+        )
     for resource in config.cib.resources if config.cib is not None else ():
-        if (parameter := next((parameter for parameter in ("device", "path") if resource.value(parameter) in sbd_devices), "")):
-            yield diagnostic_at(sysconfig.at(lines[0][0]), resource.parameters[parameter][1],
-                     message=f"{resource.value(parameter)} is an SBD device, but {resource.id} keeps its data on it: they overwrite each other")
+        if parameter := next(
+            (parameter for parameter in ("device", "path") if resource.value(parameter) in sbd_devices), ""
+        ):
+            yield diagnostic_at(
+                sysconfig.at(lines[0][0]),
+                resource.parameters[parameter][1],
+                message=f"{resource.value(parameter)} is an SBD device, but {resource.id} keeps its data on it: they overwrite each other",
+            )
 
 
-@cib_rule("sbd-watchdog-timeout", "Pacemaker Explained, cluster options: stonith-watchdog-timeout; sbd(8)", SHOWN_BY_HANG)
+@cib_rule(
+    "sbd-watchdog-timeout", "Pacemaker Explained, cluster options: stonith-watchdog-timeout; sbd(8)", SHOWN_BY_HANG
+)
 def sbd_watchdog_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The timeouts of diskless SBD are missing or too short for the watchdog or the quorum device."""
     option, sysconfig = config.option("stonith-watchdog-timeout"), config.sbd_settings
@@ -80,27 +115,45 @@ def sbd_watchdog_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnost
     sync_timeout = config.corosync.last("quorum", "device", "sync_timeout") if config.corosync else None
     sync_timeout_s = float(sync_timeout.value) / 1000 if sync_timeout and sync_timeout.value.isdigit() else 30.0
     if config.has_quorum_device and watchdog_s <= sync_timeout_s and lines:
-        yield diagnostic_at(sysconfig.at(lines[-1][0]), *([sync_timeout.location] if sync_timeout else []),
-                 message=f"SBD_WATCHDOG_TIMEOUT {watchdog_s:g} s is not longer than the {sync_timeout_s:g} s that the quorum device may take to confirm a new membership (sync_timeout): nodes reset themselves while they wait")
+        yield diagnostic_at(
+            sysconfig.at(lines[-1][0]),
+            *([sync_timeout.location] if sync_timeout else []),
+            message=f"SBD_WATCHDOG_TIMEOUT {watchdog_s:g} s is not longer than the {sync_timeout_s:g} s that the quorum device may take to confirm a new membership (sync_timeout): nodes reset themselves while they wait",
+        )
     if option is not None and 0 < wait_s <= watchdog_s:
-        yield diagnostic_at(option.location, *(sysconfig.at(line) for line, _ in lines[-1:]),
-                 message=f"stonith-watchdog-timeout {wait_s:g} s is not longer than the watchdog timeout of {watchdog_s:g} s: a lost node counts as reset too early. Use twice the watchdog timeout")
+        yield diagnostic_at(
+            option.location,
+            *(sysconfig.at(line) for line, _ in lines[-1:]),
+            message=f"stonith-watchdog-timeout {wait_s:g} s is not longer than the watchdog timeout of {watchdog_s:g} s: a lost node counts as reset too early. Use twice the watchdog timeout",
+        )
     elif config.cib.has_watchdog and not wait_s:
-        yield diagnostic_at(option.location if option else config.cib.source.at(1),
-                 message="SBD has no disk, and stonith-watchdog-timeout is not set: no node is fenced and no service is recovered")
+        yield diagnostic_at(
+            option.location if option else config.cib.source.at(1),
+            message="SBD has no disk, and stonith-watchdog-timeout is not set: no node is fenced and no service is recovered",
+        )
 
 
-@cib_rule("sbd-not-running", "Pacemaker Explained, cluster options: have-watchdog is set by SBD when it runs", SHOWN_BY_HANG)
+@cib_rule(
+    "sbd-not-running", "Pacemaker Explained, cluster options: have-watchdog is set by SBD when it runs", SHOWN_BY_HANG
+)
 def sbd_not_running(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster relies on SBD, but have-watchdog shows that sbd does not run."""
     have_watchdog = config.option("have-watchdog")
     if have_watchdog is not None and not config.cib.is_on("have-watchdog", True):
         timeout = config.option("stonith-watchdog-timeout")
         if timeout is not None and re.search(r"[1-9]", timeout.value):
-            yield diagnostic_at(timeout.location, have_watchdog.location, message=f"stonith-watchdog-timeout is {timeout.value}, but sbd does not run (have-watchdog is false): Pacemaker shuts down on every node")
+            yield diagnostic_at(
+                timeout.location,
+                have_watchdog.location,
+                message=f"stonith-watchdog-timeout is {timeout.value}, but sbd does not run (have-watchdog is false): Pacemaker shuts down on every node",
+            )
         for device in config.cib.devices:
             if is_sbd(device):
-                yield diagnostic_at(have_watchdog.location, device.location, message=f"{device.id} writes poison pills, but have-watchdog is false: sbd does not run on the nodes, so no node reads them")
+                yield diagnostic_at(
+                    have_watchdog.location,
+                    device.location,
+                    message=f"{device.id} writes poison pills, but have-watchdog is false: sbd does not run on the nodes, so no node reads them",
+                )
 
 
 @rule("sbd-settings", "sbd(8): SBD_DEVICE, SBD_PACEMAKER", _BY_ISOLATION)
@@ -111,21 +164,43 @@ def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         return
     initialized = {disk for disk, _ in config.sbd_dump}
     for line, values in sysconfig.all("sbd_device"):
-        uninitialized = [path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path and path not in initialized]
+        uninitialized = [
+            path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path and path not in initialized
+        ]
         # A disk may have several names, so report a name only if others match the dump.
         if uninitialized and len(uninitialized) < len(initialized):
-            yield diagnostic_at(sysconfig.at(line), message=f"{', '.join(uninitialized)} has no header in the sbd dump (it has {', '.join(sorted(initialized))}): sbd does not start, or runs with one disk fewer")
-        unstable = [path for path in re.split(_DEVICE_SEPARATORS, " ".join(values))
-                  if re.fullmatch(r"/dev/(sd[a-z]+|vd[a-z]+|dm-)\d*", path)]
+            yield diagnostic_at(
+                sysconfig.at(line),
+                message=f"{', '.join(uninitialized)} has no header in the sbd dump (it has {', '.join(sorted(initialized))}): sbd does not start, or runs with one disk fewer",
+            )
+        unstable = [
+            path
+            for path in re.split(_DEVICE_SEPARATORS, " ".join(values))
+            if re.fullmatch(r"/dev/(sd[a-z]+|vd[a-z]+|dm-)\d*", path)
+        ]
         if unstable:
-            yield diagnostic_at(sysconfig.at(line), message=f"{', '.join(unstable)}: disks get these names in the order of discovery, so after a reboot this may be a different disk. Use a name in /dev/disk/by-id")
+            yield diagnostic_at(
+                sysconfig.at(line),
+                message=f"{', '.join(unstable)}: disks get these names in the order of discovery, so after a reboot this may be a different disk. Use a name in /dev/disk/by-id",
+            )
         watched = {path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path}
         for device in config.cib.devices if config.cib else ():
-            written = {path for path in re.split(r"[;,\s]+", device.value("sbd_device") or device.value("devices")) if path}
+            written = {
+                path for path in re.split(r"[;,\s]+", device.value("sbd_device") or device.value("devices")) if path
+            }
             if is_sbd(device) and written and watched and written != watched:
-                yield diagnostic_at(next(device.parameters[parameter][1] for parameter in ("sbd_device", "devices") if parameter in
-                              device.parameters), sysconfig.at(line),
-                         message=f"{device.id} writes to {' '.join(sorted(written))}, but the nodes read {' '.join(sorted(watched))}: no node sees the poison pill")
+                yield diagnostic_at(
+                    next(
+                        device.parameters[parameter][1]
+                        for parameter in ("sbd_device", "devices")
+                        if parameter in device.parameters
+                    ),
+                    sysconfig.at(line),
+                    message=f"{device.id} writes to {' '.join(sorted(written))}, but the nodes read {' '.join(sorted(watched))}: no node sees the poison pill",
+                )
     for line, values in sysconfig.all("sbd_pacemaker"):
         if values and booleans.SBD.is_false(values[0]):
-            yield diagnostic_at(sysconfig.at(line), message="SBD_PACEMAKER is off, so sbd ignores the cluster's state: a healthy node that loses its disk resets itself, and a node that loses quorum keeps running")
+            yield diagnostic_at(
+                sysconfig.at(line),
+                message="SBD_PACEMAKER is off, so sbd ignores the cluster's state: a healthy node that loses its disk resets itself, and a node that loses quorum keeps running",
+            )

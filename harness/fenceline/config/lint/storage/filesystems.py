@@ -16,7 +16,9 @@ from fenceline.config.lint.mounts import mounted_devices
 
 #: Applications that write to their service's disk, by their names in Heartbeat and cman.
 _WRITING_APPLICATION = re.compile(r"mysqld?|mariadb|postgres\S*|postfix|dovecot|oracledb|orainstance|mongod")
-_MKFS_COMMAND = re.compile(r"[^#]*\bmkfs(?:\.(\w+)|\s+(?:-t|--type)[ =]?(\w+))\s(?:[^;&|#]*\s)?[\"']?(/dev/[^\s\"';&|]+)")
+_MKFS_COMMAND = re.compile(
+    r"[^#]*\bmkfs(?:\.(\w+)|\s+(?:-t|--type)[ =]?(\w+))\s(?:[^;&|#]*\s)?[\"']?(/dev/[^\s\"';&|]+)"
+)
 
 
 def _canonical_device(device: str) -> str:
@@ -28,13 +30,24 @@ def _canonical_device(device: str) -> str:
 @rule("made-otherwise", "mount(8): -t; mkfs(8)", SHOWN_BY_POWER_LOSS)
 def check_filesystem_type(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system is mounted with another type than mkfs gave it."""
-    created = {_canonical_device(match[3]): (match[1] or match[2], source.at(number))
-            for source, number, line in numbered_lines(config.files) if (match := _MKFS_COMMAND.match(line))}
+    created = {
+        _canonical_device(match[3]): (match[1] or match[2], source.at(number))
+        for source, number, line in numbered_lines(config.files)
+        if (match := _MKFS_COMMAND.match(line))
+    }
     for device, fstype, location in mounted_devices(config):
         created_type, mkfs_location = created.get(_canonical_device(device), ("", ""))
         # The ext4 driver also mounts ext2 and ext3.
-        if created_type and fstype not in ("", "auto", created_type) and not (fstype == "ext4" and created_type in ("ext2", "ext3")):
-            yield diagnostic_at(location, mkfs_location, message=f"{device} was created as {created_type}, but is mounted as {fstype}: the mount fails")
+        if (
+            created_type
+            and fstype not in ("", "auto", created_type)
+            and not (fstype == "ext4" and created_type in ("ext2", "ext3"))
+        ):
+            yield diagnostic_at(
+                location,
+                mkfs_location,
+                message=f"{device} was created as {created_type}, but is mounted as {fstype}: the mount fails",
+            )
 
 
 def _legacy_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str]], list[str]]]:
@@ -42,16 +55,28 @@ def _legacy_services(config: SourceConfig) -> Iterator[tuple[list[tuple[str, str
     for file in config.haresources:
         for line, tokens in file.lines:
             parts = [token.split("::") for token in tokens[1:]]
-            yield [(fields[4], file.at_word(line, "::".join(fields))) for fields in parts
-                   if fields[0] == "Filesystem" and len(fields) > 4], [fields[0] for fields in parts]
+            yield (
+                [
+                    (fields[4], file.at_word(line, "::".join(fields)))
+                    for fields in parts
+                    if fields[0] == "Filesystem" and len(fields) > 4
+                ],
+                [fields[0] for fields in parts],
+            )
     if config.cluster_conf is None:
         return
     source, root = config.cluster_conf
     for rm in root.all("rm"):
         for service in rm.all("service"):
             resources = service_resources(service, shared_resources(rm))
-            yield [(resource.get("options"), source.at(resource.line)) for _, resource in resources if resource.tag == "fs"], [
-                resource.tag for _, resource in resources]
+            yield (
+                [
+                    (resource.get("options"), source.at(resource.line))
+                    for _, resource in resources
+                    if resource.tag == "fs"
+                ],
+                [resource.tag for _, resource in resources],
+            )
 
 
 @rule("mounted-read-only", "mount(8): ro", SHOWN_BY_POWER_LOSS)
@@ -60,13 +85,23 @@ def check_read_only_mount(config: SourceConfig, _budget: float) -> Iterator[Diag
     for disks, names in _legacy_services(config):
         writers = [name for name in names if _WRITING_APPLICATION.fullmatch(name)]
         if len(disks) == 1 and writers and "ro" in disks[0][0].split(","):
-            yield diagnostic_at(disks[0][1], message=f"the disk is mounted read-only, but {writers[0]} writes to it: the application does not start")
+            yield diagnostic_at(
+                disks[0][1],
+                message=f"the disk is mounted read-only, but {writers[0]} writes to it: the application does not start",
+            )
     if not has_cib(config):
         return
     for resource in config.cib.resources:
         if resource.type != "Filesystem" or "ro" not in re.split(r"[\s,]+", resource.value("options")):
             continue
-        writers = [other.id for other, _, folder, _ in data_directories(config) if is_under(folder, resource.value("directory"))
-                  and (other.type != "exportfs" or "rw" in re.split(r"[\s,]+", other.value("options")))]
+        writers = [
+            other.id
+            for other, _, folder, _ in data_directories(config)
+            if is_under(folder, resource.value("directory"))
+            and (other.type != "exportfs" or "rw" in re.split(r"[\s,]+", other.value("options")))
+        ]
         if writers:
-            yield diagnostic_at(resource.parameters["options"][1], message=f"{resource.id} is mounted read-only, but {writers[0]} writes to it: the application does not start, or clients cannot write")
+            yield diagnostic_at(
+                resource.parameters["options"][1],
+                message=f"{resource.id} is mounted read-only, but {writers[0]} writes to it: the application does not start, or clients cannot write",
+            )

@@ -10,36 +10,63 @@ from fenceline.config.lint.mounts import haresources_tokens, mounted_devices
 from fenceline.config.source.source_config import SourceConfig
 
 
-@rule("mount-loses-writes", "mount(8), nfs(5): soft; ext4(5), xfs(5): barrier", "the active node loses its power while "
-      "records are written")
+@rule(
+    "mount-loses-writes",
+    "mount(8), nfs(5): soft; ext4(5), xfs(5): barrier",
+    "the active node loses its power while records are written",
+)
 def mount_loses_writes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A mount option (nobarrier or soft) can silently lose writes."""
-    mounted = [(resource.parameters["options"][1], resource.value("fstype"), resource.value("options"))
-            for resource in (config.cib.resources if config.cib else ())
-            if resource.type == "Filesystem" and "options" in resource.parameters]
-    mounted += [(location, fstype, mount_options) for location, token in haresources_tokens(config) if token.startswith("Filesystem::")
-             for _, _, _, fstype, mount_options, *_ in [[*token.split("::"), "", "", ""]]]
+    mounted = [
+        (resource.parameters["options"][1], resource.value("fstype"), resource.value("options"))
+        for resource in (config.cib.resources if config.cib else ())
+        if resource.type == "Filesystem" and "options" in resource.parameters
+    ]
+    mounted += [
+        (location, fstype, mount_options)
+        for location, token in haresources_tokens(config)
+        if token.startswith("Filesystem::")
+        for _, _, _, fstype, mount_options, *_ in [[*token.split("::"), "", "", ""]]
+    ]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        mounted += [(source.at(element.line), element.get("fstype") or element.tag, element.get("options")) for element in root.walk()
-                 if element.tag in ("fs", "netfs", "clusterfs")]
+        mounted += [
+            (source.at(element.line), element.get("fstype") or element.tag, element.get("options"))
+            for element in root.walk()
+            if element.tag in ("fs", "netfs", "clusterfs")
+        ]
     for location, fstype, text in mounted:
         flags = text.split(",")
         if {"nobarrier", "barrier=0"} & set(flags):
-            yield diagnostic_at(location, message=f"{text}: without barriers, a power cut loses acknowledged writes unless the disk cache is battery-backed")
+            yield diagnostic_at(
+                location,
+                message=f"{text}: without barriers, a power cut loses acknowledged writes unless the disk cache is battery-backed",
+            )
         if "soft" in flags and "ro" not in flags and fstype.startswith(("nfs", "netfs")):
-            yield diagnostic_at(location, message=f"{text}: a soft mount abandons writes when the server is briefly down, for example during its own failover, which corrupts files")
+            yield diagnostic_at(
+                location,
+                message=f"{text}: a soft mount abandons writes when the server is briefly down, for example during its own failover, which corrupts files",
+            )
 
 
-@rule("mounted-from-itself", "nfs(5); the kernel's NFS server: a mount from its own node may never end", SHOWN_BY_POWER_LOSS)
+@rule(
+    "mounted-from-itself",
+    "nfs(5); the kernel's NFS server: a mount from its own node may never end",
+    SHOWN_BY_POWER_LOSS,
+)
 def mounted_from_itself(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A cluster node mounts an NFS export from the cluster's own VIP, which can deadlock in a failover."""
     vips = floating_addresses(config)
     devices = [(location, device) for device, _, location in mounted_devices(config)]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        devices += [(source.at(element.line), f"{element.get('host')}:") for element in root.walk() if element.tag == "netfs"]
+        devices += [
+            (source.at(element.line), f"{element.get('host')}:") for element in root.walk() if element.tag == "netfs"
+        ]
     for location, device in devices:
         host = device.partition(":")[0]
         if ":" in device and host in vips:
-            yield diagnostic_at(location, message=f"{device} is mounted from a VIP of this cluster: in a failover the mount waits for the server, and the server waits for the mount")
+            yield diagnostic_at(
+                location,
+                message=f"{device} is mounted from a VIP of this cluster: in a failover the mount waits for the server, and the server waits for the mount",
+            )

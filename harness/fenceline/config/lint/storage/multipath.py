@@ -35,10 +35,14 @@ def _disk_sections(file: BlockFile) -> Iterator[Directive]:
 @rule("paths-queue-for-ever", "multipath.conf(5): no_path_retry", _BY_STORAGE_LOSS, severity="note")
 def paths_queue_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """Multipath queues writes for ever when all paths are lost, which blocks the failover."""
-    for source, number, line in numbered_lines(file for file in config.service_files if _SECTION_START.search(file.source.text)):
+    for source, number, line in numbered_lines(
+        file for file in config.service_files if _SECTION_START.search(file.source.text)
+    ):
         if re.match(r"\s*(no_path_retry\s+\"?queue|features\s+\"1 queue_if_no_path)", line):
-            yield diagnostic_at(source.at(number),
-                     message=f"{' '.join(line.split())}: when all paths are lost, writes block for ever, so no monitor fails in time and the file system cannot be unmounted")
+            yield diagnostic_at(
+                source.at(number),
+                message=f"{' '.join(line.split())}: when all paths are lost, writes block for ever, so no monitor fails in time and the file system cannot be unmounted",
+            )
 
 
 @rule("disk-of-two-names", "multipath.conf(5): multipaths, wwid, alias", SHOWN_BY_POWER_LOSS)
@@ -50,7 +54,11 @@ def check_duplicate_multipath_entry(config: SourceConfig, _budget: float) -> Ite
             for directive in (directive for disk in _disk_sections(file) for directive in disk.all(key)):
                 first = seen.setdefault((key, directive.value), file.at(directive))
                 if first != file.at(directive):
-                    yield diagnostic_at(file.at(directive), first, message=f"{problem} {directive.value}: only one of the two devices is created")
+                    yield diagnostic_at(
+                        file.at(directive),
+                        first,
+                        message=f"{problem} {directive.value}: only one of the two devices is created",
+                    )
 
 
 @rule("disk-left-out", "multipath.conf(5): blacklist, blacklist_exceptions", _BY_STORAGE_LOSS)
@@ -62,24 +70,42 @@ def check_blacklisted_disk(config: SourceConfig, _budget: float) -> Iterator[Dia
         for entry in (entry for block in file.root.all("blacklist") for entry in block.all("wwid", "devnode")):
             with contextlib.suppress(re.error):
                 # A pattern that matches only the first disk (sda) leaves the shared disks alone.
-                blacklisted = [device for wwid, device in disks_by_wwid.items()
-                               if entry.name == "wwid" and re.match(entry.value, wwid)]
+                blacklisted = [
+                    device
+                    for wwid, device in disks_by_wwid.items()
+                    if entry.name == "wwid" and re.match(entry.value, wwid)
+                ]
                 if entry.name == "devnode" and all(re.search(entry.value, device) for device in ("sdb", "sdk", "sdt")):
                     blacklisted = list(disks_by_wwid.values())
                 if blacklisted and not any(exception.name == entry.name for exception in exceptions):
-                    yield diagnostic_at(file.at(entry), *map(file.at, blacklisted),
-                             message=f"{entry.name} {entry.value} is on the blacklist: multipath ignores a disk that has a multipath entry, so the disk has one path at most")
+                    yield diagnostic_at(
+                        file.at(entry),
+                        *map(file.at, blacklisted),
+                        message=f"{entry.name} {entry.value} is on the blacklist: multipath ignores a disk that has a multipath entry, so the disk has one path at most",
+                    )
 
 
 @cib_rule("alias-unknown", "multipath.conf(5): alias, user_friendly_names", SHOWN_BY_POWER_LOSS)
 def alias_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A resource uses a /dev/mapper name that multipath.conf does not define."""
     files = list(_multipath_files(config))
-    aliases = {directive.value: file.at(directive) for file in files for disk in _disk_sections(file) for directive in disk.all("alias")}
+    aliases = {
+        directive.value: file.at(directive)
+        for file in files
+        for disk in _disk_sections(file)
+        for directive in disk.all("alias")
+    }
     values = [value for resource in config.cib.primitives for value, _ in resource.parameters.values()]
-    unused = [name for name in aliases if not any(re.search(rf"(?<![\w-]){re.escape(name)}(?![a-zA-Z_])", parameter_value)
-                                                for parameter_value in values)]
-    friendly_settings = [directive for file in files for directive in (file.last("defaults", "user_friendly_names"),) if directive]
+    unused = [
+        name
+        for name in aliases
+        if not any(
+            re.search(rf"(?<![\w-]){re.escape(name)}(?![a-zA-Z_])", parameter_value) for parameter_value in values
+        )
+    ]
+    friendly_settings = [
+        directive for file in files for directive in (file.last("defaults", "user_friendly_names"),) if directive
+    ]
     for resource in config.cib.resources:
         for parameter, (value, location) in resource.parameters.items():
             match = re.fullmatch(r"/dev/mapper/([\w.-]+?)(?:-part\d+|p\d+)?", value)
@@ -88,20 +114,35 @@ def alias_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             is_friendly_name = re.fullmatch(r"mpath[a-z]+\d*", match[1])
             similar = intended_name(match[1], unused) or (unused[0] if len(unused) == 1 and "-" not in match[1] else "")
             if similar and not is_friendly_name:
-                yield diagnostic_at(location, aliases[similar], message=f"{resource.id}: {parameter} is {value}, but multipath.conf names the disk {similar}: the device does not exist")
+                yield diagnostic_at(
+                    location,
+                    aliases[similar],
+                    message=f"{resource.id}: {parameter} is {value}, but multipath.conf names the disk {similar}: the device does not exist",
+                )
             elif is_friendly_name and friendly_settings and booleans.MULTIPATH.is_false(friendly_settings[-1].value):
-                yield diagnostic_at(location, friendly_settings[-1].location, message=f"{resource.id}: {parameter} is {value}, but user_friendly_names is off: multipath creates no device with that name")
+                yield diagnostic_at(
+                    location,
+                    friendly_settings[-1].location,
+                    message=f"{resource.id}: {parameter} is {value}, but user_friendly_names is off: multipath creates no device with that name",
+                )
 
 
 @rule("alias-on-some-only", "multipath.conf(5): alias, the same on all nodes", SHOWN_BY_POWER_LOSS)
 def check_alias_on_all_nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """The alias by which a disk is mounted is defined on only some nodes."""
     files = [file for file in _multipath_files(config) if file.node]
-    aliases_by_file = [{alias.value: alias for disk in _disk_sections(file) for alias in disk.all("alias")} for file in files]
+    aliases_by_file = [
+        {alias.value: alias for disk in _disk_sections(file) for alias in disk.all("alias")} for file in files
+    ]
     for device, _, location in mounted_devices(config):
         name = device.removeprefix("/dev/mapper/")
         is_defined = [name in aliases for aliases in aliases_by_file]
         if name != device and any(is_defined) and not all(is_defined):
-            missing = [(file, aliases) for file, aliases in zip(files, aliases_by_file, strict=True) if name not in aliases]
-            yield diagnostic_at(*(file.at(next(iter(aliases.values()), None) or file.root) for file, aliases in missing), location,
-                     message=f"{' and '.join(str(file.node) for file, _ in missing)}: no disk has the alias {name} there, but the disk is mounted by that name")
+            missing = [
+                (file, aliases) for file, aliases in zip(files, aliases_by_file, strict=True) if name not in aliases
+            ]
+            yield diagnostic_at(
+                *(file.at(next(iter(aliases.values()), None) or file.root) for file, aliases in missing),
+                location,
+                message=f"{' and '.join(str(file.node) for file, _ in missing)}: no disk has the alias {name} there, but the disk is mounted by that name",
+            )

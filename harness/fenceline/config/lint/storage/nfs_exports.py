@@ -8,7 +8,14 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.source.typos import intended_name
-from fenceline.config.lint.diagnostic import cib_rule, SHOWN_BY_POWER_LOSS, SHOWN_BY_MOVE, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    cib_rule,
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_MOVE,
+    Diagnostic,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.lint.addresses import floating_addresses, network_24
@@ -18,10 +25,18 @@ from fenceline.config.lint.mounts import mounted_devices
 
 def _failover_mount_points(config: SourceConfig) -> set[str]:
     """Return the mount points of all file systems that fail over."""
-    mount_points = {resource.value("directory") for resource in (config.cib.resources if config.cib else ())
-             if resource.type == "Filesystem" and resource.clone is None}
-    mount_points |= {[*token.split("::"), "", ""][2] for file in config.haresources for _, tokens in file.lines for token in tokens
-              if token.startswith("Filesystem::")}
+    mount_points = {
+        resource.value("directory")
+        for resource in (config.cib.resources if config.cib else ())
+        if resource.type == "Filesystem" and resource.clone is None
+    }
+    mount_points |= {
+        [*token.split("::"), "", ""][2]
+        for file in config.haresources
+        for _, tokens in file.lines
+        for token in tokens
+        if token.startswith("Filesystem::")
+    }
     if config.cluster_conf is not None:
         mount_points |= {element.get("mountpoint") for element in config.cluster_conf[1].walk() if element.tag == "fs"}
     return mount_points - {"", "/"}
@@ -36,8 +51,11 @@ def _exports(config: SourceConfig) -> Iterator[tuple[str, str, str]]:
             yield source.at(number), match[1], match[2]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        yield from ((source.at(element.line), "", f"({element.get('options')})") for element in root.walk()
-                    if element.tag == "nfsclient" and element.get("options"))
+        yield from (
+            (source.at(element.line), "", f"({element.get('options')})")
+            for element in root.walk()
+            if element.tag == "nfsclient" and element.get("options")
+        )
 
 
 @rule("exports-lose-writes", "exports(5): async", "the active node loses its power while records are written")
@@ -45,7 +63,10 @@ def check_async_export(config: SourceConfig, _budget: float) -> Iterator[Diagnos
     """An export is async, so a power loss discards acknowledged writes."""
     for location, folder, options in _exports(config):
         if re.search(r"[(,]async[,)]", options):
-            yield diagnostic_at(location, message=f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk, so a power loss discards it without the client noticing")
+            yield diagnostic_at(
+                location,
+                message=f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk, so a power loss discards it without the client noticing",
+            )
 
 
 @rule("exports-stay-behind", "exports(5); exported data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
@@ -57,20 +78,32 @@ def check_export_on_shared_storage(config: SourceConfig, _budget: float) -> Iter
 
     def fails_over(folder: str) -> bool:
         return any(is_under(folder, mount_point) for mount_point in folders)
+
     if any(fails_over(folder) for _, folder in writable):
         for location, folder in writable:
-            if not fails_over(folder) and not any(mount_point.startswith(f"{folder.rstrip('/')}/") for mount_point in folders):
-                yield diagnostic_at(location, message=f"{folder} is not on a file system that fails over ({', '.join(sorted(folders))}): the other node has different data there, or none")
+            if not fails_over(folder) and not any(
+                mount_point.startswith(f"{folder.rstrip('/')}/") for mount_point in folders
+            ):
+                yield diagnostic_at(
+                    location,
+                    message=f"{folder} is not on a file system that fails over ({', '.join(sorted(folders))}): the other node has different data there, or none",
+                )
 
 
 @rule("exported-twice", "ocf_heartbeat_exportfs(7); exports(5)", SHOWN_BY_MOVE)
 def check_duplicate_export(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A directory is exported both by an exportfs resource and by the nodes' exports file."""
-    resources = {resource.value("directory").rstrip("/"): resource for resource in (config.cib.resources if config.cib else ())
-              if resource.type == "exportfs" and resource.value("directory")}
+    resources = {
+        resource.value("directory").rstrip("/"): resource
+        for resource in (config.cib.resources if config.cib else ())
+        if resource.type == "exportfs" and resource.value("directory")
+    }
     for location, folder, _ in _exports(config):
         if (resource := resources.get(folder.rstrip("/"))) is not None:
-            yield diagnostic_at(location, message=f"{folder} is exported by {resource.id} and also by each node's exports file: the NFS server exports it before it is mounted and after the agent has stopped, so the mount stays busy")
+            yield diagnostic_at(
+                location,
+                message=f"{folder} is exported by {resource.id} and also by each node's exports file: the NFS server exports it before it is mounted and after the agent has stopped, so the mount stays busy",
+            )
 
 
 def _networks(spec: str) -> Iterator[ipaddress.IPv4Network]:
@@ -84,24 +117,49 @@ def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagn
     """An export allows a client network that looks like a typo for the floating address's network."""
     floating = [address for address in floating_addresses(config) if network_24(address)]
     floating_networks = set(map(network_24, floating))
-    exports = [(resource.id, *resource.parameters["clientspec"]) for resource in (config.cib.resources if config.cib else ())
-            if resource.type == "exportfs" and "clientspec" in resource.parameters]
+    exports = [
+        (resource.id, *resource.parameters["clientspec"])
+        for resource in (config.cib.resources if config.cib else ())
+        if resource.type == "exportfs" and "clientspec" in resource.parameters
+    ]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        exports += [(element.get("name"), element.get("target"), source.at(element.line)) for element in root.walk()
-                 if element.tag == "nfsclient" and element.get("target")]
+        exports += [
+            (element.get("name"), element.get("target"), source.at(element.line))
+            for element in root.walk()
+            if element.tag == "nfsclient" and element.get("target")
+        ]
     served = [allowed for _, spec, _ in exports for allowed in _networks(spec)]
-    missing = {network_24(address) for address in floating if not any(ipaddress.IPv4Address(address) in net for net in served)}
+    missing = {
+        network_24(address) for address in floating if not any(ipaddress.IPv4Address(address) in net for net in served)
+    }
     for name, spec, location in exports:
         client_network = network_24(spec.partition("/")[0]) if "/" in spec else ""
-        if client_network and client_network not in floating_networks and (intended := intended_name(client_network, missing)):
-            yield diagnostic_at(location, message=f"{name} is exported to {spec}, but the floating address is in {intended}: clients in that network are refused")
+        if (
+            client_network
+            and client_network not in floating_networks
+            and (intended := intended_name(client_network, missing))
+        ):
+            yield diagnostic_at(
+                location,
+                message=f"{name} is exported to {spec}, but the floating address is in {intended}: clients in that network are refused",
+            )
 
 
 @cib_rule("nfs-state-stays", "ocf_heartbeat_nfsserver(7): nfs_shared_infodir", SHOWN_BY_POWER_LOSS, severity="note")
 def check_nfs_state_directory(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An NFS server fails over with its disk, but keeps its client state on the local node."""
     for resource in config.cib.resources:
-        if resource.type == "nfsserver" and resource.clone is None and not resource.value("nfs_shared_infodir") and any(
-                other.type == "Filesystem" and other.top_level_id == resource.top_level_id for other in config.cib.resources):
-            yield diagnostic_at(resource.location, message=f"{resource.id} has no nfs_shared_infodir: its client state (locks, sessions) stays on the lost node")
+        if (
+            resource.type == "nfsserver"
+            and resource.clone is None
+            and not resource.value("nfs_shared_infodir")
+            and any(
+                other.type == "Filesystem" and other.top_level_id == resource.top_level_id
+                for other in config.cib.resources
+            )
+        ):
+            yield diagnostic_at(
+                resource.location,
+                message=f"{resource.id} has no nfs_shared_infodir: its client state (locks, sessions) stays on the lost node",
+            )

@@ -24,18 +24,41 @@ def check_nfs_server_settings(config: SourceConfig, _budget: float) -> Iterator[
         settings = read_ini(file).options
         value, location = settings.get(("nfsd", "grace-time"), ("", ""))
         if (parse_seconds(value) or 0.0) > _DEFAULT_GRACE_S:
-            yield diagnostic_at(location, message=f"grace-time is {value} s: clients cannot open or lock files for that long after a failover. The default is {_DEFAULT_GRACE_S:g} s")
-        disabled_versions = {key.removeprefix("vers"): setting_location for (section, key), (value, setting_location) in settings.items()
-               if section == "nfsd" and re.match(r"vers[\d.]+$", key)
-               and booleans.NFS.is_false(value)}
+            yield diagnostic_at(
+                location,
+                message=f"grace-time is {value} s: clients cannot open or lock files for that long after a failover. The default is {_DEFAULT_GRACE_S:g} s",
+            )
+        disabled_versions = {
+            key.removeprefix("vers"): setting_location
+            for (section, key), (value, setting_location) in settings.items()
+            if section == "nfsd" and re.match(r"vers[\d.]+$", key) and booleans.NFS.is_false(value)
+        }
         for source, number, line in numbered_lines(config.files if disabled_versions else ()):
             match = re.search(r"(?:^[^#]*\snfs4?\s.*|type=[\"']?nfs4?\b.*|-t nfs4?\b.*)\b(?:nfs)?vers=([\d.]+)", line)
             if match is None:
                 continue
             mounts_vip = any(re.search(rf"(?<![\d.]){re.escape(address)}:", line) for address in vips)
-            version = next((candidate for candidate in (match[1], match[1].partition(".")[0]) if candidate in disabled_versions), "") if mounts_vip else ""
+            version = (
+                next(
+                    (
+                        candidate
+                        for candidate in (match[1], match[1].partition(".")[0])
+                        if candidate in disabled_versions
+                    ),
+                    "",
+                )
+                if mounts_vip
+                else ""
+            )
             if version:
-                yield diagnostic_at(disabled_versions[version], source.at(number), message=f"vers{version} is off, but clients mount with version {match[1]}: the server refuses them")
+                yield diagnostic_at(
+                    disabled_versions[version],
+                    source.at(number),
+                    message=f"vers{version} is off, but clients mount with version {match[1]}: the server refuses them",
+                )
         value, location = settings.get(("nfsd", "host"), ("", ""))
         if value and vips and value not in vips and re.match(r"127\.|localhost|[\d.]+$", value):
-            yield diagnostic_at(location, message=f"the server listens on {value}, not on its VIP ({', '.join(sorted(vips))}): clients cannot reach it after a failover")
+            yield diagnostic_at(
+                location,
+                message=f"the server listens on {value}, not on its VIP ({', '.join(sorted(vips))}): clients cannot reach it after a failover",
+            )

@@ -21,25 +21,37 @@ _DOTTED_QUAD = re.compile(r"(?<![\w.:-])\d{1,3}(?:\.\d{1,3}){3}(?![\w.-])")
 @rule("address-wrong", "ocf_heartbeat_IPaddr2(7): ip; cluster.conf(5): ip address", SHOWN_BY_POWER_LOSS)
 def address_wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """An address or netmask is invalid, or a VIP is the network or broadcast address."""
-    vips = [(resource.value("ip"), resource.parameters["ip"][1]) for resource in (config.cib.resources if config.cib else ())
-            if resource.type in ADDRESS_AGENTS and "ip" in resource.parameters]
+    vips = [
+        (resource.value("ip"), resource.parameters["ip"][1])
+        for resource in (config.cib.resources if config.cib else ())
+        if resource.type in ADDRESS_AGENTS and "ip" in resource.parameters
+    ]
     if config.cluster_conf is not None:
         source, root = config.cluster_conf
-        vips += [(element.get("address"), source.at(element.line)) for element in root.walk() if element.tag == "ip"
-                 and element.get("address")]
+        vips += [
+            (element.get("address"), source.at(element.line))
+            for element in root.walk()
+            if element.tag == "ip" and element.get("address")
+        ]
     for resource in config.cib.resources if config.cib else ():
         if resource.type not in ADDRESS_AGENTS:
             continue
         ip, mask = resource.value("ip"), resource.value("cidr_netmask")
         if ":" not in ip and mask.isdigit() and int(mask) > 32:
-            yield diagnostic_at(resource.parameters["cidr_netmask"][1],
-                                message=f"{resource.id}: cidr_netmask {mask} is larger than 32: the address never starts")
+            yield diagnostic_at(
+                resource.parameters["cidr_netmask"][1],
+                message=f"{resource.id}: cidr_netmask {mask} is larger than 32: the address never starts",
+            )
         elif ":" not in ip and mask.isdigit() and int(mask) < 8:
-            yield diagnostic_at(resource.parameters["cidr_netmask"][1],
-                                message=f"{resource.id}: cidr_netmask {mask} is implausibly short: the node with the VIP treats remote hosts as local and cannot answer them")
+            yield diagnostic_at(
+                resource.parameters["cidr_netmask"][1],
+                message=f"{resource.id}: cidr_netmask {mask} is implausibly short: the node with the VIP treats remote hosts as local and cannot answer them",
+            )
         if "/" in ip and "$" not in ip:
-            yield diagnostic_at(resource.parameters["ip"][1],
-                                message=f"{resource.id}: ip {ip} includes a mask, which belongs in cidr_netmask: the agent rejects the address and never starts")
+            yield diagnostic_at(
+                resource.parameters["ip"][1],
+                message=f"{resource.id}: ip {ip} includes a mask, which belongs in cidr_netmask: the agent rejects the address and never starts",
+            )
     for text, location in vips:
         if not is_address(text.partition("/")[0]):
             yield diagnostic_at(location, message=f"{text} is not a valid address: it never starts")
@@ -47,7 +59,9 @@ def address_wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     for source, number, line in numbered_lines(file for file in config.files if file.kind != SERVICE_FILE):
         for text in _DOTTED_QUAD.findall(line.partition("#")[0]):
             if text not in known and not is_address(text):
-                yield diagnostic_at(source.at(number), message=f"{text} is not a valid address: each number must be 255 or less")
+                yield diagnostic_at(
+                    source.at(number), message=f"{text} is not a valid address: each number must be 255 or less"
+                )
     masked = [*vips, *_vips_with_masks(config)]
     networks = [net for text, _ in masked if "/" in text and (net := ipv4_network(text))]
     for text, location in masked:
@@ -56,7 +70,9 @@ def address_wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         host = ipv4_network(address)
         mask = mask or str(max((net.prefixlen for net in networks if host and host.subnet_of(net)), default=24))
         if description := _reserved_address(f"{address}/{mask}"):
-            yield diagnostic_at(location, message=f"{address} is {description}: no host can use it, so clients cannot reach the service")
+            yield diagnostic_at(
+                location, message=f"{address} is {description}: no host can use it, so clients cannot reach the service"
+            )
 
 
 def _vips_with_masks(config: SourceConfig) -> Iterator[tuple[str, str]]:
@@ -65,11 +81,17 @@ def _vips_with_masks(config: SourceConfig) -> Iterator[tuple[str, str]]:
         if resource.type in ADDRESS_AGENTS and "ip" in resource.parameters:
             yield f"{resource.value('ip')}/{resource.value('cidr_netmask')}", resource.parameters["ip"][1]
     for file in config.keepalived:
-        yield from ((address.name, file.at(address)) for block in file.root.all("vrrp_instance")
-                    for address in block.inside(*ADDRESS_BLOCKS))
+        yield from (
+            (address.name, file.at(address))
+            for block in file.root.all("vrrp_instance")
+            for address in block.inside(*ADDRESS_BLOCKS)
+        )
     for haresources in config.haresources:  # IPaddr::ADDRESS/MASK/INTERFACE, where IPaddr:: is optional
-        yield from (("/".join(token.rpartition("::")[2].split("/")[:2]), haresources.at_word(line, token))
-                    for line, tokens in haresources.lines for token in tokens[1:])
+        yield from (
+            ("/".join(token.rpartition("::")[2].split("/")[:2]), haresources.at_word(line, token))
+            for line, tokens in haresources.lines
+            for token in tokens[1:]
+        )
 
 
 def _reserved_address(text: str) -> str:
@@ -80,5 +102,7 @@ def _reserved_address(text: str) -> str:
         return ""
     if interface.network.prefixlen > 30:  # /31 and /32 have only host addresses
         return ""
-    return {interface.network.broadcast_address: "its network's broadcast address",
-            interface.network.network_address: "the network itself"}.get(interface.ip, "")
+    return {
+        interface.network.broadcast_address: "its network's broadcast address",
+        interface.network.network_address: "the network itself",
+    }.get(interface.ip, "")

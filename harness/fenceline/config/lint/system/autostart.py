@@ -12,26 +12,42 @@ from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.lint.addresses import floating_addresses
 
 #: The systemd units that start the same application as each agent.
-_UNITS_BY_AGENT = {"apache": ("httpd", "apache2"), "mysql": ("mysql", "mysqld", "mariadb"), "mariadb": ("mariadb", "mysql"),
-          "pgsql": ("postgresql",), "nfsserver": ("nfs-server", "nfs", "nfs-kernel-server"), "drbd": ("drbd",)}
-_ENABLE_OR_DISABLE = re.compile(r"\b(?:systemctl\s+(?:--\S+\s+)*(enable|reenable|disable|mask)|update-rc\.d|chkconfig)\s+"
-                       r"([^;|&\n\"'#]+)")
+_UNITS_BY_AGENT = {
+    "apache": ("httpd", "apache2"),
+    "mysql": ("mysql", "mysqld", "mariadb"),
+    "mariadb": ("mariadb", "mysql"),
+    "pgsql": ("postgresql",),
+    "nfsserver": ("nfs-server", "nfs", "nfs-kernel-server"),
+    "drbd": ("drbd",),
+}
+_ENABLE_OR_DISABLE = re.compile(
+    r"\b(?:systemctl\s+(?:--\S+\s+)*(enable|reenable|disable|mask)|update-rc\.d|chkconfig)\s+"
+    r"([^;|&\n\"'#]+)"
+)
 #: Files whose commands a node runs automatically.
 _AUTOMATION_FILE = re.compile(r"logrotate|cron|rc\.local|monit")
-_START_COMMAND = re.compile(r"systemctl\s+(?:-\S+\s+)*(?:start|restart)\s+([\w@.-]+)|service\s+([\w@.-]+)\s+(?:start|restart)|"
-                     r"init\.d/([\w-]+)\s+(?:start|restart)")
+_START_COMMAND = re.compile(
+    r"systemctl\s+(?:-\S+\s+)*(?:start|restart)\s+([\w@.-]+)|service\s+([\w@.-]+)\s+(?:start|restart)|"
+    r"init\.d/([\w-]+)\s+(?:start|restart)"
+)
 _NETWORK_FILE = re.compile(r"ifcfg-|network/interfaces|interfaces\.d|netplan|\.network$|\.nmconnection$|rc\.local")
 _DISABLE_ARGUMENTS = frozenset({"off", "disable", "mask", "remove", "--del"})
 
 
 def _resources_by_unit(resources: Iterable[Primitive]) -> dict[str, str]:
     """Return the id of the resource that manages each systemd unit."""
-    return {name: resource.id for resource in resources
-            for name in (resource.type.removesuffix(".service"), *_UNITS_BY_AGENT.get(resource.type, ()))}
+    return {
+        name: resource.id
+        for resource in resources
+        for name in (resource.type.removesuffix(".service"), *_UNITS_BY_AGENT.get(resource.type, ()))
+    }
 
 
-@cib_rule("enabled-at-boot", "Pacemaker Explained: what the cluster manages must not be started by the system",
-          SHOWN_BY_REJOIN)
+@cib_rule(
+    "enabled-at-boot",
+    "Pacemaker Explained: what the cluster manages must not be started by the system",
+    SHOWN_BY_REJOIN,
+)
 def check_enabled_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A script enables a unit at boot that the cluster manages as a resource."""
     units = _resources_by_unit(config.cib.resources)
@@ -45,31 +61,45 @@ def check_enabled_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 elif name in units:
                     enabled_at[name] = source.at(number)
     for name, location in enabled_at.items():
-        yield diagnostic_at(location, message=f"{name} starts at boot on every node, but the cluster manages it ({units[name]}): it also runs where it must not")
+        yield diagnostic_at(
+            location,
+            message=f"{name} starts at boot on every node, but the cluster manages it ({units[name]}): it also runs where it must not",
+        )
 
 
 @cib_rule("started-beside", "logrotate(8), cron(8), monit(1): restart starts what was stopped", SHOWN_BY_MOVE)
 def check_started_outside_cluster(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """cron, logrotate, monit or rc.local starts a cluster service on a node that must not run it."""
     units = _resources_by_unit(resource for resource in config.cib.resources if resource.clone is None)
-    for source, number, line in numbered_lines(file for file in config.service_files if _AUTOMATION_FILE.search(file.path_on_node or file.name)):
+    for source, number, line in numbered_lines(
+        file for file in config.service_files if _AUTOMATION_FILE.search(file.path_on_node or file.name)
+    ):
         for match in _START_COMMAND.finditer(line.partition("#")[0]):
             name = next(filter(None, match.groups())).removesuffix(".service")
             if name in units:
-                yield diagnostic_at(source.at(number), message=f"{match[0]}: this also starts {name} ({units[name]}) on nodes where it must not run: use try-restart or reload")
+                yield diagnostic_at(
+                    source.at(number),
+                    message=f"{match[0]}: this also starts {name} ({units[name]}) on nodes where it must not run: use try-restart or reload",
+                )
 
 
 @rule("address-at-boot", "Pacemaker, keepalived: only the cluster may configure a floating address", SHOWN_BY_REJOIN)
 def check_address_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A floating address is also in a node's static network configuration."""
     floating = floating_addresses(config)
-    for source, number, line in numbered_lines(file for file in config.service_files if _NETWORK_FILE.search(file.path_on_node or file.name)):
-        match = re.match(r"\s*(?:(?:IPADDR|Address)\d*[=\s]+\"?([\d.]+)|addresses:|-\s|ip\s+a\w*\s+add\s)(.*)", line,
-                         re.IGNORECASE)
+    for source, number, line in numbered_lines(
+        file for file in config.service_files if _NETWORK_FILE.search(file.path_on_node or file.name)
+    ):
+        match = re.match(
+            r"\s*(?:(?:IPADDR|Address)\d*[=\s]+\"?([\d.]+)|addresses:|-\s|ip\s+a\w*\s+add\s)(.*)", line, re.IGNORECASE
+        )
         # Addresses without a prefix length are gateways and name servers.
         configured = floating & {match[1], *re.findall(r"(?<![\d.])([\d.]+)/\d", match[2])} if match else set()
         if configured and not re.search(r"\blo\b", f"{line} {source.name}"):
-            yield diagnostic_at(source.at(number), message=f"{configured.pop()} is a floating address, but every node that boots with this file configures it: two nodes hold it at once")
+            yield diagnostic_at(
+                source.at(number),
+                message=f"{configured.pop()} is a floating address, but every node that boots with this file configures it: two nodes hold it at once",
+            )
 
 
 @cib_rule("container-at-boot", "docker run, podman run: --restart; ocf_heartbeat_docker(7): run_opts", SHOWN_BY_REJOIN)
@@ -78,18 +108,31 @@ def check_container_restart_policy(config: CibConfig, _budget: float) -> Iterato
     for resource in config.cib.resources:
         match = re.search(r"--restart[= ](always|unless-stopped)", resource.value("run_opts"))
         if resource.type in ("docker", "podman") and match:
-            yield diagnostic_at(resource.parameters["run_opts"][1], message=f"{resource.id}: {match[0]}: a booting node starts the container outside the cluster, so it runs on two nodes")
+            yield diagnostic_at(
+                resource.parameters["run_opts"][1],
+                message=f"{resource.id}: {match[0]}: a booting node starts the container outside the cluster, so it runs on two nodes",
+            )
 
 
 @cib_rule("mounted-at-boot", "fstab(5): noauto; Pacemaker Explained", SHOWN_BY_REJOIN)
 def check_mounted_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """fstab mounts a file system at boot that the cluster mounts on only one node."""
-    mounts = {candidate.value("directory").rstrip("/"): candidate for candidate in config.cib.resources if candidate.type == "Filesystem"
-              and candidate.clone is None and len(candidate.value("directory")) > 1}
+    mounts = {
+        candidate.value("directory").rstrip("/"): candidate
+        for candidate in config.cib.resources
+        if candidate.type == "Filesystem" and candidate.clone is None and len(candidate.value("directory")) > 1
+    }
     for source, number, line in numbered_lines(config.files):
         match = re.search(r"(?:^|[\"'\s])[\w=/.:-]+\s+(/\S+)\s+[a-z]\w+\s+([\w=,.-]+)(?:\s+\d)?", line)
         resource = match and mounts.get(match[1].rstrip("/"))
-        if match and resource and ("fstab" in line or "fstab" in source.name) and not line.lstrip().startswith("#") \
-                and "noauto" not in match[2].split(","):
-            yield diagnostic_at(source.at(number),
-                     message=f"{match[1]} is mounted at boot on every node (fstab without noauto), but the cluster manages it ({resource.id}): two nodes mount it at once")
+        if (
+            match
+            and resource
+            and ("fstab" in line or "fstab" in source.name)
+            and not line.lstrip().startswith("#")
+            and "noauto" not in match[2].split(",")
+        ):
+            yield diagnostic_at(
+                source.at(number),
+                message=f"{match[1]} is mounted at boot on every node (fstab without noauto), but the cluster manages it ({resource.id}): two nodes mount it at once",
+            )

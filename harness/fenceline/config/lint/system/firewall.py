@@ -9,10 +9,13 @@ from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile, numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 
-_DEFAULT_DROP = re.compile(r":INPUT DROP\b|-P INPUT DROP\b|-A INPUT -j (DROP|REJECT)\b|.*hook input .*policy drop",
-                    re.IGNORECASE)
+_DEFAULT_DROP = re.compile(
+    r":INPUT DROP\b|-P INPUT DROP\b|-A INPUT -j (DROP|REJECT)\b|.*hook input .*policy drop", re.IGNORECASE
+)
 #: Rules for replies, loopback, ICMP or other chains. They do not admit cluster traffic.
-_IRRELEVANT_RULE = re.compile(r"-i lo\b|iif(name)? \"?lo\b|^(?!.*\bNEW\b).*ESTABLISHED|icmp|-A (OUTPUT|FORWARD)\b", re.I)
+_IRRELEVANT_RULE = re.compile(
+    r"-i lo\b|iif(name)? \"?lo\b|^(?!.*\bNEW\b).*ESTABLISHED|icmp|-A (OUTPUT|FORWARD)\b", re.I
+)
 _PORTS = re.compile(r"dports?\s+(?:\{([^}]*)\}|([\w:,-]+))", re.IGNORECASE)
 _PROTOCOL = re.compile(r"(?:-p|--protocol|ip protocol|meta l4proto)\s+\{?\s*(\w+)|\b(tcp|udp)\s+dport", re.IGNORECASE)
 
@@ -21,8 +24,11 @@ def _accepts(file: InputFile, protocol: str, port: int) -> bool:
     """Return whether any rule accepts traffic to ``port`` from any source. Use 0 for a protocol without ports."""
     for _, _, line in numbered_lines([file]):
         text = line.partition("#")[0]
-        if not re.search(r"\baccept\b", text, re.IGNORECASE) or _IRRELEVANT_RULE.search(text) or re.search(
-                r"policy accept|:\w+ ACCEPT", text, re.IGNORECASE):
+        if (
+            not re.search(r"\baccept\b", text, re.IGNORECASE)
+            or _IRRELEVANT_RULE.search(text)
+            or re.search(r"policy accept|:\w+ ACCEPT", text, re.IGNORECASE)
+        ):
             continue
         protocol_match = _PROTOCOL.search(text)
         if protocol_match and (protocol_match[1] or protocol_match[2]).lower() not in (protocol, "all"):
@@ -30,8 +36,10 @@ def _accepts(file: InputFile, protocol: str, port: int) -> bool:
         ports = _PORTS.search(text)
         ranges = [re.split("[:-]", item.strip()) for item in re.split(",", ports[1] or ports[2])] if ports else []
         # A service name or an open-ended range may include the port.
-        if not ports or any(not (bounds[0].isdigit() and bounds[-1].isdigit()) or int(bounds[0]) <= port <= int(bounds[-1])
-                            for bounds in ranges):
+        if not ports or any(
+            not (bounds[0].isdigit() and bounds[-1].isdigit()) or int(bounds[0]) <= port <= int(bounds[-1])
+            for bounds in ranges
+        ):
             return True
     return False
 
@@ -55,8 +63,13 @@ def _cluster_traffic(config: SourceConfig) -> Iterator[tuple[str, str, int]]:
 def check_cluster_ports(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A firewall blocks Corosync, Heartbeat, VRRP or DRBD traffic between the nodes."""
     for file in config.service_files:
-        drops = [source.at(number) for source, number, line in numbered_lines([file]) if _DEFAULT_DROP.match(line.strip())]
+        drops = [
+            source.at(number) for source, number, line in numbered_lines([file]) if _DEFAULT_DROP.match(line.strip())
+        ]
         for product, protocol, port in dict.fromkeys(_cluster_traffic(config)) if drops else ():
             names = ("vrrp", "112") if protocol == "vrrp" else (protocol,)
             if not any(_accepts(file, name, port) for name in names):
-                yield diagnostic_at(drops[0], message=f"the firewall does not accept {product} ({protocol}{f' {port}' if port else ''}): the nodes cannot reach each other")
+                yield diagnostic_at(
+                    drops[0],
+                    message=f"the firewall does not accept {product} ({protocol}{f' {port}' if port else ''}): the nodes cannot reach each other",
+                )

@@ -14,32 +14,50 @@ from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 
 
-@cib_rule("agents-folder-misspelt", "the agent's metadata; data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "agents-folder-misspelt", "the agent's metadata; data must be on the storage that fails over", SHOWN_BY_POWER_LOSS
+)
 def check_parameter_paths(config: CibConfig, budget: float) -> Iterator[Diagnostic]:
     """A path in a resource parameter looks like a typo for a mount point in the same group."""
     cib = config.cib
-    reported = {location for diagnostic in RULES["not-on-its-disk"](config, budget) for location in diagnostic.locations}
+    reported = {
+        location for diagnostic in RULES["not-on-its-disk"](config, budget) for location in diagnostic.locations
+    }
     mounts = {folder: resource for resource in cib.resources if len(folder := mount_point(resource)) > 3}
     for mount, provider in mounts.items():
         location = provider.parameters["pool" if provider.type == "ZFS" else "directory"][1]
-        wrong = [(resource.id, value, path_location) for resource in cib.primitives_in[provider.top_level_id] if resource is not provider
-                 for value, path_location in resource.parameters.values() if _is_typo_for_mount(value, mount, mounts)]
+        wrong = [
+            (resource.id, value, path_location)
+            for resource in cib.primitives_in[provider.top_level_id]
+            if resource is not provider
+            for value, path_location in resource.parameters.values()
+            if _is_typo_for_mount(value, mount, mounts)
+        ]
         locations = [path_location for _, _, path_location in wrong]
         if wrong and not reported & {location, *locations}:
             # If several paths agree, the mount point is probably the mistake, so it comes first.
-            yield diagnostic_at(*((location, *locations) if len(wrong) > 1 else (*locations, location)),
-                     message=f"{' and '.join(dict.fromkeys(name for name, _, _ in wrong))} uses {wrong[0][1]}, but {provider.id} is mounted on {mount}: that path holds no data")
+            yield diagnostic_at(
+                *((location, *locations) if len(wrong) > 1 else (*locations, location)),
+                message=f"{' and '.join(dict.fromkeys(name for name, _, _ in wrong))} uses {wrong[0][1]}, but {provider.id} is mounted on {mount}: that path holds no data",
+            )
 
 
 def _is_typo_for_mount(path: str, mount: str, mounts: Collection[str]) -> bool:
     """Return whether ``path`` is under none of ``mounts``, but looks like a misspelled path under ``mount``."""
     parent, _, last = mount.rpartition("/")
     name = path.removeprefix(f"{parent}/").partition("/")[0]
-    return (path.startswith(f"{parent}/") and bool(intended_name(name, (last,)))
-            and not any(is_under(path, other) for other in mounts))
+    return (
+        path.startswith(f"{parent}/")
+        and bool(intended_name(name, (last,)))
+        and not any(is_under(path, other) for other in mounts)
+    )
 
 
-@rule("folder-misspelt", "the application's configuration; data must be on the storage that fails over", SHOWN_BY_POWER_LOSS)
+@rule(
+    "folder-misspelt",
+    "the application's configuration; data must be on the storage that fails over",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_application_paths(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """A path in an application's configuration looks like a typo for a mount point that fails over."""
     shared_folders = {folder for folder in mount_points(config) if folder.count("/") > 1}
@@ -49,4 +67,7 @@ def check_application_paths(config: SourceConfig, _budget: float) -> Iterator[Di
         for path in re.findall(r"(?<![\w/.:-])/[\w./-]*[\w/-]", line.partition("#")[0]):
             for mount in sorted(shared_folders):
                 if not mount.startswith("/var") and _is_typo_for_mount(path, mount, shared_folders):
-                    yield diagnostic_at(source.at(number), message=f"{path} is on each node's local disk, but the storage that fails over is mounted on {mount}: the other node has different data there, or none")
+                    yield diagnostic_at(
+                        source.at(number),
+                        message=f"{path} is on each node's local disk, but the storage that fails over is mounted on {mount}: the other node has different data there, or none",
+                    )

@@ -13,14 +13,19 @@ from fenceline.config.source.source_config import SourceConfig
 _BY_START = "the nodes start"
 #: (pattern of a setting that must be unique for each node, consequence of a duplicate)
 _UNIQUE_SETTINGS = (
-    (re.compile(r"\s*InitiatorName\s*=\s*(\S+)"),
-     "the storage sees one initiator, so each login ends the other node's session and a reservation excludes neither"),
-    (re.compile(r"\s*reservation_key\s+\"?(0x\w+|[\da-f]+)\b"),
-     "fencing one node fences both, or neither"),
-    (re.compile(r"\s*system_id\s*=\s*\"([^\"]+)\""),
-     "LVM sees one host, so both nodes can activate an exclusive volume group"),
-    (re.compile(r"\s*wsrep[-_]node[-_]address\s*=\s*[\"']?([^\"'\s#]+)"),
-     "the other members know only one of the two, so the second never joins"),
+    (
+        re.compile(r"\s*InitiatorName\s*=\s*(\S+)"),
+        "the storage sees one initiator, so each login ends the other node's session and a reservation excludes neither",
+    ),
+    (re.compile(r"\s*reservation_key\s+\"?(0x\w+|[\da-f]+)\b"), "fencing one node fences both, or neither"),
+    (
+        re.compile(r"\s*system_id\s*=\s*\"([^\"]+)\""),
+        "LVM sees one host, so both nodes can activate an exclusive volume group",
+    ),
+    (
+        re.compile(r"\s*wsrep[-_]node[-_]address\s*=\s*[\"']?([^\"'\s#]+)"),
+        "the other members know only one of the two, so the second never joins",
+    ),
 )
 
 
@@ -36,11 +41,14 @@ def check_duplicate_node_identity(config: SourceConfig, _budget: float) -> Itera
             match = pattern.match(line)
             first = seen.setdefault((index, match[1]), source.at(number)) if match else ""
             if first and first.rpartition(":")[0] != source.name:
-                yield diagnostic_at(source.at(number), first, message=f"{' '.join(line.split())} on two nodes: {consequence}")
+                yield diagnostic_at(
+                    source.at(number), first, message=f"{' '.join(line.split())} on two nodes: {consequence}"
+                )
 
 
-@rule("name-of-another-address", "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike",
-      _BY_START)
+@rule(
+    "name-of-another-address", "hosts(5); corosync.conf(5), ring0_addr: a name that all nodes resolve alike", _BY_START
+)
 def check_hosts_file(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     """/etc/hosts maps a node name to the loopback address or to the address of another node."""
     node_names = {name for name in node_addresses(config) if re.search("[A-Za-z]", name) and ":" not in name}
@@ -57,6 +65,13 @@ def check_hosts_file(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             resolved |= dict.fromkeys(new_names, address)
             first_name, first_location = first_by_address.setdefault(address, (new_names[0], source.at(number)))
             if address.startswith("127.") or address == "::1":
-                yield diagnostic_at(source.at(number), message=f"{new_names[0]} resolves to {address}: the node talks to itself under that name and never sees the other nodes")
+                yield diagnostic_at(
+                    source.at(number),
+                    message=f"{new_names[0]} resolves to {address}: the node talks to itself under that name and never sees the other nodes",
+                )
             elif first_name != new_names[0]:
-                yield diagnostic_at(source.at(number), first_location, message=f"{new_names[0]} and {first_name} both resolve to {address}: one of them cannot be reached by name")
+                yield diagnostic_at(
+                    source.at(number),
+                    first_location,
+                    message=f"{new_names[0]} and {first_name} both resolve to {address}: one of them cannot be reached by name",
+                )

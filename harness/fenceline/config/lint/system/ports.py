@@ -7,7 +7,14 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from fenceline.config.formats import booleans
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import (
+    Diagnostic,
+    SHOWN_BY_MOVE,
+    SHOWN_BY_POWER_LOSS,
+    cib_rule,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.lint.pacemaker.resources.data_directories import may_share_node
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.source.source_config import CibConfig, SourceConfig
@@ -33,22 +40,51 @@ def port_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two services that can share a node listen on the same port, or one service uses a port twice."""
     sockets = []
     for agent, file_name, required_content, listen_line in _LISTENERS:
-        resources = [resource for resource in config.cib.resources if re.fullmatch(agent, resource.type.removesuffix(".service"))]
+        resources = [
+            resource for resource in config.cib.resources if re.fullmatch(agent, resource.type.removesuffix(".service"))
+        ]
         for file in config.service_files if len(resources) == 1 else ():
             # The port in a client section is not one to listen on. Blank the section, but keep the line numbers.
-            text = re.sub(r"(?ms)^\[(?:client|mysql)\b.*?(?=^\[|\Z)", lambda match: "\n" * match[0].count("\n"),
-                          file.source.text)
+            text = re.sub(
+                r"(?ms)^\[(?:client|mysql)\b.*?(?=^\[|\Z)", lambda match: "\n" * match[0].count("\n"), file.source.text
+            )
             if re.fullmatch(file_name, file.basename) and re.search(required_content, text):
-                sockets += [(resources[0], match[1], match[2], file.source.at(number))
-                          for number, line in enumerate(text.splitlines(), 1)
-                          if (match := re.match(listen_line, line)) and match[2] != "0"]
-    for (first, first_address, first_port, first_location), (second, second_address, second_port, second_location) in combinations(sockets, 2):
-        addresses_overlap = first_address == second_address or first_address in _WILDCARD_ADDRESSES or second_address in _WILDCARD_ADDRESSES
+                sockets += [
+                    (resources[0], match[1], match[2], file.source.at(number))
+                    for number, line in enumerate(text.splitlines(), 1)
+                    if (match := re.match(listen_line, line)) and match[2] != "0"
+                ]
+    for (first, first_address, first_port, first_location), (
+        second,
+        second_address,
+        second_port,
+        second_location,
+    ) in combinations(sockets, 2):
+        addresses_overlap = (
+            first_address == second_address
+            or first_address in _WILDCARD_ADDRESSES
+            or second_address in _WILDCARD_ADDRESSES
+        )
         # The virtual hosts of one server share a port, and each node has its own copy of a file.
-        if first_port == second_port and addresses_overlap and (may_share_node(config.cib, first, second) if first is not second else (
-                first.type.startswith("tomcat") and first_location.rpartition(":")[0] == second_location.rpartition(":")[0])):
-            yield diagnostic_at(second_location, first_location, message=f"{second.id} and {first.id} both listen on port {first_port}: when they share a node, the second one does not start" if first is not second else
-                     f"{first.id} listens on port {first_port} twice: it does not start completely")
+        if (
+            first_port == second_port
+            and addresses_overlap
+            and (
+                may_share_node(config.cib, first, second)
+                if first is not second
+                else (
+                    first.type.startswith("tomcat")
+                    and first_location.rpartition(":")[0] == second_location.rpartition(":")[0]
+                )
+            )
+        ):
+            yield diagnostic_at(
+                second_location,
+                first_location,
+                message=f"{second.id} and {first.id} both listen on port {first_port}: when they share a node, the second one does not start"
+                if first is not second
+                else f"{first.id} listens on port {first_port} twice: it does not start completely",
+            )
 
 
 @rule("nobody-let-in", "vsftpd.conf(5): listen, pasv_min_port, pasv_max_port", SHOWN_BY_MOVE)
@@ -58,10 +94,26 @@ def check_unusable_listener(config: SourceConfig, _budget: float) -> Iterator[Di
         settings = read_ini(file).options
         for (section, key), (value, location) in settings.items():
             maximum, maximum_location = settings.get((section, key.replace("min", "max", 1)), ("", ""))
-            if re.search("min.*port|port.*min", key) and value.isdigit() and maximum.isdigit() and 0 < int(maximum) < int(
-                    value):
-                yield diagnostic_at(location, maximum_location, message=f"{key} is {value}, but the maximum is {maximum}: the port range is empty")
+            if (
+                re.search("min.*port|port.*min", key)
+                and value.isdigit()
+                and maximum.isdigit()
+                and 0 < int(maximum) < int(value)
+            ):
+                yield diagnostic_at(
+                    location,
+                    maximum_location,
+                    message=f"{key} is {value}, but the maximum is {maximum}: the port range is empty",
+                )
         value, location = settings.get(("", "listen"), ("", ""))
         listens_on_ipv6 = booleans.VSFTPD.is_true(settings.get(("", "listen_ipv6"), ("", ""))[0])
-        if "vsftpd" in file.basename and booleans.VSFTPD.is_false(value) and not listens_on_ipv6 and not any("inetd" in other_file.name for other_file in config.service_files):
-            yield diagnostic_at(location, message="listen and listen_ipv6 are both off: vsftpd expects to be started by inetd and exits at once")
+        if (
+            "vsftpd" in file.basename
+            and booleans.VSFTPD.is_false(value)
+            and not listens_on_ipv6
+            and not any("inetd" in other_file.name for other_file in config.service_files)
+        ):
+            yield diagnostic_at(
+                location,
+                message="listen and listen_ipv6 are both off: vsftpd expects to be started by inetd and exits at once",
+            )

@@ -17,12 +17,28 @@ _IDENTITY_CONSEQUENCE = "after a failover, clients see the server under another 
 #: (file name pattern, option, its default or "?" if that varies, consequence of a difference)
 _SHARED_SETTINGS = (
     (r".*\.cnf", "lower_case_table_names", "off", _NAME_CONSEQUENCE),
-    *((r".*\.cnf", option, "?", _NAME_CONSEQUENCE) for option in ("character_set_server", "collation_server", "sql_mode")),
+    *(
+        (r".*\.cnf", option, "?", _NAME_CONSEQUENCE)
+        for option in ("character_set_server", "collation_server", "sql_mode")
+    ),
     *((r".*\.cnf", option, "off", _GTID_CONSEQUENCE) for option in ("gtid_mode", "enforce_gtid_consistency")),
-    *((r".*\.cnf", option, "", _FILTER_CONSEQUENCE) for option in (
-        "replicate_do_db", "replicate_ignore_db", "replicate_do_table", "replicate_ignore_table",
-        "replicate_wild_do_table", "replicate_wild_ignore_table", "binlog_do_db", "binlog_ignore_db")),
-    *((r"smb\.conf", option, "?", _IDENTITY_CONSEQUENCE) for option in ("netbios_name", "workgroup", "realm", "security")),
+    *(
+        (r".*\.cnf", option, "", _FILTER_CONSEQUENCE)
+        for option in (
+            "replicate_do_db",
+            "replicate_ignore_db",
+            "replicate_do_table",
+            "replicate_ignore_table",
+            "replicate_wild_do_table",
+            "replicate_wild_ignore_table",
+            "binlog_do_db",
+            "binlog_ignore_db",
+        )
+    ),
+    *(
+        (r"smb\.conf", option, "?", _IDENTITY_CONSEQUENCE)
+        for option in ("netbios_name", "workgroup", "realm", "security")
+    ),
     (r"idmapd\.conf", "domain", "?", "files are owned by the user nobody after a failover"),
 )
 
@@ -40,14 +56,22 @@ def check_settings_match(config: SourceConfig, _budget: float) -> Iterator[Diagn
             if match:
                 value = match[2].strip("'\"").lower()
                 settings.setdefault((input_file.basename, re.sub("[ -]", "_", match[1].lower())), {}).setdefault(
-                    node, []).append((booleans.MYSQL.normalize(value), source.at(number)))
+                    node, []
+                ).append((booleans.MYSQL.normalize(value), source.at(number)))
     for file_pattern, option, default, consequence in _SHARED_SETTINGS:
         for (base, name), nodes in settings.items():
             if name != option or not re.fullmatch(file_pattern, base):
                 continue
             all_nodes = [node for file, node in first_lines if file == base and (node in nodes or default != "?")]
-            values_by_node = {node: sorted(value for value, _ in nodes.get(node, [(default, "")])) for node in all_nodes}
+            values_by_node = {
+                node: sorted(value for value, _ in nodes.get(node, [(default, "")])) for node in all_nodes
+            }
             if len({tuple(values) for values in values_by_node.values()}) > 1:
-                yield diagnostic_at(*(location for node in all_nodes for _, location in nodes.get(node, [])),
-                         message=f"{option} is " + ", ".join(f"{' '.join(values) or 'not there'} on {node}"
-                                                        for node, values in values_by_node.items()) + f": {consequence}")
+                yield diagnostic_at(
+                    *(location for node in all_nodes for _, location in nodes.get(node, [])),
+                    message=f"{option} is "
+                    + ", ".join(
+                        f"{' '.join(values) or 'not there'} on {node}" for node, values in values_by_node.items()
+                    )
+                    + f": {consequence}",
+                )

@@ -36,20 +36,21 @@ class Medium:
         else:
             self.size = path.stat().st_size
             with path.open("rb") as file:
-                self._bytes = mmap.mmap(file.fileno(), self.size, flags=mmap.MAP_PRIVATE,
-                                        prot=mmap.PROT_READ | mmap.PROT_WRITE)
+                self._bytes = mmap.mmap(
+                    file.fileno(), self.size, flags=mmap.MAP_PRIVATE, prot=mmap.PROT_READ | mmap.PROT_WRITE
+                )
         self._undo_log: deque[tuple[int, bytes]] = deque()  # the data that unflushed writes replaced, oldest first
         self._cached = 0
 
     def read(self, offset: int, length: int) -> bytes:
         """Return ``length`` bytes from ``offset``."""
-        return self._bytes[offset:offset + length]
+        return self._bytes[offset : offset + length]
 
     def write(self, offset: int, data: bytes) -> None:
         """Write ``data`` to the cache."""
-        self._undo_log.append((offset, self._bytes[offset:offset + len(data)]))
+        self._undo_log.append((offset, self._bytes[offset : offset + len(data)]))
         self._cached += len(data)
-        self._bytes[offset:offset + len(data)] = data
+        self._bytes[offset : offset + len(data)] = data
         while self._cached > CACHE_BYTES:
             self._cached -= len(self._undo_log.popleft()[1])
 
@@ -64,15 +65,20 @@ class Medium:
         Returns:
             The numbers of lost and of surviving sectors.
         """
-        sectors = sorted({sector for offset, data in self._undo_log
-                          for sector in range(offset // SECTOR, (offset + len(data) - 1) // SECTOR + 1)})
+        sectors = sorted(
+            {
+                sector
+                for offset, data in self._undo_log
+                for sector in range(offset // SECTOR, (offset + len(data) - 1) // SECTOR + 1)
+            }
+        )
         kept = {sector: self.read(sector * SECTOR, SECTOR) for sector in sectors if survives(sector)}
         while self._undo_log:
             offset, data = self._undo_log.pop()
-            self._bytes[offset:offset + len(data)] = data
+            self._bytes[offset : offset + len(data)] = data
         self._cached = 0
         for sector, data in kept.items():
-            self._bytes[sector * SECTOR:sector * SECTOR + len(data)] = data
+            self._bytes[sector * SECTOR : sector * SECTOR + len(data)] = data
         return len(sectors) - len(kept), len(kept)
 
     def close(self) -> None:
@@ -121,26 +127,37 @@ class Disk(Device):
         now = self.calendar.now
         for head, chain in requests:
             self.requests += 1
-            kind, _, sector = struct.unpack("<IIQ", self.require_memory[chain[0][0]:chain[0][0] + 16])
+            kind, _, sector = struct.unpack("<IIQ", self.require_memory[chain[0][0] : chain[0][0] + 16])
             body, status_offset = chain[1:-1], chain[-1][0]
             length = sum(size for _, size, _ in body)
             cost = self.flush_latency if kind == _FLUSH else self.latency + length * self.ns_per_byte
             self._busy_until = max(now, self._busy_until) + cost
 
-            def done(head: int = head, kind: int = kind, sector: int = sector, body: list[Buffer] = body,
-                     status_offset: int = status_offset) -> None:
+            def done(
+                head: int = head,
+                kind: int = kind,
+                sector: int = sector,
+                body: list[Buffer] = body,
+                status_offset: int = status_offset,
+            ) -> None:
                 status, written = self._execute(kind, sector, body)
                 self.require_memory[status_offset] = status
                 self.give(self.rings[0], head, written + 1)
                 self.call(0)
+
             self.after(self._busy_until - now, done)
 
     def _execute(self, kind: int, sector: int, body: list[Buffer]) -> tuple[int, int]:
         """Execute a request. Return its status and the number of bytes written to the guest's memory."""
         offset = sector * SECTOR
         length = sum(size for _, size, _ in body)
-        if kind in (_READ, _WRITE) and (offset + length > self.medium.size or (self.bad_sectors and any(
-                number in self.bad_sectors for number in range(sector, sector + -(-length // SECTOR))))):
+        if kind in (_READ, _WRITE) and (
+            offset + length > self.medium.size
+            or (
+                self.bad_sectors
+                and any(number in self.bad_sectors for number in range(sector, sector + -(-length // SECTOR)))
+            )
+        ):
             return _IO_ERROR, 0
         if kind == _READ:
             return _OK, self.scatter(body, self.medium.read(offset, length))

@@ -114,10 +114,10 @@ class Device:
         """Return the head and the buffers of the next available descriptor chain, or None."""
         memory = self.require_memory
         position = ring.available
-        if int.from_bytes(memory[position + 2:position + 4], "little") == ring.taken:
+        if int.from_bytes(memory[position + 2 : position + 4], "little") == ring.taken:
             return None
         position += 4 + 2 * (ring.taken % ring.size)
-        head = number = int.from_bytes(memory[position:position + 2], "little")
+        head = number = int.from_bytes(memory[position : position + 2], "little")
         ring.taken = (ring.taken + 1) & 0xFFFF
         table, chain = ring.descriptors, []
         while True:
@@ -165,19 +165,20 @@ class Device:
         def do() -> None:
             if generation == self.generation and self.memory is not None:
                 job()
+
         self.calendar.after(delay, do)
 
     def gather(self, chain: list[Buffer]) -> bytes:
         """Return the data that the guest wrote into ``chain``."""
         memory = self.require_memory
-        return b"".join([memory[position:position + length] for position, length, writable in chain if not writable])
+        return b"".join([memory[position : position + length] for position, length, writable in chain if not writable])
 
     def scatter(self, chain: list[Buffer], data: bytes) -> int:
         """Write as much of ``data`` as fits into ``chain``, and return the number of bytes written."""
         written = 0
         for position, length, _ in chain:
-            part = data[written:written + length]
-            self.require_memory[position:position + len(part)] = part
+            part = data[written : written + length]
+            self.require_memory[position : position + len(part)] = part
             written += len(part)
             if written == len(data):
                 break
@@ -245,7 +246,7 @@ class Device:
             request, flags, size = _HEADER.unpack_from(data)
             if len(data) < _HEADER.size + size:
                 break
-            payload, data = data[_HEADER.size:_HEADER.size + size], data[_HEADER.size + size:]
+            payload, data = data[_HEADER.size : _HEADER.size + size], data[_HEADER.size + size :]
             if request == _VRING_KICK:
                 self._is_set_up = True
                 self.kicked(int.from_bytes(payload[:4], "little"))
@@ -273,7 +274,7 @@ class Device:
             return struct.pack("<Q", self.ring_count)
         if request == _GET_CONFIG:
             offset, size, _ = struct.unpack_from("<III", payload)
-            return payload[:12] + self.config().ljust(offset + size, b"\0")[offset:offset + size]
+            return payload[:12] + self.config().ljust(offset + size, b"\0")[offset : offset + size]
         if request == _SET_MEM_TABLE:
             self._map_memory(payload)
         elif request in (_SET_VRING_NUM, _SET_VRING_BASE, _SET_VRING_ENABLE):
@@ -298,8 +299,9 @@ class Device:
             while self._descriptors:
                 os.close(self._descriptors.pop())
         elif request not in (_SET_FEATURES, _SET_PROTOCOL_FEATURES):
-            raise MachineError(f"the guest at {self.name} sent a vhost-user request that no such kernel sends: "
-                               f"{request}")
+            raise MachineError(
+                f"the guest at {self.name} sent a vhost-user request that no such kernel sends: {request}"
+            )
         return None
 
     def _map_memory(self, payload: bytes) -> None:

@@ -21,7 +21,13 @@ class PcapFile:
     """
 
     def __init__(self, calendar: Calendar, switch: Switch, path: Path, snap_length: int, size: int) -> None:
-        self._calendar, self._switch, self._path, self._snap_length, self._size = calendar, switch, path, snap_length, size
+        self._calendar, self._switch, self._path, self._snap_length, self._size = (
+            calendar,
+            switch,
+            path,
+            snap_length,
+            size,
+        )
         self._number = 0
         self._error: OSError | None = None
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -34,7 +40,7 @@ class PcapFile:
 
     def _write_frame(self, port: Port, frame: Frame) -> None:
         seconds, nanoseconds = divmod(self._calendar.epoch + self._calendar.now, 1_000_000_000)
-        data = frame.data[:self._snap_length]
+        data = frame.data[: self._snap_length]
         if self._error is not None:
             return
         try:

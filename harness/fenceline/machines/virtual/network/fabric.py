@@ -42,8 +42,14 @@ class VirtualFabric(SwitchRules):
         self.routers: dict[str, Host] = {}
         for number, (network, settings) in enumerate(topology.networks.items()):
             line = settings.line or LinkQuality()
-            self.switches[network] = Switch(calendar, network, seed, round(line.jitter * SECOND),
-                                            round(line.latency * SECOND), 8 * SECOND / line.bandwidth)
+            self.switches[network] = Switch(
+                calendar,
+                network,
+                seed,
+                round(line.jitter * SECOND),
+                round(line.latency * SECOND),
+                8 * SECOND / line.bandwidth,
+            )
             addresses = []
             if settings.role in ("management", "service"):
                 addresses.append(str(harness_address(topology, network)))
@@ -52,8 +58,13 @@ class VirtualFabric(SwitchRules):
                 addresses += [str(pdu_address(topology, pdu)) for pdu in topology.fencing.pdus]
             self.hosts[network] = Host(calendar, self.switches[network], f"52:54:00:fe:00:{number:02x}", addresses)
             if settings.role == "service":
-                self.routers[network] = Host(calendar, self.switches[network], f"52:54:00:fe:01:{number:02x}",
-                                             [str(router_address(topology, network))], sticky=True)
+                self.routers[network] = Host(
+                    calendar,
+                    self.switches[network],
+                    f"52:54:00:fe:01:{number:02x}",
+                    [str(router_address(topology, network))],
+                    sticky=True,
+                )
 
     def create(self) -> None:
         """Begin the simulation."""
@@ -96,8 +107,13 @@ class VirtualFabric(SwitchRules):
         return UdpSocket(self.clock, host, local_address, port or host.new_port())
 
     def frames(self, network: str, frame_filter: FrameFilter, node: str | None = None) -> FrameSocket:
-        return FrameSocket(self.clock, self.switches[network], self.hosts[network], frame_filter.matches,
-                           None if node is None else lambda port: port is self.cards.get((node, network)))
+        return FrameSocket(
+            self.clock,
+            self.switches[network],
+            self.hosts[network],
+            frame_filter.matches,
+            None if node is None else lambda port: port is self.cards.get((node, network)),
+        )
 
     def capture(self, network: str, path: Path, snap_length: int, size: int) -> PcapFile:
         return PcapFile(self.clock.calendar, self.switches[network], path, snap_length, size)
@@ -122,9 +138,12 @@ class VirtualFabric(SwitchRules):
             data = frame.data
             if port is host and frame.ethertype == 0x0806 and data[21] == 2 and data[28:32] == node_address.packed:
                 replies.append(True)
+
         switch, host = self.switches[network], self.hosts[network]
         # An ARP probe (RFC 5227), with the sender address 0.0.0.0.
-        probe = (b"\xff" * 6 + host.mac + bytes.fromhex("0806000108000604" "0001") + host.mac + bytes(10) + node_address.packed)
+        probe = (
+            b"\xff" * 6 + host.mac + bytes.fromhex("08060001080006040001") + host.mac + bytes(10) + node_address.packed
+        )
         switch.arrivals.append(answer)
         end = self.clock.now() + within
         try:

@@ -66,8 +66,11 @@ class Frame:
         position = start + offset
         # The sender has stored the sum of the pseudo header in the checksum field.
         value = checksum(self.data[start:]) or 0xFFFF
-        return replace(self, data=self.data[:position] + value.to_bytes(2, "big") + self.data[position + 2:],
-                       header=b"\0" + self.header[1:])
+        return replace(
+            self,
+            data=self.data[:position] + value.to_bytes(2, "big") + self.data[position + 2 :],
+            header=b"\0" + self.header[1:],
+        )
 
     def corrupted(self, bit: int) -> Frame:
         """Return the frame with one bit flipped after the Ethernet header. ``bit`` is taken modulo the length.

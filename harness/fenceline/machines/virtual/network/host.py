@@ -46,8 +46,9 @@ class Host(Port):
     changes it.
     """
 
-    def __init__(self, calendar: Calendar, switch: Switch, mac: str, addresses: list[str],
-                 sticky: bool = False) -> None:
+    def __init__(
+        self, calendar: Calendar, switch: Switch, mac: str, addresses: list[str], sticky: bool = False
+    ) -> None:
         super().__init__(f"host at {switch.name}")
         self.calendar, self.switch, self.sticky = calendar, switch, sticky
         self.mac = bytes.fromhex(mac.replace(":", ""))
@@ -81,8 +82,19 @@ class Host(Port):
     def send(self, source: str, target: str, protocol: int, body: bytes) -> None:
         """Send an IPv4 packet, and resolve the neighbour first if necessary."""
         self._identification = (self._identification + 1) & 0xFFFF
-        header = struct.pack("!BBHHHBBH4s4s", 0x45, 0, 20 + len(body), self._identification, 0x4000, 64, protocol, 0,
-                           inet_aton(source), inet_aton(target))
+        header = struct.pack(
+            "!BBHHHBBH4s4s",
+            0x45,
+            0,
+            20 + len(body),
+            self._identification,
+            0x4000,
+            64,
+            protocol,
+            0,
+            inet_aton(source),
+            inet_aton(target),
+        )
         packet = header[:10] + checksum(header).to_bytes(2, "big") + header[12:] + body
         if target in self.addresses:  # loopback
             self.calendar.after(0, lambda: self._handle_packet(packet, self.mac))
@@ -114,8 +126,12 @@ class Host(Port):
             self.neighbours[target] = Neighbour()
             return
         self._emit(BROADCAST, b"\x08\x06", _arp(_ARP_REQUEST, self.mac, self.addresses[0], bytes(6), target))
-        self.calendar.after(ARP_RETRY_NS, lambda: self._resolve(target) if neighbour.unanswered
-                            and self.neighbours.get(target) is neighbour else None)
+        self.calendar.after(
+            ARP_RETRY_NS,
+            lambda: (
+                self._resolve(target) if neighbour.unanswered and self.neighbours.get(target) is neighbour else None
+            ),
+        )
 
     def _learn(self, address: str, mac: bytes) -> None:
         neighbour = self.neighbours.get(address)
@@ -199,11 +215,34 @@ class Host(Port):
             handler(source, source_port, body[8:length])
 
 
-def segment(source: str, source_port: int, target: str, port: int, flags: int, sequence: int, acknowledged: int,
-            options: bytes = b"", data: bytes = b"") -> bytes:
+def segment(
+    source: str,
+    source_port: int,
+    target: str,
+    port: int,
+    flags: int,
+    sequence: int,
+    acknowledged: int,
+    options: bytes = b"",
+    data: bytes = b"",
+) -> bytes:
     """Return a TCP segment with its checksum. The length of ``options`` must be a multiple of four."""
-    body = struct.pack("!HHIIBBHHH", source_port, port, sequence % 2**32, acknowledged % 2**32,
-                       5 + len(options) // 4 << 4, flags, 0xFFFF, 0, 0) + options + data
+    body = (
+        struct.pack(
+            "!HHIIBBHHH",
+            source_port,
+            port,
+            sequence % 2**32,
+            acknowledged % 2**32,
+            5 + len(options) // 4 << 4,
+            flags,
+            0xFFFF,
+            0,
+            0,
+        )
+        + options
+        + data
+    )
     value = checksum(pseudo_header(source, target, TCP, len(body)) + body)
     return body[:16] + value.to_bytes(2, "big") + body[18:]
 
@@ -214,5 +253,4 @@ def pseudo_header(source: str, target: str, protocol: int, length: int) -> bytes
 
 
 def _arp(operation: int, mac: bytes, ip: str, target_mac: bytes, target: str) -> bytes:
-    return struct.pack("!HHBBH6s4s6s4s", 1, 0x0800, 6, 4, operation, mac, inet_aton(ip), target_mac,
-                       inet_aton(target))
+    return struct.pack("!HHBBH6s4s6s4s", 1, 0x0800, 6, 4, operation, mac, inet_aton(ip), target_mac, inet_aton(target))

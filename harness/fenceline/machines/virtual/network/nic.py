@@ -23,8 +23,7 @@ CARRIER_DELAY = 300_000_000
 
 
 class NetworkCard(Device, Port):
-    """A card with the address ``mac``. ``is_up`` is the state of its cable, which the guest sees after a short delay.
-    """
+    """A card with the address ``mac``. ``is_up`` is the state of its cable, which the guest sees after a short delay."""
 
     virtio_id: ClassVar[int] = 1
     ring_count: ClassVar[int] = 2
@@ -76,7 +75,7 @@ class NetworkCard(Device, Port):
             data = self.gather(chain)
             self.give(send_ring, head, 0)
             if len(data) > HEADER.size + 14:
-                frames.append(Frame(data[HEADER.size:], data[:HEADER.size]))
+                frames.append(Frame(data[HEADER.size :], data[: HEADER.size]))
         # Defer sending: the guest may be ahead of the calendar, and its cable or power may be cut before that time.
         self.after(0, lambda: self._send(frames))
 

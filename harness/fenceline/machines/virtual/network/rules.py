@@ -26,8 +26,7 @@ def _matches(drop: Drop, frame: Frame) -> bool:
 
 
 class SwitchRules:
-    """The mixin of ``VirtualFabric`` that manages rules. The first word of a rule's name is the name of its rule set.
-    """
+    """The mixin of ``VirtualFabric`` that manages rules. The first word of a rule's name is the name of its rule set."""
 
     clock: VirtualClock
     switches: dict[str, Switch]
@@ -50,18 +49,37 @@ class SwitchRules:
         for network, sender, receiver in links:
             by_sender.setdefault((network, sender), set()).add(receiver)
         for (network, sender), receivers in by_sender.items():
-            self.switches[network].add(Rule(
-                f"{name} {sender}", frozenset({self._mac_bytes(sender, network)}),
-                frozenset(self._mac_bytes(receiver, network) for receiver in receivers), loss=percent / 100))
+            self.switches[network].add(
+                Rule(
+                    f"{name} {sender}",
+                    frozenset({self._mac_bytes(sender, network)}),
+                    frozenset(self._mac_bytes(receiver, network) for receiver in receivers),
+                    loss=percent / 100,
+                )
+            )
 
     def drop_packets(self, name: str, drops: Sequence[Drop], percent: float = 100.0) -> None:
         for number, drop in enumerate(drops):
             for network, switch in self.switches.items():
-                sources = None if drop.senders is None else frozenset(
-                    self._mac_bytes(node, sender_network) for node, sender_network in drop.senders if sender_network == network)
+                sources = (
+                    None
+                    if drop.senders is None
+                    else frozenset(
+                        self._mac_bytes(node, sender_network)
+                        for node, sender_network in drop.senders
+                        if sender_network == network
+                    )
+                )
                 if sources is None or sources:
-                    switch.add(Rule(f"{name} {number}", sources, loss=percent / 100, at_entry=True,
-                                    match=partial(_matches, drop)))
+                    switch.add(
+                        Rule(
+                            f"{name} {number}",
+                            sources,
+                            loss=percent / 100,
+                            at_entry=True,
+                            match=partial(_matches, drop),
+                        )
+                    )
 
     def drop_counts(self, name: str) -> tuple[int, int]:
         rules = [rule for _, rule in self._rules_of(name)]
@@ -87,12 +105,22 @@ class SwitchRules:
         if any(self.is_shaped(node, network, discipline) for discipline in ("netem", "tbf")):
             raise HostError(f"the traffic to {node} in {network} is shaped already")
         fails, recovers = shaping.bursts or (0.0, 0.0)
-        self.switches[network].add(Rule(
-            _shape_name(node, shaping.discipline), targets=frozenset({self._mac_bytes(node, network)}),
-            delay=round(shaping.delay * SECOND), jitter=round(shaping.jitter * SECOND),
-            duplicate=shaping.duplicated / 100, corrupt=shaping.corrupted / 100, reorder=shaping.reordered / 100,
-            bursts=(fails / 100, recovers / 100) if shaping.bursts else None, period=round(shaping.period * SECOND),
-            rate=round(shaping.rate * 1000 / 8) or None, burst=Shaping.BURST, queue=round(Shaping.QUEUE * SECOND)))
+        self.switches[network].add(
+            Rule(
+                _shape_name(node, shaping.discipline),
+                targets=frozenset({self._mac_bytes(node, network)}),
+                delay=round(shaping.delay * SECOND),
+                jitter=round(shaping.jitter * SECOND),
+                duplicate=shaping.duplicated / 100,
+                corrupt=shaping.corrupted / 100,
+                reorder=shaping.reordered / 100,
+                bursts=(fails / 100, recovers / 100) if shaping.bursts else None,
+                period=round(shaping.period * SECOND),
+                rate=round(shaping.rate * 1000 / 8) or None,
+                burst=Shaping.BURST,
+                queue=round(Shaping.QUEUE * SECOND),
+            )
+        )
 
     def is_shaped(self, node: str, network: str, discipline: str) -> bool:
         return any(rule.name == _shape_name(node, discipline) for rule in self.switches[network].rules)
@@ -102,8 +130,9 @@ class SwitchRules:
 
     # Measurements and extra ports
 
-    def count_frames(self, watches: Sequence[Watch], seconds: float,
-                     provoke: Callable[[], None] | None = None) -> list[int]:
+    def count_frames(
+        self, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None
+    ) -> list[int]:
         counts = [0] * len(watches)
         cables = {self.tap(*key): card for key, card in self.cards.items()}
         watched_cards = [cables[watch.tap] for watch in watches]
@@ -135,6 +164,7 @@ class SwitchRules:
             nonlocal delivered
             if port is card and arrived.data[12:14] == MARKER_ETHERTYPE:
                 delivered += size
+
         switch.arrivals.append(seen)
         try:
             frames = round(rate * seconds / size)

@@ -102,8 +102,9 @@ class TcpSocket(VirtualSocket):
             return 0
         if connection.error:
             return selectors.EVENT_READ | selectors.EVENT_WRITE
-        return ((selectors.EVENT_WRITE if connection.is_open else 0)
-                | (selectors.EVENT_READ if connection.received or connection.ended else 0))
+        return (selectors.EVENT_WRITE if connection.is_open else 0) | (
+            selectors.EVENT_READ if connection.received or connection.ended else 0
+        )
 
     def setsockopt(self, *option: object) -> None:
         level, name, value = option
@@ -147,7 +148,7 @@ class TcpSocket(VirtualSocket):
 
     def recv_into(self, buffer: memoryview, size: int = 0) -> int:
         data = self.recv(size or len(buffer))
-        buffer[:len(data)] = data
+        buffer[: len(data)] = data
         return len(data)
 
     def makefile(self, mode: str = "rb", buffering: int = -1) -> io.BufferedReader:
@@ -218,8 +219,14 @@ class FrameSocket(VirtualSocket):
     ``sender``, and does not receive its own frames.
     """
 
-    def __init__(self, clock: VirtualClock, switch: Switch, sender: Port, match: Callable[[bytes], bool],
-                 port_filter: Callable[[Port], bool] | None = None) -> None:
+    def __init__(
+        self,
+        clock: VirtualClock,
+        switch: Switch,
+        sender: Port,
+        match: Callable[[bytes], bool],
+        port_filter: Callable[[Port], bool] | None = None,
+    ) -> None:
         super().__init__(clock)
         self._switch, self._sender, self._match, self._port_filter = switch, sender, match, port_filter
         self._waiting: deque[tuple[bytes, int]] = deque(maxlen=_MAX_QUEUED)
@@ -232,7 +239,11 @@ class FrameSocket(VirtualSocket):
         return self._sender.mac
 
     def _on_frame(self, source: Port, frame: Frame) -> None:
-        if source is not self._sender and (self._port_filter is None or self._port_filter(source)) and self._match(frame.data):
+        if (
+            source is not self._sender
+            and (self._port_filter is None or self._port_filter(source))
+            and self._match(frame.data)
+        ):
             self._waiting.append((frame.data, self.clock.now_ns()))
             self.notify_waiters()
 

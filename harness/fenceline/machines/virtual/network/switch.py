@@ -83,8 +83,7 @@ class Rule:
 
     def matches_source(self, source: Port, frame: Frame) -> bool:
         """Return whether the rule applies to ``frame`` from ``source``, whatever its destination."""
-        return ((self.sources is None or source.mac in self.sources)
-                and (self.match is None or self.match(frame)))
+        return (self.sources is None or source.mac in self.sources) and (self.match is None or self.match(frame))
 
     def roll_loss(self) -> bool:
         """Decide at random whether a matching frame is lost, and count the loss."""
@@ -135,8 +134,15 @@ class Switch:
     The frames of one port keep their order.
     """
 
-    def __init__(self, calendar: Calendar, name: str, seed: int = 0, jitter: int = 0, latency: int = LATENCY,
-                 ns_per_byte: float = NS_PER_BYTE) -> None:
+    def __init__(
+        self,
+        calendar: Calendar,
+        name: str,
+        seed: int = 0,
+        jitter: int = 0,
+        latency: int = LATENCY,
+        ns_per_byte: float = NS_PER_BYTE,
+    ) -> None:
         self.name, self.jitter, self.latency, self.ns_per_byte = name, jitter, latency, ns_per_byte
         self._chance = random.Random(f"{seed} {name}").random
         self.frames = 0
@@ -190,7 +196,8 @@ class Switch:
         targets = [port for port in self.ports if port is not source] if known_port is None else [known_port]
         source.busy_until = max(now, source.busy_until) + round(len(frame.data) * self.ns_per_byte)
         arrival_ns = source.last_arrival = max(
-            source.last_arrival, source.busy_until + self.latency + int(self._chance() * self.jitter))
+            source.last_arrival, source.busy_until + self.latency + int(self._chance() * self.jitter)
+        )
         for target in targets:
             if target is source:
                 continue
@@ -214,5 +221,9 @@ class Switch:
         outputs = [(0, frame)]
         for rule in self.rules:
             if outputs and not rule.at_entry and rule.concerns(source, target, frame):
-                outputs = [(before + delay, sent) for before, pending_frame in outputs for delay, sent in rule.apply(target, pending_frame, now)]
+                outputs = [
+                    (before + delay, sent)
+                    for before, pending_frame in outputs
+                    for delay, sent in rule.apply(target, pending_frame, now)
+                ]
         return outputs

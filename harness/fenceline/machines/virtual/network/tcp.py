@@ -122,17 +122,21 @@ class Connection:
 
     def _emit_data(self, data: bytes, sequence: int) -> None:
         for begin in range(0, len(data), _MSS):
-            self._emit(PSH | ACK, sequence + begin, data[begin:begin + _MSS])
+            self._emit(PSH | ACK, sequence + begin, data[begin : begin + _MSS])
 
     def _emit(self, flags: int, sequence: int, data: bytes = b"") -> None:
         source, source_port, target, port = self._key
         options = struct.pack("!BBH", 2, 4, _MSS) if flags & SYN else b""
-        self._host.send(source, target, TCP, segment(source, source_port, target, port, flags, sequence,
-                                                     self._expected, options, data))
+        self._host.send(
+            source,
+            target,
+            TCP,
+            segment(source, source_port, target, port, flags, sequence, self._expected, options, data),
+        )
 
     def _handle_segment(self, body: bytes) -> None:
         sequence, acknowledged, offset, flags = struct.unpack_from("!IIBB", body, 4)
-        data = body[(offset >> 4) * 4:]
+        data = body[(offset >> 4) * 4 :]
         if not self.is_open:
             if acknowledged != (self._oldest + 1) % _WRAP:
                 return

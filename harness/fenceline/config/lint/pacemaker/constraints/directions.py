@@ -13,8 +13,7 @@ from fenceline.config.source.source_config import CibConfig
 
 
 def _unit_dependencies(config: CibConfig) -> set[tuple[str, str]]:
-    """Return (unit, unit that it needs on the same node) pairs, from paths, devices and orders after local resources.
-    """
+    """Return (unit, unit that it needs on the same node) pairs, from paths, devices and orders after local resources."""
     cib = config.cib
     pairs = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
     for order in cib.constraints("rsc_order"):
@@ -30,24 +29,40 @@ def check_negative_storage_colocation(config: CibConfig, _budget: float) -> Iter
     needed = _unit_dependencies(config)
     for colocation in cib.constraints("rsc_colocation"):
         if score_or_zero(colocation.get("score", "INFINITY")) < 0 and colocation.get("with-rsc-role").lower() not in (
-                "slave", "unpromoted"):
+            "slave",
+            "unpromoted",
+        ):
             for unit, other_unit in cib.dependencies(colocation):
                 if {(unit, other_unit), (other_unit, unit)} & needed:
-                    yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} is kept away from {other_unit} (score {colocation.get('score')}), but the two must run on the same node: the service never works")
+                    yield diagnostic_at(
+                        cib.at(colocation),
+                        message=f"{colocation.get('id')}: {unit} is kept away from {other_unit} (score {colocation.get('score')}), but the two must run on the same node: the service never works",
+                    )
 
 
-@cib_rule("colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
+@cib_rule(
+    "colocation-other-way", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER
+)
 def check_reversed_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The promoted role is colocated with its service instead of the reverse, so stale data may be promoted."""
     cib = config.cib
     pairs = {pair for colocation in cib.constraints("rsc_colocation") for pair in cib.dependencies(colocation)}
     for colocation in cib.constraints("rsc_colocation"):
         unit, with_unit = cib.top_level_id_of(colocation.get("rsc")), cib.top_level_id_of(colocation.get("with-rsc"))
-        if (colocation.get("rsc-role").lower() in ("master", "promoted") and cib.is_promotable(unit) and with_unit in cib.primitives_in
-                and with_unit not in cib.clones and score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
-                # All conntrackd instances know the same connections, so its promoted role may follow the VIP.
-                and (with_unit, unit) not in pairs and not any(resource.type == "conntrackd" for resource in cib.primitives_in[unit])):
-            yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} is promoted where {with_unit} runs, instead of the other way round: {with_unit} is placed first, whether or not the data on that node is up to date")
+        if (
+            colocation.get("rsc-role").lower() in ("master", "promoted")
+            and cib.is_promotable(unit)
+            and with_unit in cib.primitives_in
+            and with_unit not in cib.clones
+            and score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
+            # All conntrackd instances know the same connections, so its promoted role may follow the VIP.
+            and (with_unit, unit) not in pairs
+            and not any(resource.type == "conntrackd" for resource in cib.primitives_in[unit])
+        ):
+            yield diagnostic_at(
+                cib.at(colocation),
+                message=f"{colocation.get('id')}: {unit} is promoted where {with_unit} runs, instead of the other way round: {with_unit} is placed first, whether or not the data on that node is up to date",
+            )
 
 
 @cib_rule("clone-follows-one", "Pacemaker Explained, colocation: rsc is placed by where with-rsc is", SHOWN_BY_TAKEOVER)
@@ -55,11 +70,20 @@ def check_clone_colocated_with_primitive(config: CibConfig, _budget: float) -> I
     """A clone is colocated with a single resource, so only one instance of the clone runs."""
     cib = config.cib
     for colocation in cib.constraints("rsc_colocation"):
-        is_mandatory = score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY and colocation.get("rsc-role").lower() in ANY_ROLE
+        is_mandatory = (
+            score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
+            and colocation.get("rsc-role").lower() in ANY_ROLE
+        )
         for unit, with_unit in cib.dependencies(colocation) if is_mandatory else ():
-            if unit in cib.clones and with_unit in cib.primitives_in.keys() - cib.clones.keys() and cib.meta_of(
-                    cib.clones[unit]).get("clone-max", ("", ""))[0] != "1":
-                yield diagnostic_at(cib.at(colocation), message=f"{colocation.get('id')}: {unit} may run only where {with_unit} runs, so only one instance starts. Reverse the colocation")
+            if (
+                unit in cib.clones
+                and with_unit in cib.primitives_in.keys() - cib.clones.keys()
+                and cib.meta_of(cib.clones[unit]).get("clone-max", ("", ""))[0] != "1"
+            ):
+                yield diagnostic_at(
+                    cib.at(colocation),
+                    message=f"{colocation.get('id')}: {unit} may run only where {with_unit} runs, so only one instance starts. Reverse the colocation",
+                )
 
 
 @cib_rule("order-one-way", "Pacemaker Explained, order: symmetrical", SHOWN_BY_MOVE)
@@ -67,15 +91,24 @@ def check_asymmetrical_order(config: CibConfig, _budget: float) -> Iterator[Diag
     """An order after storage is not symmetrical, so the storage may stop before the resources that use it."""
     cib = config.cib
     orders = cib.constraints("rsc_order")
-    stop_orders = {(cib.top_level_id_of(order.get("first")), cib.top_level_id_of(order.get("then"))) for order in orders
-             if {"stop", "demote"} & {order.get("first-action"), order.get("then-action")}}
+    stop_orders = {
+        (cib.top_level_id_of(order.get("first")), cib.top_level_id_of(order.get("then")))
+        for order in orders
+        if {"stop", "demote"} & {order.get("first-action"), order.get("then-action")}
+    }
     for order in orders:
-        if is_true({"symmetrical": (order.get("symmetrical"), "")}, "symmetrical", True) or order.get(
-                "kind", "Mandatory").lower() != "mandatory" or order.get("first-action") in ("stop", "demote"):
+        if (
+            is_true({"symmetrical": (order.get("symmetrical"), "")}, "symmetrical", True)
+            or order.get("kind", "Mandatory").lower() != "mandatory"
+            or order.get("first-action") in ("stop", "demote")
+        ):
             continue
         for then, first in cib.dependencies(order):
             if is_storage(cib, first) and (then, first) not in stop_orders:
-                yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: symmetrical is off: {first} may stop before {then}, which uses it")
+                yield diagnostic_at(
+                    cib.at(order),
+                    message=f"{order.get('id')}: symmetrical is off: {first} may stop before {then}, which uses it",
+                )
                 break
 
 
@@ -88,25 +121,50 @@ def check_missing_then_action(config: CibConfig, _budget: float) -> Iterator[Dia
     cib = config.cib
     for order in cib.constraints("rsc_order"):
         action, then = order.get("first-action").lower(), cib.top_level_id_of(order.get("then"))
-        if action in ("promote", "demote") and then in cib.primitives_in and not order.get("then-action") and not \
-                cib.is_promotable(then) and order.get("kind", "Mandatory").lower() != "optional":
-            yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: {order.get('then')} has no action, so it defaults to {action}, which {order.get('then')} never does: the order has no effect, and {order.get('then')} starts before {order.get('first')} is promoted. Add :start")
+        if (
+            action in ("promote", "demote")
+            and then in cib.primitives_in
+            and not order.get("then-action")
+            and not cib.is_promotable(then)
+            and order.get("kind", "Mandatory").lower() != "optional"
+        ):
+            yield diagnostic_at(
+                cib.at(order),
+                message=f"{order.get('id')}: {order.get('then')} has no action, so it defaults to {action}, which {order.get('then')} never does: the order has no effect, and {order.get('then')} starts before {order.get('first')} is promoted. Add :start",
+            )
 
 
-@cib_rule("order-against-colocation", "Pacemaker Explained, constraints: a dependent resource starts later",
-          SHOWN_BY_TAKEOVER)
+@cib_rule(
+    "order-against-colocation", "Pacemaker Explained, constraints: a dependent resource starts later", SHOWN_BY_TAKEOVER
+)
 def order_against_colocation(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system or other local resource starts after a resource that is colocated with it."""
     cib = config.cib
-    colocated = {pair for colocation in cib.constraints("rsc_colocation") if score_or_zero(colocation.get("score", "INFINITY")) > 0
-              for pair in cib.dependencies(colocation)}
+    colocated = {
+        pair
+        for colocation in cib.constraints("rsc_colocation")
+        if score_or_zero(colocation.get("score", "INFINITY")) > 0
+        for pair in cib.dependencies(colocation)
+    }
     needed = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
     for order in cib.constraints("rsc_order"):
         for then, first in cib.dependencies(order):
             if first in cib.clones and then not in cib.clones:
                 continue  # clone-follows-one reports this
-            if (first, then) in colocated and (then, first) not in colocated and is_node_local(cib, then) and not is_node_local(
-                    cib, first) and (first, then) not in needed and not cib.is_promotable(first) and not any(
-                        re.search("clvm|dlm|lock|multipath|iscsi", member.type) for member in cib.primitives_in.get(first, ())):
-                yield diagnostic_at(cib.at(order), message=f"{order.get('id')}: {then} starts after {first}, but {first} is colocated with {then}: the order is the wrong way round, so {first} starts without it")
+            if (
+                (first, then) in colocated
+                and (then, first) not in colocated
+                and is_node_local(cib, then)
+                and not is_node_local(cib, first)
+                and (first, then) not in needed
+                and not cib.is_promotable(first)
+                and not any(
+                    re.search("clvm|dlm|lock|multipath|iscsi", member.type)
+                    for member in cib.primitives_in.get(first, ())
+                )
+            ):
+                yield diagnostic_at(
+                    cib.at(order),
+                    message=f"{order.get('id')}: {then} starts after {first}, but {first} is colocated with {then}: the order is the wrong way round, so {first} starts without it",
+                )
                 break

@@ -22,48 +22,96 @@ def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """
     cib = config.cib
     if nothing_may_run(config):
-        yield diagnostic_at(config.option_location("symmetric-cluster"), message="symmetric-cluster is off, and no location constraint allows any resource on any node: nothing starts")
+        yield diagnostic_at(
+            config.option_location("symmetric-cluster"),
+            message="symmetric-cluster is off, and no location constraint allows any resource on any node: nothing starts",
+        )
         return
     for name, clone in cib.clones.items():
         clone_max = cib.meta_of(clone).get("clone-max", ("", ""))
         # A stacked DRBD resource runs only where the lower one is promoted.
-        is_stacked = any(dependent == name for entry in cib.constraints("rsc_colocation") for dependent, _ in cib.dependencies(entry)) or any(
-            constraint.is_stacked and constraint.block.value in {member.value("drbd_resource") for member in cib.primitives_in.get(name, ())}
-            for constraint in drbd_resources(config))
+        is_stacked = any(
+            dependent == name for entry in cib.constraints("rsc_colocation") for dependent, _ in cib.dependencies(entry)
+        ) or any(
+            constraint.is_stacked
+            and constraint.block.value in {member.value("drbd_resource") for member in cib.primitives_in.get(name, ())}
+            for constraint in drbd_resources(config)
+        )
         if clone_max[0] == "1" and cib.is_promotable(name) and len(config.members) > 1 and not is_stacked:
-            yield diagnostic_at(clone_max[1], message=f"{name} has only one instance (clone-max=1): there is no other instance to promote when it is lost")
-        dependents = {dependent for colocation in cib.constraints("rsc_colocation") for dependent, dependency in cib.dependencies(colocation)
-                  if dependency == name != dependent}
+            yield diagnostic_at(
+                clone_max[1],
+                message=f"{name} has only one instance (clone-max=1): there is no other instance to promote when it is lost",
+            )
+        dependents = {
+            dependent
+            for colocation in cib.constraints("rsc_colocation")
+            for dependent, dependency in cib.dependencies(colocation)
+            if dependency == name != dependent
+        }
         nodes = allowed_nodes(config, {name, *(member.id for member in cib.primitives_in.get(name, ()))})
         # A single instance with a single dependent behaves like a plain resource.
-        if is_storage(cib, name) and not cib.is_promotable(name) and clone_max[0].isdigit() and int(clone_max[0]) < len(
-                nodes) and (len(dependents) > 1 or (dependents and clone_max[0] != "1")):
-            yield diagnostic_at(clone_max[1], message=f"{name} has clone-max={clone_max[0]}, but {len(nodes)} nodes may run it: {', '.join(sorted(dependents))} cannot move to the other nodes")
-    units = dict.fromkeys(resource.top_level_id for resource in cib.resources if not resource.is_remote and (
-        resource.clone is None or cib.is_promotable(resource.top_level_id)))
+        if (
+            is_storage(cib, name)
+            and not cib.is_promotable(name)
+            and clone_max[0].isdigit()
+            and int(clone_max[0]) < len(nodes)
+            and (len(dependents) > 1 or (dependents and clone_max[0] != "1"))
+        ):
+            yield diagnostic_at(
+                clone_max[1],
+                message=f"{name} has clone-max={clone_max[0]}, but {len(nodes)} nodes may run it: {', '.join(sorted(dependents))} cannot move to the other nodes",
+            )
+    units = dict.fromkeys(
+        resource.top_level_id
+        for resource in cib.resources
+        if not resource.is_remote and (resource.clone is None or cib.is_promotable(resource.top_level_id))
+    )
     # A resource that stops before another is promoted or started makes room for it, and is allowed to be down.
-    displaceable = {cib.top_level_id_of(order.get("first")) for order in cib.constraints("rsc_order") if order.get("first-action") == "stop"
-             and order.get("then-action") in ("start", "promote")}
+    displaceable = {
+        cib.top_level_id_of(order.get("first"))
+        for order in cib.constraints("rsc_order")
+        if order.get("first-action") == "stop" and order.get("then-action") in ("start", "promote")
+    }
     pinned: dict[str, tuple[str, list[Element]]] = {}
     for unit in (candidate for candidate in units if candidate not in displaceable):
         names = {unit, *(member.id for member in cib.primitives_in[unit])}
         nodes = allowed_nodes(config, names, promoted=True)
-        constraints = [constraint for constraint in cib.constraints("rsc_location") if cib.location_targets(constraint) & names]
+        constraints = [
+            constraint for constraint in cib.constraints("rsc_location") if cib.location_targets(constraint) & names
+        ]
         if not nodes and not cib.remotes and not any(map(is_leftover, constraints)):
-            yield diagnostic_at(*(map(cib.at, constraints) if constraints else [cib.primitives_in[unit][0].location]),
-                     message=f"no node may run {unit}: " + ("it is banned from all nodes" if constraints else
-                                                        "symmetric-cluster is off, and no location constraint allows it"))
+            yield diagnostic_at(
+                *(map(cib.at, constraints) if constraints else [cib.primitives_in[unit][0].location]),
+                message=f"no node may run {unit}: "
+                + (
+                    "it is banned from all nodes"
+                    if constraints
+                    else "symmetric-cluster is off, and no location constraint allows it"
+                ),
+            )
         elif len(nodes) == 1 and len(config.members) > 1 and constraints and not any(map(is_leftover, constraints)):
             # An opt-in cluster has no bans, so report the constraints that allow it.
             pinned[unit] = nodes[0], [constraint for constraint in constraints if _is_ban(constraint)] or constraints
     for unit, (node, constraints) in pinned.items():
         agents = {member.agent for member in cib.primitives_in[unit]}
-        if not any(other_node != node and agents == {member.agent for member in cib.primitives_in[other]}
-                   for other, (other_node, _) in pinned.items()):
+        if not any(
+            other_node != node and agents == {member.agent for member in cib.primitives_in[other]}
+            for other, (other_node, _) in pinned.items()
+        ):
             verb = "run the promoted instance of" if unit in cib.clones else "run"
-            finite_score = next((constraint.get("score") for constraint in constraints if -INFINITY < score_or_zero(constraint.get("score", "0")) < 0), "")
+            finite_score = next(
+                (
+                    constraint.get("score")
+                    for constraint in constraints
+                    if -INFINITY < score_or_zero(constraint.get("score", "0")) < 0
+                ),
+                "",
+            )
             hint = f" (any negative score bans a node, even {finite_score})" if finite_score else ""
-            yield diagnostic_at(*(cib.at(constraint) for constraint in constraints), message=f"only {node} may {verb} {unit}{hint}: when that node is lost, {unit} is down")
+            yield diagnostic_at(
+                *(cib.at(constraint) for constraint in constraints),
+                message=f"only {node} may {verb} {unit}{hint}: when that node is lost, {unit} is down",
+            )
 
 
 def _is_ban(location: Element) -> bool:

@@ -9,8 +9,10 @@ from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diag
 from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 
-_CONSEQUENCES = {"ordered": "its members start at the same time, so one that needs a disk may start before it is mounted",
-        "collocated": "its members may be on different nodes"}
+_CONSEQUENCES = {
+    "ordered": "its members start at the same time, so one that needs a disk may start before it is mounted",
+    "collocated": "its members may be on different nodes",
+}
 
 
 @cib_rule("group-loose", "Pacemaker Explained, groups: ordered, collocated", SHOWN_BY_TAKEOVER)
@@ -22,30 +24,66 @@ def check_group_options(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         meta = cib.meta_of(group) if len(members) > 1 else {}
         for option, consequence in _CONSEQUENCES.items():
             # Addresses do not depend on each other.
-            if not is_true(meta, option, True) and not (option == "ordered" and all(
-                    member.type in (*ADDRESS_AGENTS, "IPv6addr") for member in members)):
+            if not is_true(meta, option, True) and not (
+                option == "ordered" and all(member.type in (*ADDRESS_AGENTS, "IPv6addr") for member in members)
+            ):
                 yield diagnostic_at(meta[option][1], message=f"{group.get('id')}: {option} is off: {consequence}")
 
 
-@cib_rule("against-its-group", "Pacemaker Explained, groups: members run together and start in order", SHOWN_BY_TAKEOVER)
+@cib_rule(
+    "against-its-group", "Pacemaker Explained, groups: members run together and start in order", SHOWN_BY_TAKEOVER
+)
 def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A constraint contradicts the order or the colocation that a group implies."""
     cib = config.cib
     for constraint in cib.constraints("rsc_colocation", "rsc_order"):
         is_order = constraint.tag == "rsc_order"
         dependent, primary = (constraint.get(key) for key in (("then", "first") if is_order else ("rsc", "with-rsc")))
-        group = next((members for name, members in cib.primitives_in.items() if name not in cib.clones
-                      and {dependent, primary} <= {resource.id for resource in members}), None)
-        container = next((name for name, resource in ((dependent, primary), (primary, dependent)) if name != resource and name not in cib.clones
-                       and resource in {member.id for member in cib.primitives_in.get(name, ())}), None)
-        if container and is_order and constraint.get("kind", "Mandatory") == "Mandatory" and constraint.get("score") != "0":
-            yield diagnostic_at(cib.at(constraint), message=f"{constraint.get('id')}: {dependent} waits for {primary}, but one of them contains the other: neither finishes starting")
+        group = next(
+            (
+                members
+                for name, members in cib.primitives_in.items()
+                if name not in cib.clones and {dependent, primary} <= {resource.id for resource in members}
+            ),
+            None,
+        )
+        container = next(
+            (
+                name
+                for name, resource in ((dependent, primary), (primary, dependent))
+                if name != resource
+                and name not in cib.clones
+                and resource in {member.id for member in cib.primitives_in.get(name, ())}
+            ),
+            None,
+        )
+        if (
+            container
+            and is_order
+            and constraint.get("kind", "Mandatory") == "Mandatory"
+            and constraint.get("score") != "0"
+        ):
+            yield diagnostic_at(
+                cib.at(constraint),
+                message=f"{constraint.get('id')}: {dependent} waits for {primary}, but one of them contains the other: neither finishes starting",
+            )
         if group is None or dependent == primary:
             continue
         names = [resource.id for resource in group]
-        if is_order and names.index(dependent) < names.index(primary) and constraint.get("kind", "Mandatory") == "Mandatory" \
-                and constraint.get("score", "INFINITY") != "0" and constraint.get("first-action") in ("", "start"):
-            yield diagnostic_at(cib.at(constraint), message=f"{constraint.get('id')}: {dependent} waits for {primary}, which comes later in their group: "
-                                        "neither starts")
+        if (
+            is_order
+            and names.index(dependent) < names.index(primary)
+            and constraint.get("kind", "Mandatory") == "Mandatory"
+            and constraint.get("score", "INFINITY") != "0"
+            and constraint.get("first-action") in ("", "start")
+        ):
+            yield diagnostic_at(
+                cib.at(constraint),
+                message=f"{constraint.get('id')}: {dependent} waits for {primary}, which comes later in their group: "
+                "neither starts",
+            )
         elif not is_order and score_or_zero(constraint.get("score", "INFINITY")) <= -INFINITY:
-            yield diagnostic_at(cib.at(constraint), message=f"{constraint.get('id')}: {dependent} must not run with {primary}, but both are in one group: {names[max(names.index(dependent), names.index(primary))]} never starts")
+            yield diagnostic_at(
+                cib.at(constraint),
+                message=f"{constraint.get('id')}: {dependent} must not run with {primary}, but both are in one group: {names[max(names.index(dependent), names.index(primary))]} never starts",
+            )

@@ -13,8 +13,13 @@ from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 
 #: Agents that set a node attribute: {type: (the parameter that names the attribute, its default)}.
-_ATTRIBUTE_AGENTS = {"ping": ("name", "pingd"), "pingd": ("name", "pingd"), "attribute": ("name", ""),
-          "ethmonitor": ("name", "ethmonitor-"), "ifspeed": ("name", "ifspeed")}
+_ATTRIBUTE_AGENTS = {
+    "ping": ("name", "pingd"),
+    "pingd": ("name", "pingd"),
+    "attribute": ("name", ""),
+    "ethmonitor": ("name", "ethmonitor-"),
+    "ifspeed": ("name", "ifspeed"),
+}
 
 
 def _attribute_set_by(resource: Primitive) -> str:
@@ -24,7 +29,9 @@ def _attribute_set_by(resource: Primitive) -> str:
 
 
 #: Agents that set attributes whose names cannot be listed in advance.
-_AGENTS_WITH_UNKNOWN_ATTRIBUTES = re.compile(r"SAP|Health|SysInfo|sysinfo|pgsql|mysql|mariadb|galera|redis|rabbit|azure|drbd|storage-mon|booth")
+_AGENTS_WITH_UNKNOWN_ATTRIBUTES = re.compile(
+    r"SAP|Health|SysInfo|sysinfo|pgsql|mysql|mariadb|galera|redis|rabbit|azure|drbd|storage-mon|booth"
+)
 
 
 def _is_set_elsewhere(config: CibConfig, name: str) -> bool:
@@ -36,7 +43,9 @@ def _is_set_elsewhere(config: CibConfig, name: str) -> bool:
         if attribute and (name == attribute if resource.type == "ethmonitor" else name.startswith(attribute)):
             return True
         is_known = resource.kind != "ocf" or resource.type in _ATTRIBUTE_AGENTS or name.startswith("ethmonitor-")
-        if not is_known and (_AGENTS_WITH_UNKNOWN_ATTRIBUTES.search(resource.type) or resource.provider not in ("heartbeat", "pacemaker")):
+        if not is_known and (
+            _AGENTS_WITH_UNKNOWN_ATTRIBUTES.search(resource.type) or resource.provider not in ("heartbeat", "pacemaker")
+        ):
             return True
     texts = [file.source.text for file in config.files if file.source is not config.cib.source]
     # Also search the status section of a live CIB, and the commands that a script runs besides pcs.
@@ -60,16 +69,27 @@ def check_undefined_attribute(config: CibConfig, _budget: float) -> Iterator[Dia
     cib = config.cib
     values = _attribute_values(cib)
     # Resources that set an attribute which no rule tests: one of the two names is probably misspelt.
-    tested = {expression.get("attribute") for constraint in cib.constraints("rsc_location") for expression in constraint.walk()}
-    untested_locations = [resource.parameters.get("name", ("", resource.location))[1] for resource in cib.resources if resource.type in _ATTRIBUTE_AGENTS
-               and _attribute_set_by(resource) not in tested]
+    tested = {
+        expression.get("attribute")
+        for constraint in cib.constraints("rsc_location")
+        for expression in constraint.walk()
+    }
+    untested_locations = [
+        resource.parameters.get("name", ("", resource.location))[1]
+        for resource in cib.resources
+        if resource.type in _ATTRIBUTE_AGENTS and _attribute_set_by(resource) not in tested
+    ]
     for constraint in cib.constraints("rsc_location"):
         seen: set[str] = set()
         for expression in constraint.walk():
             name, value = expression.get("attribute"), expression.get("value")
             # Pacemaker sets these itself: fail counts and promotion scores.
-            if expression.tag != "expression" or not name or not cib.nodes or re.match(
-                    r"#|fail-count-|last-failure-|master-|promotion-", name):
+            if (
+                expression.tag != "expression"
+                or not name
+                or not cib.nodes
+                or re.match(r"#|fail-count-|last-failure-|master-|promotion-", name)
+            ):
                 continue
             if expression.get("value-source") not in ("", "literal") or _is_set_elsewhere(config, name):
                 continue
@@ -81,20 +101,36 @@ def check_undefined_attribute(config: CibConfig, _budget: float) -> Iterator[Dia
                 seen.add(name)
                 known = f" (defined: {', '.join(sorted(values))})" if values else ""
                 outcome = "is always true" if expression.get("operation") in ("ne", "not_defined") else "is never true"
-                yield diagnostic_at(cib.at(expression), cib.at(constraint), *untested_locations,
-                         message=f"{constraint.get('id')}: no node has the attribute {name}{known}, and nothing sets it: "
-                              f"{name} {expression.get('operation')} {value}".rstrip() + f" {outcome}")
+                yield diagnostic_at(
+                    cib.at(expression),
+                    cib.at(constraint),
+                    *untested_locations,
+                    message=f"{constraint.get('id')}: no node has the attribute {name}{known}, and nothing sets it: "
+                    f"{name} {expression.get('operation')} {value}".rstrip()
+                    + f" {outcome}",
+                )
             elif expression.get("operation") == "eq" and value not in values[name]:
-                yield diagnostic_at(cib.at(expression), cib.at(constraint),
-                         message=f"{constraint.get('id')}: no node has {name} = {value} (found: {', '.join(sorted(values[name]))}): the rule never matches")
+                yield diagnostic_at(
+                    cib.at(expression),
+                    cib.at(constraint),
+                    message=f"{constraint.get('id')}: no node has {name} = {value} (found: {', '.join(sorted(values[name]))}): the rule never matches",
+                )
 
 
-@cib_rule("ping-says-nothing", "ocf_pacemaker_ping(7): host_list, multiplier; the resource must be cloned", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "ping-says-nothing",
+    "ocf_pacemaker_ping(7): host_list, multiplier; the resource must be cloned",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A connectivity attribute is missing on some nodes, measures nothing useful, or is tested wrongly."""
     cib = config.cib
-    conditions = [(constraint, element) for constraint in cib.constraints("rsc_location") for element in constraint.walk()
-                  if element.tag == "expression"]
+    conditions = [
+        (constraint, element)
+        for constraint in cib.constraints("rsc_location")
+        for element in constraint.walk()
+        if element.tag == "expression"
+    ]
     for resource in cib.resources:
         name, targets = resource.value("name", "pingd"), resource.value("host_list").replace(",", " ").split()
         if resource.type == "ethmonitor":
@@ -103,35 +139,68 @@ def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnost
         if resource.type not in ("ping", "pingd", "ethmonitor") or not uses:
             continue
         if resource.clone is None and len(config.members) > 1:
-            yield diagnostic_at(resource.location, message=f"{resource.id} is not cloned: only the node where it runs has the attribute {name}")
-        instances, location = cib.meta_of(resource.clone).get("clone-max", ("", "")) if resource.clone is not None else ("", "")
+            yield diagnostic_at(
+                resource.location,
+                message=f"{resource.id} is not cloned: only the node where it runs has the attribute {name}",
+            )
+        instances, location = (
+            cib.meta_of(resource.clone).get("clone-max", ("", "")) if resource.clone is not None else ("", "")
+        )
         # A quorum-only node does not need the attribute.
         nodes = allowed_nodes(config, {resource.id, resource.top_level_id})
         if instances.isdigit() and int(instances) < len(nodes):
-            yield diagnostic_at(location, resource.location, message=f"{resource.id} runs on {instances} of {len(nodes)} nodes: the others never "
-                                            f"have the attribute {name}")
+            yield diagnostic_at(
+                location,
+                resource.location,
+                message=f"{resource.id} runs on {instances} of {len(nodes)} nodes: the others never "
+                f"have the attribute {name}",
+            )
         floating_targets = set(targets) & floating_addresses(config)
         if floating_targets:
-            yield diagnostic_at(resource.parameters["host_list"][1], message=f"{resource.id} pings {', '.join(floating_targets)}, a floating address: the node that holds it always reaches it")
+            yield diagnostic_at(
+                resource.parameters["host_list"][1],
+                message=f"{resource.id} pings {', '.join(floating_targets)}, a floating address: the node that holds it always reaches it",
+            )
         elif targets and set(targets) <= node_addresses(config) | set(config.members):
-            yield diagnostic_at(resource.parameters["host_list"][1], message=f"{resource.id} pings {', '.join(targets)}, a cluster node: a node always reaches itself, so this does not test the network")
+            yield diagnostic_at(
+                resource.parameters["host_list"][1],
+                message=f"{resource.id} pings {', '.join(targets)}, a cluster node: a node always reaches itself, so this does not test the network",
+            )
         maximum = natural_number(resource.value("multiplier", "1")) * len(targets)
         for constraint, condition in uses:
             threshold, operation = natural_number(condition.get("value")), condition.get("operation")
-            if targets and ((operation == "lt" and threshold > maximum) or (operation == "lte" and threshold >= maximum > 0)
-                         or (operation == "gt" and threshold >= maximum) or (operation == "gte" and threshold > maximum)):
-                yield diagnostic_at(cib.at(condition), cib.at(constraint), resource.location,
-                         message=f"{constraint.get('id')}: the rule tests {name} {operation} {threshold}, but {resource.id} never sets more than {maximum} ({len(targets)} hosts): no node ever counts as connected")
+            if targets and (
+                (operation == "lt" and threshold > maximum)
+                or (operation == "lte" and threshold >= maximum > 0)
+                or (operation == "gt" and threshold >= maximum)
+                or (operation == "gte" and threshold > maximum)
+            ):
+                yield diagnostic_at(
+                    cib.at(condition),
+                    cib.at(constraint),
+                    resource.location,
+                    message=f"{constraint.get('id')}: the rule tests {name} {operation} {threshold}, but {resource.id} never sets more than {maximum} ({len(targets)} hosts): no node ever counts as connected",
+                )
             rule = next(block for block in constraint.walk() if any(child is condition for child in block.children))
             tests_connected = operation in ("gt", "gte") or (operation == "eq" and threshold > 0)
             is_only_expression = sum(child.tag == "expression" for child in rule.children) == 1
-            if score_or_zero(rule.get("score", "0")) <= -INFINITY and tests_connected and (is_only_expression or rule.get("boolean-op") != "and"):
-                yield diagnostic_at(cib.at(condition), cib.at(constraint),
-                         message=f"{constraint.get('id')}: the rule bans the nodes where {name} is {operation} {threshold}, which are the connected ones")
+            if (
+                score_or_zero(rule.get("score", "0")) <= -INFINITY
+                and tests_connected
+                and (is_only_expression or rule.get("boolean-op") != "and")
+            ):
+                yield diagnostic_at(
+                    cib.at(condition),
+                    cib.at(constraint),
+                    message=f"{constraint.get('id')}: the rule bans the nodes where {name} is {operation} {threshold}, which are the connected ones",
+                )
 
 
-@cib_rule("ping-unused", "ocf_pacemaker_ping(7); Pacemaker Explained, rules: moving resources due to connectivity",
-          "the network of clients is cut off from the active node")
+@cib_rule(
+    "ping-unused",
+    "ocf_pacemaker_ping(7); Pacemaker Explained, rules: moving resources due to connectivity",
+    "the network of clients is cut off from the active node",
+)
 def check_unused_ping(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A ping resource measures connectivity, but no constraint uses the result."""
     cib = config.cib
@@ -140,14 +209,33 @@ def check_unused_ping(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
     for resource in cib.resources:
         name = resource.value("name", "pingd")
         # If failure_score is set or other resources depend on it, a failed monitor moves them.
-        if resource.type in ("ping", "pingd") and name not in referenced and resource.top_level_id not in cib.constrained_ids and not resource.value(
-                "failure_score") and not any(other.top_level_id == resource.top_level_id and other is not resource for other in cib.resources):
-            yield diagnostic_at(resource.location, message=f"{resource.id} sets {name}, but no location rule tests it: the service stays on an active node that has lost its network")
+        if (
+            resource.type in ("ping", "pingd")
+            and name not in referenced
+            and resource.top_level_id not in cib.constrained_ids
+            and not resource.value("failure_score")
+            and not any(
+                other.top_level_id == resource.top_level_id and other is not resource for other in cib.resources
+            )
+        ):
+            yield diagnostic_at(
+                resource.location,
+                message=f"{resource.id} sets {name}, but no location rule tests it: the service stays on an active node that has lost its network",
+            )
 
 
 #: The minimum and maximum of each date_spec field.
-_DATE_SPEC_RANGES = {"seconds": (0, 59), "minutes": (0, 59), "hours": (0, 23), "monthdays": (1, 31), "weekdays": (1, 7),
-          "yeardays": (1, 366), "months": (1, 12), "weeks": (1, 53), "moon": (0, 7)}
+_DATE_SPEC_RANGES = {
+    "seconds": (0, 59),
+    "minutes": (0, 59),
+    "hours": (0, 23),
+    "monthdays": (1, 31),
+    "weekdays": (1, 7),
+    "yeardays": (1, 366),
+    "months": (1, 12),
+    "weeks": (1, 53),
+    "moon": (0, 7),
+}
 
 
 @cib_rule("time-never", "Pacemaker Explained, rules: date_spec", "no scenario: all machines run with the current date")
@@ -163,6 +251,12 @@ def check_date_range(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             first, last = int(match[1]), int(match[2] or match[1])
             bounds = _DATE_SPEC_RANGES.get(name) if element.tag == "date_spec" else None
             if first > last:
-                yield diagnostic_at(config.cib.at(element), message=f"{name}={value} ends before it begins and never matches: split it into two ranges")
+                yield diagnostic_at(
+                    config.cib.at(element),
+                    message=f"{name}={value} ends before it begins and never matches: split it into two ranges",
+                )
             elif bounds and (first > bounds[1] or last < bounds[0]):
-                yield diagnostic_at(config.cib.at(element), message=f"{name}={value} is outside {bounds[0]} to {bounds[1]} and never matches")
+                yield diagnostic_at(
+                    config.cib.at(element),
+                    message=f"{name}={value} is outside {bounds[0]} to {bounds[1]} and never matches",
+                )

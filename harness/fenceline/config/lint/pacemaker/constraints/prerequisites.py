@@ -17,14 +17,37 @@ from fenceline.config.source.source_config import CibConfig
 from fenceline.config.source.typos import intended_name
 
 #: Agents that need no file system, or that only help to provide one.
-HELPER_AGENTS = ("IPaddr2", "IPaddr", "IPsrcaddr", "IPv6addr", "MailTo", "portblock", "SendArp", "VIPArip", "Delay",
-              "Raid1", "aws-vpc-move-ip", "awsvip", "awseip", "azure-lb", "gcp-vpc-move-vip", "rpcbind", "iscsid",
-              "multipathd", "attribute", "Dummy", "anything")
+HELPER_AGENTS = (
+    "IPaddr2",
+    "IPaddr",
+    "IPsrcaddr",
+    "IPv6addr",
+    "MailTo",
+    "portblock",
+    "SendArp",
+    "VIPArip",
+    "Delay",
+    "Raid1",
+    "aws-vpc-move-ip",
+    "awsvip",
+    "awseip",
+    "azure-lb",
+    "gcp-vpc-move-vip",
+    "rpcbind",
+    "iscsid",
+    "multipathd",
+    "attribute",
+    "Dummy",
+    "anything",
+)
 _CONSTRAINTS_REFERENCE = "Pacemaker Explained, constraints: order and colocation"
 #: {agent: (its parameter, the agent that must start first, that agent's parameter with the same value)}
-_PREREQUISITES = {"iSCSILogicalUnit": ("target_iqn", "iSCSITarget", "iqn"), "IPsrcaddr": ("ipaddress", "IPaddr2", "ip"),
-          "Route": ("source", "IPaddr2", "ip"),
-          "named": ("monitor_ip", "IPaddr2", "ip")}  # its start waits for an answer at that address
+_PREREQUISITES = {
+    "iSCSILogicalUnit": ("target_iqn", "iSCSITarget", "iqn"),
+    "IPsrcaddr": ("ipaddress", "IPaddr2", "ip"),
+    "Route": ("source", "IPaddr2", "ip"),
+    "named": ("monitor_ip", "IPaddr2", "ip"),
+}  # its start waits for an answer at that address
 
 
 def mount_point(resource: Primitive) -> str:
@@ -45,13 +68,26 @@ def dependencies(cib: Cib) -> Iterator[tuple[Primitive, Primitive]]:
             yield from ((resource, prerequisite) for prerequisite in _device_providers(cib, resource))
         yield from ((resource, prerequisite) for prerequisite in _lock_managers(cib, resource))
         parameter, prerequisite_type, prerequisite_parameter = _PREREQUISITES.get(resource.type, ("", "", ""))
-        yield from ((resource, prerequisite) for prerequisite in cib.resources if parameter and prerequisite.type == prerequisite_type and resource.value(parameter)
-                    and resource.value(parameter) == prerequisite.value(prerequisite_parameter))
+        yield from (
+            (resource, prerequisite)
+            for prerequisite in cib.resources
+            if parameter
+            and prerequisite.type == prerequisite_type
+            and resource.value(parameter)
+            and resource.value(parameter) == prerequisite.value(prerequisite_parameter)
+        )
         values = [value for name, (value, _) in resource.parameters.items() if name != "device"]
         for prerequisite in mounts:
             pattern = re.escape(mount_point(prerequisite))
-            if prerequisite is not resource and any(re.search(rf"(?<![\w/.-]){pattern}/" if resource.type == "Filesystem" else
-                                                  rf"(?<![\w/.-]){pattern}(?![\w.-])", text) for text in values):
+            if prerequisite is not resource and any(
+                re.search(
+                    rf"(?<![\w/.-]){pattern}/"
+                    if resource.type == "Filesystem"
+                    else rf"(?<![\w/.-]){pattern}(?![\w.-])",
+                    text,
+                )
+                for text in values
+            ):
                 yield resource, prerequisite
 
 
@@ -73,19 +109,33 @@ def _device_providers(cib: Cib, consumer: Primitive) -> list[Primitive]:
     device = consumer.value("device") or consumer.value("path") or consumer.value("encrypted_dev")
     if not device.startswith("/dev/"):
         return []
-    providers = [resource for resource in cib.resources if resource is not consumer and device in (
-        resource.value("md_dev"), resource.value("raiddev"), f"/dev/mapper/{resource.value('crypt_dev')}")]
+    providers = [
+        resource
+        for resource in cib.resources
+        if resource is not consumer
+        and device
+        in (resource.value("md_dev"), resource.value("raiddev"), f"/dev/mapper/{resource.value('crypt_dev')}")
+    ]
     if providers:
         return providers[:1]
     group, volume = parse_lvm_path(device)
-    groups = [resource for resource in cib.resources if group and resource.type in ("LVM", "LVM-activate")
-              and group == (resource.value("vgname") or resource.value("volgrpname"))]
+    groups = [
+        resource
+        for resource in cib.resources
+        if group
+        and resource.type in ("LVM", "LVM-activate")
+        and group == (resource.value("vgname") or resource.value("volgrpname"))
+    ]
     volumes = [resource for resource in groups if resource.value("lvname") == volume]
     if device.startswith("/dev/drbd"):
-        drbd_resources = [resource for resource in cib.resources if resource.agent == "ocf:linbit:drbd" and resource.clone is not None]
+        drbd_resources = [
+            resource for resource in cib.resources if resource.agent == "ocf:linbit:drbd" and resource.clone is not None
+        ]
         by_resource = re.match(r"/dev/drbd/by-res/([^/]+)", device)
         if by_resource:
-            drbd_resources = [resource for resource in drbd_resources if resource.value("drbd_resource") == by_resource[1]]
+            drbd_resources = [
+                resource for resource in drbd_resources if resource.value("drbd_resource") == by_resource[1]
+            ]
         return drbd_resources if len(drbd_resources) == 1 else []
     return volumes[:1] or groups[:1]
 
@@ -101,8 +151,9 @@ def is_constrained_to(cib: Cib, tag: str, start: str, target: str) -> bool:
     for constraint in cib.constraints(tag):
         if tag == "rsc_colocation" and score_or_zero(constraint.get("score", "INFINITY")) <= 0:
             continue
-        if tag == "rsc_order" and (constraint.get("kind", "Mandatory").lower() != "mandatory"
-                                   or constraint.get("score", "INFINITY") == "0"):
+        if tag == "rsc_order" and (
+            constraint.get("kind", "Mandatory").lower() != "mandatory" or constraint.get("score", "INFINITY") == "0"
+        ):
             continue  # an optional order applies only when both start in the same transition
         for dependent, dependency in cib.dependencies(constraint):
             edges.setdefault(dependent, set()).add(dependency)
@@ -115,16 +166,27 @@ def is_constrained_to(cib: Cib, tag: str, start: str, target: str) -> bool:
     return target in seen
 
 
-@cib_rule("group-out-of-order", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_TAKEOVER)
+@cib_rule(
+    "group-out-of-order", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_TAKEOVER
+)
 def group_out_of_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group starts a resource before the storage or other resource that it needs."""
     cib = config.cib
-    pairs = list(dependencies(cib)) + [(resource, prerequisite) for resource in cib.resources for prerequisite in cib.primitives_in.get(resource.top_level_id, ())
-                               if (resource.type in ("mdraid", "Raid1") and prerequisite.type == "iscsi")
-                               or (resource.type == "Filesystem" and prerequisite.type == "iscsi"
-                                   and resource.value("device").startswith("/dev/"))
-                               or (prerequisite.type == "CTDB" and re.fullmatch(r"[sn]mbd?|samba|winbindd?", resource.type))]
-    for members in {resource.top_level_id: cib.primitives_in[resource.top_level_id] for resource in cib.resources}.values():
+    pairs = list(dependencies(cib)) + [
+        (resource, prerequisite)
+        for resource in cib.resources
+        for prerequisite in cib.primitives_in.get(resource.top_level_id, ())
+        if (resource.type in ("mdraid", "Raid1") and prerequisite.type == "iscsi")
+        or (
+            resource.type == "Filesystem"
+            and prerequisite.type == "iscsi"
+            and resource.value("device").startswith("/dev/")
+        )
+        or (prerequisite.type == "CTDB" and re.fullmatch(r"[sn]mbd?|samba|winbindd?", resource.type))
+    ]
+    for members in {
+        resource.top_level_id: cib.primitives_in[resource.top_level_id] for resource in cib.resources
+    }.values():
         volume_groups = [member for member in members if member.type in ("LVM", "LVM-activate")]
         logins = [member for member in members if member.type == "iscsi"]
         # An earlier volume group may be on other disks, so only the last one counts.
@@ -134,36 +196,64 @@ def group_out_of_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic
     # One late prerequisite is one diagnostic, however many resources need it.
     late_prerequisites: dict[str, list[Primitive]] = {}
     for dependent_id, prerequisite_id in dict.fromkeys((resource.id, needed.id) for resource, needed in pairs):
-        unit = next((members for members in cib.primitives_in.values()
-                     if {dependent_id, prerequisite_id} <= {member.id for member in members}), [])
+        unit = next(
+            (
+                members
+                for members in cib.primitives_in.values()
+                if {dependent_id, prerequisite_id} <= {member.id for member in members}
+            ),
+            [],
+        )
         names = [member.id for member in unit]
         if names and names.index(dependent_id) < names.index(prerequisite_id):
-            late_prerequisites.setdefault(prerequisite_id, [unit[names.index(prerequisite_id)]]).append(unit[names.index(dependent_id)])
+            late_prerequisites.setdefault(prerequisite_id, [unit[names.index(prerequisite_id)]]).append(
+                unit[names.index(dependent_id)]
+            )
     for prerequisite_id, (prerequisite, *dependents) in late_prerequisites.items():
         verb = "is mounted" if dependents[0].type == "Filesystem" else "starts"
         # In crm syntax the group has a line of its own, which defines the order.
-        yield diagnostic_at(*(dependent.location for dependent in dependents), prerequisite.location, *(cib.at(group) for group in prerequisite.parents[:1]),
-                 message=f"{' and '.join(dependent.id for dependent in dependents)} {verb} before {prerequisite_id}, which it needs")
+        yield diagnostic_at(
+            *(dependent.location for dependent in dependents),
+            prerequisite.location,
+            *(cib.at(group) for group in prerequisite.parents[:1]),
+            message=f"{' and '.join(dependent.id for dependent in dependents)} {verb} before {prerequisite_id}, which it needs",
+        )
     for group in (element for element in cib.root.walk() if element.tag == "group"):
         members = cib.primitives_in.get(group.get("id"), [])
         mounts = [index for index, member in enumerate(members) if member.type in ("Filesystem", "ZFS")]
-        services = [index for index, member in enumerate(members) if member.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)]
-        if mounts and services and services[-1] < mounts[0] and not dependent_ids & {members[index].id for index in services}:
-            yield diagnostic_at(*(members[index].location for index in services), members[mounts[0]].location,
-                     message=f"{' and '.join(members[index].id for index in services)} starts before {members[mounts[0]].id} is mounted, and no application starts after the mount")
+        services = [
+            index for index, member in enumerate(members) if member.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)
+        ]
+        if (
+            mounts
+            and services
+            and services[-1] < mounts[0]
+            and not dependent_ids & {members[index].id for index in services}
+        ):
+            yield diagnostic_at(
+                *(members[index].location for index in services),
+                members[mounts[0]].location,
+                message=f"{' and '.join(members[index].id for index in services)} starts before {members[mounts[0]].id} is mounted, and no application starts after the mount",
+            )
 
 
-@cib_rule("address-before-exports", "Red Hat, Configuring an active/passive NFS server: the address starts after the "
-          "exports", SHOWN_BY_TAKEOVER)
+@cib_rule(
+    "address-before-exports",
+    "Red Hat, Configuring an active/passive NFS server: the address starts after the exports",
+    SHOWN_BY_TAKEOVER,
+)
 def address_before_exports(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The address of an NFS server starts before its exports, so clients get stale file handles."""
     for name, members in config.cib.primitives_in.items():
         exports = [index for index, member in enumerate(members) if member.type == "exportfs"]
-        addresses = [member for member in members[:exports[0] if exports else 0] if member.type in ADDRESS_AGENTS]
+        addresses = [member for member in members[: exports[0] if exports else 0] if member.type in ADDRESS_AGENTS]
         # portblock keeps clients out until the exports are ready.
         if addresses and name == members[0].top_level_id and not any(member.type == "portblock" for member in members):
-            yield diagnostic_at(*(member.location for member in addresses), members[exports[0]].location,
-                     message=f"{' and '.join(member.id for member in addresses)} starts before {members[exports[0]].id}: during a failover, clients connect before anything is exported and get a stale file handle")
+            yield diagnostic_at(
+                *(member.location for member in addresses),
+                members[exports[0]].location,
+                message=f"{' and '.join(member.id for member in addresses)} starts before {members[exports[0]].id}: during a failover, clients connect before anything is exported and get a stale file handle",
+            )
 
 
 def misspelled_groups(cib: Cib) -> dict[str, str]:
@@ -172,13 +262,29 @@ def misspelled_groups(cib: Cib) -> dict[str, str]:
     Such a group has no constraints, and a larger group has nearly the same name.
     """
     names = [element.get("id") for element in cib.root.walk() if element.tag == "group"]
-    constrained = {name for constraint in cib.constraints("rsc_colocation", "rsc_order") for pair in cib.dependencies(constraint) for name in pair}
+    constrained = {
+        name
+        for constraint in cib.constraints("rsc_colocation", "rsc_order")
+        for pair in cib.dependencies(constraint)
+        for name in pair
+    }
     intended = {}
     for name in names:
         # Names that differ in a number are different on purpose.
-        similar = intended_name(name, [other for other in names if other != name and (
-            re.findall(r"\d+", other) == re.findall(r"\d+", name) or sorted(other) == sorted(name))])
-        if similar and name not in constrained and len(cib.primitives_in.get(name, ())) < len(cib.primitives_in.get(similar, ())):
+        similar = intended_name(
+            name,
+            [
+                other
+                for other in names
+                if other != name
+                and (re.findall(r"\d+", other) == re.findall(r"\d+", name) or sorted(other) == sorted(name))
+            ],
+        )
+        if (
+            similar
+            and name not in constrained
+            and len(cib.primitives_in.get(name, ())) < len(cib.primitives_in.get(similar, ()))
+        ):
             intended[name] = similar
     return intended
 
@@ -189,7 +295,10 @@ def check_misspelled_group(config: CibConfig, _budget: float) -> Iterator[Diagno
     cib = config.cib
     for name, intended in misspelled_groups(cib).items():
         members = cib.primitives_in[name]
-        yield diagnostic_at(*(member.location for member in members), message=f"{', '.join(member.id for member in members)} is in the group {name}, but the other resources are in {intended}: it may run on a different node")
+        yield diagnostic_at(
+            *(member.location for member in members),
+            message=f"{', '.join(member.id for member in members)} is in the group {name}, but the other resources are in {intended}: it may run on a different node",
+        )
 
 
 @cib_rule("disk-not-bound", _CONSTRAINTS_REFERENCE, SHOWN_BY_TAKEOVER)
@@ -202,19 +311,42 @@ def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Itera
     unconstrained: dict[str, list[Primitive]] = {}
     misspelled_pairs = [set(pair) for pair in misspelled_groups(cib).items()]
     for resource, prerequisite in dependencies(cib):
-        if resource.top_level_id == prerequisite.top_level_id or (resource.top_level_id, prerequisite.top_level_id) in seen or {resource.top_level_id, prerequisite.top_level_id} in misspelled_pairs:
+        if (
+            resource.top_level_id == prerequisite.top_level_id
+            or (resource.top_level_id, prerequisite.top_level_id) in seen
+            or {resource.top_level_id, prerequisite.top_level_id} in misspelled_pairs
+        ):
             continue
         seen.add((resource.top_level_id, prerequisite.top_level_id))
-        if is_constrained_to(cib, "rsc_order", prerequisite.top_level_id, resource.top_level_id) and not is_constrained_to(cib, "rsc_order", resource.top_level_id, prerequisite.top_level_id):
-            location = next((cib.at(order) for order in cib.constraints("rsc_order")
-                          if (prerequisite.top_level_id, resource.top_level_id) in cib.dependencies(order)), resource.location)
-            yield diagnostic_at(location, message=f"{prerequisite.id} starts after {resource.id}, which needs it: the order is the wrong way round, so {resource.id} starts without it or fails")
-        elif not any(is_constrained_to(cib, tag, resource.top_level_id, prerequisite.top_level_id) for tag in ("rsc_order", "rsc_colocation")):
+        if is_constrained_to(
+            cib, "rsc_order", prerequisite.top_level_id, resource.top_level_id
+        ) and not is_constrained_to(cib, "rsc_order", resource.top_level_id, prerequisite.top_level_id):
+            location = next(
+                (
+                    cib.at(order)
+                    for order in cib.constraints("rsc_order")
+                    if (prerequisite.top_level_id, resource.top_level_id) in cib.dependencies(order)
+                ),
+                resource.location,
+            )
+            yield diagnostic_at(
+                location,
+                message=f"{prerequisite.id} starts after {resource.id}, which needs it: the order is the wrong way round, so {resource.id} starts without it or fails",
+            )
+        elif not any(
+            is_constrained_to(cib, tag, resource.top_level_id, prerequisite.top_level_id)
+            for tag in ("rsc_order", "rsc_colocation")
+        ):
             unconstrained.setdefault(prerequisite.id, [prerequisite]).append(resource)
     for prerequisite, *dependents in unconstrained.values():
         # If several resources need it, the prerequisite is the one that was forgotten: report it first.
-        yield diagnostic_at(*(resource.location for resource in ((prerequisite, *dependents) if len(dependents) > 1 else (*dependents, prerequisite))),
-                 message=f"{' and '.join(resource.id for resource in dependents)} needs {prerequisite.id}, but no constraint says so: it may run on another node or start too early")
+        yield diagnostic_at(
+            *(
+                resource.location
+                for resource in ((prerequisite, *dependents) if len(dependents) > 1 else (*dependents, prerequisite))
+            ),
+            message=f"{' and '.join(resource.id for resource in dependents)} needs {prerequisite.id}, but no constraint says so: it may run on another node or start too early",
+        )
 
 
 @cib_rule("colocation-not-mandatory", "Pacemaker Explained, colocation: only INFINITY is mandatory", SHOWN_BY_TAKEOVER)
@@ -223,17 +355,34 @@ def colocation_not_mandatory(config: CibConfig, _budget: float) -> Iterator[Diag
     cib = config.cib
     required = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
     drbd_units = {resource.top_level_id for resource in cib.resources if resource.agent == "ocf:linbit:drbd"}
-    mandatory = {pair for colocation in cib.constraints("rsc_colocation") if score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
-            for pair in cib.dependencies(colocation)}
+    mandatory = {
+        pair
+        for colocation in cib.constraints("rsc_colocation")
+        if score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
+        for pair in cib.dependencies(colocation)
+    }
     for colocation in cib.constraints("rsc_colocation"):
         score = score_or_zero(colocation.get("score", "INFINITY"))
         for pair in cib.dependencies(colocation):
             if 0 < score < INFINITY and (pair in required or pair[1] in drbd_units) and pair not in mandatory:
-                yield diagnostic_at(cib.at(colocation), message=f"{pair[0]} needs {pair[1]}, but the colocation has the score {score}: a higher score can place it on a node without its disk")
+                yield diagnostic_at(
+                    cib.at(colocation),
+                    message=f"{pair[0]} needs {pair[1]}, but the colocation has the score {score}: a higher score can place it on a node without its disk",
+                )
                 continue
             members = cib.primitives_in.get(pair[0], ())
-            stickiness = sum(score_or_zero(resource.meta.get("resource-stickiness", ("0", ""))[0]) for resource in members)
-            if 0 < score < INFINITY and score <= stickiness and pair not in mandatory and pair[0] not in cib.clones and any(
-                    resource.type in ADDRESS_AGENTS for resource in members) and colocation.get("with-rsc-role").lower() in (
-                        "master", "promoted"):
-                yield diagnostic_at(cib.at(colocation), message=f"{pair[0]} is colocated with the promoted {pair[1]} with a score of {score}, but its stickiness is {min(stickiness, INFINITY)}: after a promotion on another node, the address stays with a replica")
+            stickiness = sum(
+                score_or_zero(resource.meta.get("resource-stickiness", ("0", ""))[0]) for resource in members
+            )
+            if (
+                0 < score < INFINITY
+                and score <= stickiness
+                and pair not in mandatory
+                and pair[0] not in cib.clones
+                and any(resource.type in ADDRESS_AGENTS for resource in members)
+                and colocation.get("with-rsc-role").lower() in ("master", "promoted")
+            ):
+                yield diagnostic_at(
+                    cib.at(colocation),
+                    message=f"{pair[0]} is colocated with the promoted {pair[1]} with a score of {score}, but its stickiness is {min(stickiness, INFINITY)}: after a promotion on another node, the address stays with a replica",
+                )

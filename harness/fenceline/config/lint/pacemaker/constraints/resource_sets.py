@@ -19,9 +19,21 @@ def check_ineffective_set(config: CibConfig, _budget: float) -> Iterator[Diagnos
     for constraint in cib.constraints("rsc_colocation", "rsc_order"):
         sets = list(constraint.all("resource_set"))
         names = [ref.get("id") for block in sets for ref in block.all("resource_ref")]
-        if len(sets) != 1 or len(names) < 2 or constraint.get("kind").lower() == "serialize" or is_true(
-                {"it": (sets[0].get("sequential"), "")}, "it", True):
+        if (
+            len(sets) != 1
+            or len(names) < 2
+            or constraint.get("kind").lower() == "serialize"
+            or is_true({"it": (sets[0].get("sequential"), "")}, "it", True)
+        ):
             continue
-        consequence = ("they may start in any order" if constraint.tag == "rsc_order" else "they may run on different nodes"
-                if score_or_zero(constraint.get("score", "0")) > 0 else "they may run on the same node")
-        yield diagnostic_at(cib.at(constraint), message=f"{constraint.get('id')}: {' and '.join(names)} are in the only set, which is not sequential (in crm syntax: in brackets): the constraint has no effect, and {consequence}")
+        consequence = (
+            "they may start in any order"
+            if constraint.tag == "rsc_order"
+            else "they may run on different nodes"
+            if score_or_zero(constraint.get("score", "0")) > 0
+            else "they may run on the same node"
+        )
+        yield diagnostic_at(
+            cib.at(constraint),
+            message=f"{constraint.get('id')}: {' and '.join(names)} are in the only set, which is not sequential (in crm syntax: in brackets): the constraint has no effect, and {consequence}",
+        )

@@ -14,13 +14,20 @@ from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
 
 #: The names that different agents use for each connection setting.
-_PARAMETER_ALIASES = {"ip": ("ip", "ipaddr", "ilo_hostname", "hostname", "ip_address"), "username": ("username", "login", "userid"),
-          "password": ("password", "passwd", "password_script", "passwd_script", "identity_file"),
-          "lanplus": ("lanplus",), "ssl": ("ssl", "ssl_insecure", "ssl_secure"), "ssh": ("ssh", "secure")}
+_PARAMETER_ALIASES = {
+    "ip": ("ip", "ipaddr", "ilo_hostname", "hostname", "ip_address"),
+    "username": ("username", "login", "userid"),
+    "password": ("password", "passwd", "password_script", "passwd_script", "identity_file"),
+    "lanplus": ("lanplus",),
+    "ssl": ("ssl", "ssl_insecure", "ssl_secure"),
+    "ssh": ("ssh", "secure"),
+}
 
 #: Agents, besides those for BMCs, that need the address of a remote controller.
-_NEEDS_ADDRESS = re.compile(r"fence_(vmware_(soap|rest)|apc(_snmp)?|eaton_snmp|wti|raritan(_px3)?|rhevm|virsh|cisco_ucs|"
-                    r"bladecenter|hpblade|zvmip|lpar|ibmblade|brocade|intelmodular)")
+_NEEDS_ADDRESS = re.compile(
+    r"fence_(vmware_(soap|rest)|apc(_snmp)?|eaton_snmp|wti|raritan(_px3)?|rhevm|virsh|cisco_ucs|"
+    r"bladecenter|hpblade|zvmip|lpar|ibmblade|brocade|intelmodular)"
+)
 
 
 def _has(device: Primitive, setting: str) -> bool:
@@ -33,16 +40,26 @@ def check_missing_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
     devices = [other for other in config.cib.devices if other.kind == "stonith"] if has_fencing(config.cib) else []
     for device in devices:
         peers = [other for other in devices if other.type == device.type and other is not device]
-        missing = [setting for setting in _PARAMETER_ALIASES if peers and not _has(device, setting)
-                   and all(_has(other, setting) for other in peers)]
+        missing = [
+            setting
+            for setting in _PARAMETER_ALIASES
+            if peers and not _has(device, setting) and all(_has(other, setting) for other in peers)
+        ]
         needs_address = device.type in BMC_AGENTS or _NEEDS_ADDRESS.fullmatch(device.type) is not None
-        if not _has(device, "ip") and "ip" not in missing and (
-                needs_address or any(setting in device.parameters for setting in _PARAMETER_ALIASES["ip"])):
+        if (
+            not _has(device, "ip")
+            and "ip" not in missing
+            and (needs_address or any(setting in device.parameters for setting in _PARAMETER_ALIASES["ip"]))
+        ):
             missing.append("ip")
         if missing:
             locations = [location for _, location in list(device.parameters.values())[:1]]
-            yield diagnostic_at(device.location, *locations, node=single_member(config, fence_targets(device)),
-                     message=f"{device.id} ({device.type}) does not set {', '.join(missing)}{', unlike the other devices' if peers else ''}: it cannot fence {' or '.join(fence_targets(device))}")
+            yield diagnostic_at(
+                device.location,
+                *locations,
+                node=single_member(config, fence_targets(device)),
+                message=f"{device.id} ({device.type}) does not set {', '.join(missing)}{', unlike the other devices' if peers else ''}: it cannot fence {' or '.join(fence_targets(device))}",
+            )
 
 
 @cib_rule("device-may-not", "fence_ipmilan(8): privlvl; Pacemaker Explained, Fencing: pcmk_host_check", SHOWN_BY_HANG)
@@ -53,14 +70,29 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
     for device in cib.devices if has_fencing(cib) else ():
         address_parameter = next((name for name in _PARAMETER_ALIASES["ip"] if name in device.parameters), "")
         if device.value("privlvl").lower() in ("user", "callback"):
-            yield diagnostic_at(device.parameters["privlvl"][1], message=f"{device.id}: privlvl is {device.value('privlvl')}: this level may read the power state, but not change it")
+            yield diagnostic_at(
+                device.parameters["privlvl"][1],
+                message=f"{device.id}: privlvl is {device.value('privlvl')}: this level may read the power state, but not change it",
+            )
         if address_parameter and device.value(address_parameter) in floating:
-            yield diagnostic_at(device.parameters[address_parameter][1], message=f"{device.id} connects to {device.value(address_parameter)}, a floating address: it reaches the active node, or nothing")
+            yield diagnostic_at(
+                device.parameters[address_parameter][1],
+                message=f"{device.id} connects to {device.value(address_parameter)}, a floating address: it reaches the active node, or nothing",
+            )
         base_s, max_s = (parse_seconds(device.value(f"pcmk_delay_{suffix}")) or 0.0 for suffix in ("base", "max"))
         if 0 < max_s < base_s:
-            yield diagnostic_at(device.parameters["pcmk_delay_max"][1], device.parameters["pcmk_delay_base"][1],
-                     message=f"{device.id}: pcmk_delay_max is {max_s:g} s, but pcmk_delay_base is {base_s:g} s: Pacemaker always waits {max_s:g} s, with no random part")
-        if device.value("pcmk_host_check") == "none" and device.type in BMC_AGENTS and len(fence_targets(device)) == 1 and len(
-                config.members) > 1:
-            yield diagnostic_at(device.parameters["pcmk_host_check"][1],
-                     message=f"{device.id}: with pcmk_host_check=none it is used for every node, but it powers off only {fence_targets(device)[0]}")
+            yield diagnostic_at(
+                device.parameters["pcmk_delay_max"][1],
+                device.parameters["pcmk_delay_base"][1],
+                message=f"{device.id}: pcmk_delay_max is {max_s:g} s, but pcmk_delay_base is {base_s:g} s: Pacemaker always waits {max_s:g} s, with no random part",
+            )
+        if (
+            device.value("pcmk_host_check") == "none"
+            and device.type in BMC_AGENTS
+            and len(fence_targets(device)) == 1
+            and len(config.members) > 1
+        ):
+            yield diagnostic_at(
+                device.parameters["pcmk_host_check"][1],
+                message=f"{device.id}: with pcmk_host_check=none it is used for every node, but it powers off only {fence_targets(device)[0]}",
+            )

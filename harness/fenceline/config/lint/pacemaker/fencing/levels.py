@@ -21,8 +21,13 @@ def level_targets(cib: Cib, members: list[str], level: Element) -> tuple[str, li
         list is empty unless the level selects by attribute.
     """
     if name := level.get("target-attribute"):
-        value, attributes = level.get("target-value"), {node: cib.settings(element, "instance_attributes").get(name, ("", ""))
-                                                  for node, element in cib.nodes.items()}
+        value, attributes = (
+            level.get("target-value"),
+            {
+                node: cib.settings(element, "instance_attributes").get(name, ("", ""))
+                for node, element in cib.nodes.items()
+            },
+        )
         nodes = [node for node, (node_value, _) in attributes.items() if node_value == value]
         return f"nodes with {name}={value}", nodes, [attributes[node][1] for node in nodes]
     if pattern := level.get("target-pattern"):
@@ -34,7 +39,11 @@ def level_targets(cib: Cib, members: list[str], level: Element) -> tuple[str, li
     return target, [node for node in (*members, *cib.remotes) if short_name(node) == short_name(target)], []
 
 
-@cib_rule("only-asked", "fence_kdump(8), fence_heuristics_ping(8): use with, or before, a device that cuts power", SHOWN_BY_HANG)
+@cib_rule(
+    "only-asked",
+    "fence_kdump(8), fence_heuristics_ping(8): use with, or before, a device that cuts power",
+    SHOWN_BY_HANG,
+)
 def check_isolating_device(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A node has only devices that do not isolate it, such as fence_kdump."""
     cib = config.cib
@@ -42,11 +51,22 @@ def check_isolating_device(config: CibConfig, _budget: float) -> Iterator[Diagno
     for node in config.members if cib.is_on("stonith-enabled", True) else ():
         node_levels = [level for level in all_levels if node in level_targets(cib, config.members, level)[1]]
         names = {name for level in node_levels for name in level_devices(level)}
-        devices = [device for device in cib.devices if (device.id in names if node_levels else not fence_targets(device) or short_name(node) in {
-            short_name(host) for host in fence_targets(device)})]
+        devices = [
+            device
+            for device in cib.devices
+            if (
+                device.id in names
+                if node_levels
+                else not fence_targets(device)
+                or short_name(node) in {short_name(host) for host in fence_targets(device)}
+            )
+        ]
         if devices and all(device.type in NON_ISOLATING_AGENTS for device in devices):
-            yield diagnostic_at(*(map(cib.at, node_levels) if node_levels else [device.location for device in devices]), node=single_member(config, [node]),
-                     message=f"{node} has only {' and '.join(device.id for device in devices)}, which cannot isolate it: if it loses power or hangs, it is never fenced and no node takes over")
+            yield diagnostic_at(
+                *(map(cib.at, node_levels) if node_levels else [device.location for device in devices]),
+                node=single_member(config, [node]),
+                message=f"{node} has only {' and '.join(device.id for device in devices)}, which cannot isolate it: if it loses power or hangs, it is never fenced and no node takes over",
+            )
 
 
 @cib_rule("asked-too-late", "fence_kdump(8): use it in a level before the power devices", SHOWN_BY_HANG)
@@ -58,16 +78,29 @@ def check_kdump_level(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
     all_levels = [level for block in cib.root.all("fencing-topology") for level in block.all("fencing-level")]
     for level in all_levels:
         names = set(level_devices(level))
-        earlier = [other for other in all_levels if natural_number(other.get("index")) < natural_number(level.get("index"))
-                  and level_targets(cib, config.members, other) == level_targets(cib, config.members, level)]
+        earlier = [
+            other
+            for other in all_levels
+            if natural_number(other.get("index")) < natural_number(level.get("index"))
+            and level_targets(cib, config.members, other) == level_targets(cib, config.members, level)
+        ]
         first = next((other for other in earlier if power_ids & set(level_devices(other))), None)
-        if names and names <= kdump_ids and first is not None and not any(kdump_ids & set(level_devices(other))
-                                                                      for other in earlier):
-            yield diagnostic_at(cib.at(level), cib.at(first),
-                     message=f"{' and '.join(sorted(names))} is tried only after {first.get('devices')} has failed: the node is powered off while it writes its dump")
+        if (
+            names
+            and names <= kdump_ids
+            and first is not None
+            and not any(kdump_ids & set(level_devices(other)) for other in earlier)
+        ):
+            yield diagnostic_at(
+                cib.at(level),
+                cib.at(first),
+                message=f"{' and '.join(sorted(names))} is tried only after {first.get('devices')} has failed: the node is powered off while it writes its dump",
+            )
 
 
-@cib_rule("level-unknown", "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute", SHOWN_BY_HANG)
+@cib_rule(
+    "level-unknown", "Pacemaker Explained, Fencing topology: target, target-pattern, target-attribute", SHOWN_BY_HANG
+)
 def check_level_references(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A fencing level matches no node, names an undefined device, or uses a device that fences other nodes."""
     cib = config.cib
@@ -79,19 +112,38 @@ def check_level_references(config: CibConfig, _budget: float) -> Iterator[Diagno
         description, nodes, locations = level_targets(cib, config.members, level)
         subject = f"the level {level.get('index')} of {description}"
         if missing := [name for name in names if name not in targets_by_device]:
-            yield diagnostic_at(cib.at(level), message=f"{subject} names {', '.join(missing)}, which is not a fence device")
+            yield diagnostic_at(
+                cib.at(level), message=f"{subject} names {', '.join(missing)}, which is not a fence device"
+            )
         if config.members and not nodes:
-            yield diagnostic_at(cib.at(level), message=f"{subject} matches no cluster node ({', '.join(config.members)}): it is never used")
+            yield diagnostic_at(
+                cib.at(level),
+                message=f"{subject} matches no cluster node ({', '.join(config.members)}): it is never used",
+            )
         # Pacemaker uses one topology per node and prefers levels that name the node. It does not append other matching
         # levels.
         overridden = [node for node in nodes if not level.get("target") and short_name(node) in named_targets]
         if nodes and len(overridden) == len(nodes):
-            yield diagnostic_at(cib.at(level), is_note=True, message=f"{subject} is never tried: {', '.join(nodes)} have levels under their own names, and Pacemaker uses only those")
-        wrong = [(name, index) for index, node in enumerate(nodes) for name in names
-                 if targets_by_device.get(name) and short_name(node) not in targets_by_device[name] and (
-                     node not in overridden or not targets_by_device[name] & {short_name(target) for target in nodes})]
+            yield diagnostic_at(
+                cib.at(level),
+                is_note=True,
+                message=f"{subject} is never tried: {', '.join(nodes)} have levels under their own names, and Pacemaker uses only those",
+            )
+        wrong = [
+            (name, index)
+            for index, node in enumerate(nodes)
+            for name in names
+            if targets_by_device.get(name)
+            and short_name(node) not in targets_by_device[name]
+            and (node not in overridden or not targets_by_device[name] & {short_name(target) for target in nodes})
+        ]
         if wrong:
-            exception = "" if len(nodes) == 1 else f", not {' and '.join(dict.fromkeys(nodes[index] for _, index in wrong))}"
-            yield diagnostic_at(cib.at(level), *(locations[index] for _, index in wrong if locations),
-                     message=f"{subject} names {', '.join(dict.fromkeys(name for name, _ in wrong))}, which fences "
-                          f"{', '.join(sorted(targets_by_device[wrong[0][0]]))} only{exception}: it always fails")
+            exception = (
+                "" if len(nodes) == 1 else f", not {' and '.join(dict.fromkeys(nodes[index] for _, index in wrong))}"
+            )
+            yield diagnostic_at(
+                cib.at(level),
+                *(locations[index] for _, index in wrong if locations),
+                message=f"{subject} names {', '.join(dict.fromkeys(name for name, _ in wrong))}, which fences "
+                f"{', '.join(sorted(targets_by_device[wrong[0][0]]))} only{exception}: it always fails",
+            )

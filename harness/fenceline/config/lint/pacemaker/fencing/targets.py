@@ -13,7 +13,6 @@ from fenceline.config.source.fence_devices import fence_targets, is_sbd
 from fenceline.config.source.source_config import CibConfig
 
 
-
 def _members_named_in(text: str, members: list[str]) -> set[str]:
     """Return the members whose name occurs as a word in ``text``, as in ``fence-beta``, ``st_db2`` or ``beta_prod``."""
     return {name for name in members if re.search(rf"(?<![a-z0-9]){re.escape(name)}(?![a-z0-9])", text.lower())}
@@ -38,8 +37,14 @@ def check_swapped_targets(config: CibConfig, _budget: float) -> Iterator[Diagnos
         return
     problems: dict[str, tuple[str, str]] = {}
     for device in cib.devices:
-        location = next((device.parameters[parameter][1] for parameter in ("pcmk_host_map", "pcmk_host_list", "port", "plug")
-                      if parameter in device.parameters), device.location)
+        location = next(
+            (
+                device.parameters[parameter][1]
+                for parameter in ("pcmk_host_map", "pcmk_host_list", "port", "plug")
+                if parameter in device.parameters
+            ),
+            device.location,
+        )
         for host, plug in device_plugs(device):
             named = _members_named_in(plug, members) - {host}
             if host in members and named and host not in _members_named_in(plug, members):
@@ -47,24 +52,38 @@ def check_swapped_targets(config: CibConfig, _budget: float) -> Iterator[Diagnos
         targets = {short_name(host) for host in fence_targets(device)} & set(members)
         named = _members_named_in(device.id, members)
         # A poison pill carries its target's name, so an SBD device may be named after the node that writes the pill.
-        if not is_sbd(device) and len(targets) == len(named) == 1 and targets != named and any(
-                _members_named_in(other.id, members) == targets and named == {short_name(host) for host in fence_targets(other)}
-                for other in cib.devices):
+        if (
+            not is_sbd(device)
+            and len(targets) == len(named) == 1
+            and targets != named
+            and any(
+                _members_named_in(other.id, members) == targets
+                and named == {short_name(host) for host in fence_targets(other)}
+                for other in cib.devices
+            )
+        ):
             problems.setdefault(location, (device.id, f"it fences {targets.pop()}"))
     if problems:
         summary = "; ".join(f"{name}: {summary}" for name, summary in problems.values())
-        yield diagnostic_at(*problems, message=f"{summary}: a lost node keeps running, and a healthy node is powered off instead")
+        yield diagnostic_at(
+            *problems, message=f"{summary}: a lost node keeps running, and a healthy node is powered off instead"
+        )
     if not problems:
         yield from _swapped_bmc_addresses(config)
 
 
 def _swapped_bmc_addresses(config: CibConfig) -> Iterator[Diagnostic]:
     """Report two BMCs that break the pattern by which BMC addresses follow node addresses."""
-    devices = {short_name(fence_targets(device)[0]): device for device in config.cib.devices
-             if device.type in BMC_AGENTS and len(fence_targets(device)) == 1}
+    devices = {
+        short_name(fence_targets(device)[0]): device
+        for device in config.cib.devices
+        if device.type in BMC_AGENTS and len(fence_targets(device)) == 1
+    }
     if pair := swapped_nodes(config, {name: _device_address(device) for name, device in devices.items()}):
-        yield diagnostic_at(*(devices[name].parameters["ip" if devices[name].value("ip") else "ipaddr"][1] for name in pair),
-                 message=SWAPPED_BMCS_MESSAGE.format(" and ".join(pair)))
+        yield diagnostic_at(
+            *(devices[name].parameters["ip" if devices[name].value("ip") else "ipaddr"][1] for name in pair),
+            message=SWAPPED_BMCS_MESSAGE.format(" and ".join(pair)),
+        )
 
 
 def _device_address(device: Primitive) -> str:
@@ -76,11 +95,21 @@ def check_shared_outlet(config: CibConfig, _budget: float) -> Iterator[Diagnosti
     """One outlet or virtual machine is mapped to two nodes."""
     seen: dict[tuple[str, str], tuple[str, str]] = {}
     for device in config.cib.devices if has_fencing(config.cib) else ():
-        location = next((device.parameters[parameter][1] for parameter in ("pcmk_host_map", "port", "plug")
-                      if parameter in device.parameters), device.location)
+        location = next(
+            (
+                device.parameters[parameter][1]
+                for parameter in ("pcmk_host_map", "port", "plug")
+                if parameter in device.parameters
+            ),
+            device.location,
+        )
         # Each hypervisor has its own namespace of guest names.
         controller = _device_address(device) if is_pdu(device.type) or _device_address(device) else device.id
         for host, plug in device_plugs(device) if device.type not in BMC_AGENTS else ():
             first, first_location = seen.setdefault((controller, plug), (host, location))
             if first != host:
-                yield diagnostic_at(location, first_location, message=f"{device.id}: {plug} is mapped to both {first} and {host}: fencing one of them powers off the other, or both")
+                yield diagnostic_at(
+                    location,
+                    first_location,
+                    message=f"{device.id}: {plug} is mapped to both {first} and {host}: fencing one of them powers off the other, or both",
+                )

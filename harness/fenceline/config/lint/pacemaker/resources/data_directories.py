@@ -10,7 +10,12 @@ from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.addresses import DATABASES, address_resources, colocated_units, listen_addresses
 from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at
-from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, dependencies, is_constrained_to, mount_point
+from fenceline.config.lint.pacemaker.constraints.prerequisites import (
+    HELPER_AGENTS,
+    dependencies,
+    is_constrained_to,
+    mount_point,
+)
 from fenceline.config.lint.paths import is_under
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
@@ -18,33 +23,56 @@ from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig
 
 #: {agent: the parameter that names its data directory}
-_DATA_PARAMETERS = {"exportfs": "directory", "nfsserver": "nfs_shared_infodir", "pgsql": "pgdata", "mysql": "datadir",
-            "mariadb": "datadir"}
+_DATA_PARAMETERS = {
+    "exportfs": "directory",
+    "nfsserver": "nfs_shared_infodir",
+    "pgsql": "pgdata",
+    "mysql": "datadir",
+    "mariadb": "datadir",
+}
 #: {key in an application's own file that names a data directory: pattern of the agents that run the application}
 _DATA_KEYS = {
-    **dict.fromkeys(("datadir", "innodb_data_home_dir", "innodb_log_group_home_dir", "innodb_undo_directory", "log_bin",
-                     "relay_log"), DATABASES["mysql"]),
-    "data_directory": DATABASES["pgsql"], "mail_location": re.compile("dovecot"), "queue_directory": re.compile(
-        r"postfix(@.*)?"), "dir": re.compile(r"redis(-server)?(@.*)?"),
-    **dict.fromkeys(("local_root", "anon_root"), re.compile("vsftpd")), "dbpath": re.compile("mongod"),
-    "MINIO_VOLUMES": re.compile("minio"), "path.data": re.compile("elasticsearch|opensearch"),
-    "virtual_mailbox_base": re.compile(r"postfix(@.*)?"), "appBase": re.compile(r"tomcat[\d.]*"),
+    **dict.fromkeys(
+        (
+            "datadir",
+            "innodb_data_home_dir",
+            "innodb_log_group_home_dir",
+            "innodb_undo_directory",
+            "log_bin",
+            "relay_log",
+        ),
+        DATABASES["mysql"],
+    ),
+    "data_directory": DATABASES["pgsql"],
+    "mail_location": re.compile("dovecot"),
+    "queue_directory": re.compile(r"postfix(@.*)?"),
+    "dir": re.compile(r"redis(-server)?(@.*)?"),
+    **dict.fromkeys(("local_root", "anon_root"), re.compile("vsftpd")),
+    "dbpath": re.compile("mongod"),
+    "MINIO_VOLUMES": re.compile("minio"),
+    "path.data": re.compile("elasticsearch|opensearch"),
+    "virtual_mailbox_base": re.compile(r"postfix(@.*)?"),
+    "appBase": re.compile(r"tomcat[\d.]*"),
     # An archive is usually on another machine. Only these directories are certainly local to the node.
     r"archive_command\s*=\s*'.*%p\s+(?:>\s*)?(?=[\"']?/(?:var/lib|var/tmp|tmp|home|opt|root)/)": DATABASES["pgsql"],
-    **dict.fromkeys(("private dir", "state directory"), re.compile(r"smbd?|samba"))}
+    **dict.fromkeys(("private dir", "state directory"), re.compile(r"smbd?|samba")),
+}
 _WEB_AGENT = re.compile(r"apache2?|httpd|nginx|lighttpd")
 _NOT_CONTENT = re.compile(r"\s*(#|</?Directory|\w*Log\s|access_log|error_log)", re.IGNORECASE)
 _DOCUMENT_ROOT = re.compile(r"^\s*(?:DocumentRoot|root|server\.document-root\s*=)\s+[\"']?(/[^\"';\s]+)", re.MULTILINE)
 
 
 def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
-    """Return the mount points of the file systems that always run with ``resource``, or [] if they are not all known.
-    """
+    """Return the mount points of the file systems that always run with ``resource``, or [] if they are not all known."""
     colocated_ids = colocated_units(cib, resource)
     colocated = [other for other in cib.resources if other.top_level_id in colocated_ids and other is not resource]
     if any(other.type in ("symlink", "ocf_heartbeat_symlink", "ZFS") for other in colocated):
         return []
-    mount_points = [directory for other in colocated if other.type == "Filesystem" and len(directory := other.value("directory")) > 1]
+    mount_points = [
+        directory
+        for other in colocated
+        if other.type == "Filesystem" and len(directory := other.value("directory")) > 1
+    ]
     return mount_points if len(set(mount_points)) == len(mount_points) else []  # folder-twice reports duplicates
 
 
@@ -55,21 +83,40 @@ def data_directories(config: CibConfig) -> Iterator[tuple[Primitive, str, str, s
         key = _DATA_PARAMETERS.get(resource.type, "datadir")  # the usual name in third-party agents
         if resource.value(key).startswith("/"):
             yield resource, key, resource.value(key), resource.parameters[key][1]
-        volumes = re.findall(r"(?:-v|--volume)[= ](/(?!etc|usr|lib|dev|sys|proc|run|var/run|tmp)[^:\s]+):",
-                             resource.value("run_opts"))
-        if volumes and not any(is_under(volume, mount) for volume in volumes for mount in _colocated_mount_points(config.cib, resource)):
+        volumes = re.findall(
+            r"(?:-v|--volume)[= ](/(?!etc|usr|lib|dev|sys|proc|run|var/run|tmp)[^:\s]+):", resource.value("run_opts")
+        )
+        if volumes and not any(
+            is_under(volume, mount) for volume in volumes for mount in _colocated_mount_points(config.cib, resource)
+        ):
             yield resource, "run_opts", volumes[0], resource.parameters["run_opts"][1]
     for source, number, line in numbered_lines(config.service_files):
-        match = next(((key, key_match[1], agents) for key, agents in _DATA_KEYS.items() if (key_match := re.match(
-            rf"\s*(?:<Host\b.*\s)?{key.replace('_', '[-_]')}\s*[=:]?\s*['\"]?(?:\w+:)?(/[^'\"\s#:]*)", line, re.I))),
-                     None)
-        owners = [resource for resource in resources if match and match[2].fullmatch(resource.type.removesuffix(".service"))]
+        match = next(
+            (
+                (key, key_match[1], agents)
+                for key, agents in _DATA_KEYS.items()
+                if (
+                    key_match := re.match(
+                        rf"\s*(?:<Host\b.*\s)?{key.replace('_', '[-_]')}\s*[=:]?\s*['\"]?(?:\w+:)?(/[^'\"\s#:]*)",
+                        line,
+                        re.I,
+                    )
+                )
+            ),
+            None,
+        )
+        owners = [
+            resource for resource in resources if match and match[2].fullmatch(resource.type.removesuffix(".service"))
+        ]
         if match and len(owners) == 1:
             yield owners[0], match[0].partition("\\")[0], match[1], source.at(number)
 
 
-@cib_rule("not-on-its-disk", "the agent's metadata; the database's manual: data must be on the disk that moves",
-          SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "not-on-its-disk",
+    "the agent's metadata; the database's manual: data must be on the disk that moves",
+    SHOWN_BY_POWER_LOSS,
+)
 def check_data_on_local_disk(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A data directory is on the node's local disk, not on the shared file system of its service."""
     for resource, key, directory, location in data_directories(config):
@@ -77,25 +124,45 @@ def check_data_on_local_disk(config: CibConfig, _budget: float) -> Iterator[Diag
         if not mounts:
             disk = _uncolocated_disk(config.cib, resource, directory)
             # disk-not-bound covers the agent's own parameters.
-            if disk is not None and location not in {parameter_location for _, parameter_location in resource.parameters.values()}:
-                yield diagnostic_at(*(config.cib.at(group) for group in resource.parents[:1]), resource.location, location, disk.location,
-                         message=f"{resource.id}: {key}={directory} is on {disk.id}, but no constraint keeps the two together: on another node the directory is empty")
+            if disk is not None and location not in {
+                parameter_location for _, parameter_location in resource.parameters.values()
+            }:
+                yield diagnostic_at(
+                    *(config.cib.at(group) for group in resource.parents[:1]),
+                    resource.location,
+                    location,
+                    disk.location,
+                    message=f"{resource.id}: {key}={directory} is on {disk.id}, but no constraint keeps the two together: on another node the directory is empty",
+                )
             continue
         if any(is_under(directory, mount) for mount in mounts):
             continue
-        if resource.type == "exportfs" and (resource.value("fsid") in ("0", "root")
-                                       or any(is_under(mount, directory) for mount in mounts)):
+        if resource.type == "exportfs" and (
+            resource.value("fsid") in ("0", "root") or any(is_under(mount, directory) for mount in mounts)
+        ):
             continue  # each node has its own NFSv4 root export
-        similar_mounts = [other.parameters["directory"][1] for other in config.cib.resources if other.type == "Filesystem"
-                and get_close_matches(directory, [other.value("directory")], 1, 0.9)]
-        yield diagnostic_at(location, *similar_mounts, message=f"{resource.id}: {key}={directory} is not on a file system that moves with it ({', '.join(mounts)}): on the other node it is different or missing")
+        similar_mounts = [
+            other.parameters["directory"][1]
+            for other in config.cib.resources
+            if other.type == "Filesystem" and get_close_matches(directory, [other.value("directory")], 1, 0.9)
+        ]
+        yield diagnostic_at(
+            location,
+            *similar_mounts,
+            message=f"{resource.id}: {key}={directory} is not on a file system that moves with it ({', '.join(mounts)}): on the other node it is different or missing",
+        )
 
 
 def _uncolocated_disk(cib: Cib, resource: Primitive, directory: str) -> Primitive | None:
     """Return the file system that holds ``directory`` if ``resource`` is not colocated with it, otherwise None."""
-    disks = [other for other in cib.resources if other.clone is None and len(mount_point(other)) > 2
-             and is_under(directory, mount_point(other))]
-    is_colocated = any(is_constrained_to(cib, "rsc_colocation", resource.top_level_id, disk.top_level_id) for disk in disks)
+    disks = [
+        other
+        for other in cib.resources
+        if other.clone is None and len(mount_point(other)) > 2 and is_under(directory, mount_point(other))
+    ]
+    is_colocated = any(
+        is_constrained_to(cib, "rsc_colocation", resource.top_level_id, disk.top_level_id) for disk in disks
+    )
     return disks[0] if disks and not is_colocated else None
 
 
@@ -109,82 +176,153 @@ def _systemd_unit_paths(config: CibConfig) -> Iterator[tuple[Primitive, str, str
                 yield resource, match[1], match[2], source.at(number)
 
 
-@cib_rule("starts-before-its-disk", "Pacemaker Explained, groups: started in the order in which they stand", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "starts-before-its-disk",
+    "Pacemaker Explained, groups: started in the order in which they stand",
+    SHOWN_BY_POWER_LOSS,
+)
 def starts_before_its_disk(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A group starts a service before it mounts the file system that holds the service's files."""
     cib, reported = config.cib, set()
     known = {(resource.id, other.id) for resource, other in dependencies(cib)}  # group-out-of-order reports these
     for resource, key, directory, location in (*data_directories(config), *_systemd_unit_paths(config)):
         members = cib.primitives_in.get(resource.top_level_id, [])
-        later = [other for other in members[members.index(resource):] if other.type == "Filesystem"
-                 and len(other.value("directory")) > 1 and is_under(directory, other.value("directory"))]
-        if later and location not in {parameter_location for _, parameter_location in resource.parameters.values()} and resource.id not in reported \
-                and (resource.id, later[0].id) not in known:
+        later = [
+            other
+            for other in members[members.index(resource) :]
+            if other.type == "Filesystem"
+            and len(other.value("directory")) > 1
+            and is_under(directory, other.value("directory"))
+        ]
+        if (
+            later
+            and location not in {parameter_location for _, parameter_location in resource.parameters.values()}
+            and resource.id not in reported
+            and (resource.id, later[0].id) not in known
+        ):
             reported.add(resource.id)
-            yield diagnostic_at(*(cib.at(group) for group in resource.parents[:1]), resource.location, location,
-                     message=f"{resource.id} starts before {later[0].id} is mounted, which holds its {key} ({directory})")
+            yield diagnostic_at(
+                *(cib.at(group) for group in resource.parents[:1]),
+                resource.location,
+                location,
+                message=f"{resource.id} starts before {later[0].id} is mounted, which holds its {key} ({directory})",
+            )
 
 
 @cib_rule("pages-elsewhere", "the web server's manual: DocumentRoot, root", SHOWN_BY_POWER_LOSS)
 def check_document_root(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A web server has its own shared disk, but serves nothing from it."""
     for resource in config.cib.resources:
-        mounts = _colocated_mount_points(config.cib, resource) if _WEB_AGENT.fullmatch(resource.type.removesuffix(".service")) else []
+        mounts = (
+            _colocated_mount_points(config.cib, resource)
+            if _WEB_AGENT.fullmatch(resource.type.removesuffix(".service"))
+            else []
+        )
         colocated_ids = colocated_units(config.cib, resource)
-        if not mounts or any(other.type not in (*STORAGE_AGENTS, *HELPER_AGENTS) for other in config.cib.resources
-                             if other.top_level_id in colocated_ids and other is not resource):
+        if not mounts or any(
+            other.type not in (*STORAGE_AGENTS, *HELPER_AGENTS)
+            for other in config.cib.resources
+            if other.top_level_id in colocated_ids and other is not resource
+        ):
             continue  # another resource may be using the disk
-        roots = [(file.source.at(file.source.line_of(match.start(1))), match[1])
-                for file in config.service_files for match in _DOCUMENT_ROOT.finditer(file.source.text)]
+        roots = [
+            (file.source.at(file.source.line_of(match.start(1))), match[1])
+            for file in config.service_files
+            for match in _DOCUMENT_ROOT.finditer(file.source.text)
+        ]
         # Access rules and log paths do not define what is served.
-        content_lines = "\n".join(line for _, _, line in numbered_lines(config.service_files) if not _NOT_CONTENT.match(line))
-        if roots and not any(re.search(rf"{re.escape(mount.rstrip('/'))}(?![\w.-])", content_lines) for mount in mounts):
-            yield diagnostic_at(*(location for location, _ in roots),
-                     message=f"{resource.id} serves {' and '.join(dict.fromkeys(path for _, path in roots))}, but its disk is mounted on {', '.join(mounts)}: each node serves its own local pages, or none")
+        content_lines = "\n".join(
+            line for _, _, line in numbered_lines(config.service_files) if not _NOT_CONTENT.match(line)
+        )
+        if roots and not any(
+            re.search(rf"{re.escape(mount.rstrip('/'))}(?![\w.-])", content_lines) for mount in mounts
+        ):
+            yield diagnostic_at(
+                *(location for location, _ in roots),
+                message=f"{resource.id} serves {' and '.join(dict.fromkeys(path for _, path in roots))}, but its disk is mounted on {', '.join(mounts)}: each node serves its own local pages, or none",
+            )
 
 
 @cib_rule("listens-at-another", "the daemon's own manual: listen, bind, interfaces", SHOWN_BY_POWER_LOSS)
 def check_listen_address_of_other_service(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """An application keeps its files on the disk of one service, but listens on the VIP of another."""
     cib, vips = config.cib, address_resources(config.cib)
-    mounts = [resource for resource in cib.resources if resource.type == "Filesystem" and len(resource.value("directory")) > 1]
-    reported_files = {location.rpartition(":")[0] for rule in (check_document_root, check_data_on_local_disk) for diagnostic in rule(config, _budget)
-               for location in diagnostic.locations}
-    for file in (candidate for candidate in config.service_files if len(vips) > 1 and candidate.name not in reported_files):
+    mounts = [
+        resource for resource in cib.resources if resource.type == "Filesystem" and len(resource.value("directory")) > 1
+    ]
+    reported_files = {
+        location.rpartition(":")[0]
+        for rule in (check_document_root, check_data_on_local_disk)
+        for diagnostic in rule(config, _budget)
+        for location in diagnostic.locations
+    }
+    for file in (
+        candidate for candidate in config.service_files if len(vips) > 1 and candidate.name not in reported_files
+    ):
         text = file.source.text
-        used = [resource for resource in mounts if re.search(
-            rf"(?<![\w.-]){re.escape(resource.value('directory').rstrip('/'))}(?![\w.-])", text)]
+        used = [
+            resource
+            for resource in mounts
+            if re.search(rf"(?<![\w.-]){re.escape(resource.value('directory').rstrip('/'))}(?![\w.-])", text)
+        ]
         colocated_ids = {unit for resource in used for unit in colocated_units(cib, resource)}
         for source, number, line in numbered_lines([file] if colocated_ids else []):
             configured = listen_addresses(line.partition("#")[0])
             listened_vips = [address for address in vips if address in configured]
-            if listened_vips and not any(resource.top_level_id in colocated_ids for address in listened_vips for resource in vips[address]):
-                yield diagnostic_at(source.at(number), message=f"the application listens on {listened_vips[0]}, which moves with a different service than its disk: it is unreachable when the two run on different nodes")
+            if listened_vips and not any(
+                resource.top_level_id in colocated_ids for address in listened_vips for resource in vips[address]
+            ):
+                yield diagnostic_at(
+                    source.at(number),
+                    message=f"the application listens on {listened_vips[0]}, which moves with a different service than its disk: it is unreachable when the two run on different nodes",
+                )
 
 
 def may_share_node(cib: Cib, first: Primitive, second: Primitive) -> bool:
     """Return whether two resources may run on the same node, because no mandatory anti-colocation separates them."""
-    return not any({first.top_level_id, second.top_level_id} == set(pair) for colocation in cib.constraints("rsc_colocation")
-                   if score_or_zero(colocation.get("score", "INFINITY")) <= -INFINITY for pair in cib.dependencies(colocation))
+    return not any(
+        {first.top_level_id, second.top_level_id} == set(pair)
+        for colocation in cib.constraints("rsc_colocation")
+        if score_or_zero(colocation.get("score", "INFINITY")) <= -INFINITY
+        for pair in cib.dependencies(colocation)
+    )
 
 
-@cib_rule("lock-not-shared", "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
-          SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "lock-not-shared",
+    "ocf_heartbeat_CTDB(7): ctdb_recovery_lock is on a file system that all nodes have",
+    SHOWN_BY_POWER_LOSS,
+)
 def lock_not_shared(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """CTDB's recovery lock is not on a file system that all nodes share."""
-    shared = [resource.value("directory") for resource in config.cib.resources
-              if resource.type == "Filesystem" and resource.clone is not None and resource.value("directory")]
+    shared = [
+        resource.value("directory")
+        for resource in config.cib.resources
+        if resource.type == "Filesystem" and resource.clone is not None and resource.value("directory")
+    ]
     for resource in config.cib.resources:
         lock = resource.value("ctdb_recovery_lock")
-        if resource.type == "CTDB" and lock.startswith("/") and shared and not any(is_under(lock, directory) for directory in shared):
-            yield diagnostic_at(resource.parameters["ctdb_recovery_lock"][1],
-                     message=f"{resource.id}: {lock} is not on a file system that all nodes share ({', '.join(shared)}): each node takes its own lock and acts as the recovery master")
+        if (
+            resource.type == "CTDB"
+            and lock.startswith("/")
+            and shared
+            and not any(is_under(lock, directory) for directory in shared)
+        ):
+            yield diagnostic_at(
+                resource.parameters["ctdb_recovery_lock"][1],
+                message=f"{resource.id}: {lock} is not on a file system that all nodes share ({', '.join(shared)}): each node takes its own lock and acts as the recovery master",
+            )
 
 
-@cib_rule("folder-twice", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", SHOWN_BY_POWER_LOSS)
+@cib_rule(
+    "folder-twice", "ocf_heartbeat_Filesystem(7): directory; ocf_heartbeat_exportfs(7): fsid", SHOWN_BY_POWER_LOSS
+)
 def check_duplicate_mount_point(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """Two file systems have the same mount point, or two exports have the same fsid."""
-    for agent, parameter, problem in (("Filesystem", "directory", "are mounted on"), ("exportfs", "fsid", "have the fsid")):
+    for agent, parameter, problem in (
+        ("Filesystem", "directory", "are mounted on"),
+        ("exportfs", "fsid", "have the fsid"),
+    ):
         seen: dict[str, Primitive] = {}
         for resource in config.cib.resources:
             value = resource.value(parameter).rstrip("/")
@@ -196,10 +334,16 @@ def check_duplicate_mount_point(config: CibConfig, _budget: float) -> Iterator[D
             identity = "directory" if agent == "exportfs" else "device"
             same = first.value(identity) == resource.value(identity)
             if first is not resource and not same and may_share_node(config.cib, resource, first):
-                consequence = "the later one hides the first" if agent == "Filesystem" else \
-                    "clients confuse the two after a failover"
-                yield diagnostic_at(resource.parameters[parameter][1], first.parameters[parameter][1],
-                         message=f"{resource.id} and {first.id} {problem} {value}: {consequence}")
+                consequence = (
+                    "the later one hides the first"
+                    if agent == "Filesystem"
+                    else "clients confuse the two after a failover"
+                )
+                yield diagnostic_at(
+                    resource.parameters[parameter][1],
+                    first.parameters[parameter][1],
+                    message=f"{resource.id} and {first.id} {problem} {value}: {consequence}",
+                )
 
 
 def _volume(resource: Primitive) -> tuple[str, str]:
@@ -221,11 +365,17 @@ def volume_not_active(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         same_group = [activator for activator in activators if activator.value("vgname") == group]
         same_unit = [activator for activator in activators if activator.top_level_id == resource.top_level_id]
         if same_group and all(activator.value("lvname") not in ("", volume) for activator in same_group):
-            yield diagnostic_at(*(activator.parameters["lvname"][1] for activator in same_group), resource.location,
-                     message=f"{resource.id} needs the volume {volume}, but {same_group[0].id} activates only {same_group[0].value('lvname')}: it cannot be mounted")
+            yield diagnostic_at(
+                *(activator.parameters["lvname"][1] for activator in same_group),
+                resource.location,
+                message=f"{resource.id} needs the volume {volume}, but {same_group[0].id} activates only {same_group[0].value('lvname')}: it cannot be mounted",
+            )
         elif not same_group and same_unit and activated <= used:
             parameter = "device" if "device" in resource.parameters else "path"
-            yield diagnostic_at(resource.parameters[parameter][1], message=f"{resource.id} needs the volume group {group}, but the cluster activates {', '.join(sorted(activated))}: it cannot be mounted")
+            yield diagnostic_at(
+                resource.parameters[parameter][1],
+                message=f"{resource.id} needs the volume group {group}, but the cluster activates {', '.join(sorted(activated))}: it cannot be mounted",
+            )
 
 
 @cib_rule("disk-by-its-turn", "udev(7), persistent names: /dev/disk/by-path, by-id", SHOWN_BY_POWER_LOSS)
@@ -234,28 +384,46 @@ def check_unstable_device_name(config: CibConfig, _budget: float) -> Iterator[Di
     for resource in config.cib.resources:
         device, members = resource.value("device"), config.cib.primitives_in[resource.top_level_id]
         if re.match(r"/dev/sd[a-z]+\d*$", device) and any(other.type == "iscsi" for other in members):
-            yield diagnostic_at(resource.parameters["device"][1],
-                     message=f"{resource.id}: {device}: iSCSI disks get these names in the order of discovery, so on another node this may be a different disk. Use a name in /dev/disk/by-path")
+            yield diagnostic_at(
+                resource.parameters["device"][1],
+                message=f"{resource.id}: {device}: iSCSI disks get these names in the order of discovery, so on another node this may be a different disk. Use a name in /dev/disk/by-path",
+            )
 
 
 @cib_rule("volume-group-other", "ocf_heartbeat_LVM-activate(7): vgname", SHOWN_BY_POWER_LOSS)
 def check_wrong_volume_group(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """The cluster activates an unused volume group, while a colocated resource needs one that is never activated."""
     cib = config.cib
-    groups = {resource.value("vgname") or resource.value("volgrpname"): resource for resource in cib.resources
-              if resource.type in ("LVM", "LVM-activate")}
+    groups = {
+        resource.value("vgname") or resource.value("volgrpname"): resource
+        for resource in cib.resources
+        if resource.type in ("LVM", "LVM-activate")
+    }
     for name, activator in groups.items():
         colocated_ids = colocated_units(cib, activator)
-        others = [resource for resource in cib.resources if resource is not activator and resource.type not in ("LVM", "LVM-activate")]
+        others = [
+            resource
+            for resource in cib.resources
+            if resource is not activator and resource.type not in ("LVM", "LVM-activate")
+        ]
         values = [value for resource in others for value, _ in resource.parameters.values()]
-        if not name or any(re.search(rf"(?<![\w-]){re.escape(name)}(?!\w)", text.replace("--", "-")) for text in values):
+        if not name or any(
+            re.search(rf"(?<![\w-]){re.escape(name)}(?!\w)", text.replace("--", "-")) for text in values
+        ):
             continue
         for resource in others:
             group = _volume(resource)[0]
-            if (resource.type in ("Filesystem", "iSCSILogicalUnit") and resource.top_level_id in colocated_ids and group
-                    and group not in groups):
+            if (
+                resource.type in ("Filesystem", "iSCSILogicalUnit")
+                and resource.top_level_id in colocated_ids
+                and group
+                and group not in groups
+            ):
                 group_parameter = "vgname" if "vgname" in activator.parameters else "volgrpname"
                 device_parameter = "device" if "device" in resource.parameters else "path"
-                yield diagnostic_at(activator.parameters[group_parameter][1], resource.parameters[device_parameter][1],
-                         message=f"{activator.id} activates {name}, which nothing uses, but {resource.id} needs {resource.value(device_parameter)}, which nothing activates")
+                yield diagnostic_at(
+                    activator.parameters[group_parameter][1],
+                    resource.parameters[device_parameter][1],
+                    message=f"{activator.id} activates {name}, which nothing uses, but {resource.id} needs {resource.value(device_parameter)}, which nothing activates",
+                )
                 break

@@ -5,7 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import (
+    Diagnostic,
+    SHOWN_BY_MOVE,
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REJOIN,
+    cib_rule,
+    diagnostic_at,
+)
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.source_config import CibConfig, nodes_of
@@ -20,64 +27,121 @@ def _may_run_apart(cib: Cib, first: Primitive, second: Primitive) -> bool:
     """Return whether two resources may run on different nodes at the same time."""
     if first.top_level_id == second.top_level_id:
         return first.clone is not None
-    return not any({first.top_level_id, second.top_level_id} == set(pair) for colocation in cib.constraints("rsc_colocation")
-                   if score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY for pair in cib.dependencies(colocation))
+    return not any(
+        {first.top_level_id, second.top_level_id} == set(pair)
+        for colocation in cib.constraints("rsc_colocation")
+        if score_or_zero(colocation.get("score", "INFINITY")) >= INFINITY
+        for pair in cib.dependencies(colocation)
+    )
 
 
-@cib_rule("disk-mounted-twice", "mount(8); Red Hat, Configuring GFS2: a local file system is mounted by one node",
-          SHOWN_BY_REJOIN)
+@cib_rule(
+    "disk-mounted-twice",
+    "mount(8); Red Hat, Configuring GFS2: a local file system is mounted by one node",
+    SHOWN_BY_REJOIN,
+)
 def disk_mounted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A file system that is not cluster-aware can be mounted twice at the same time."""
     cib = config.cib
-    mounts = [resource for resource in cib.resources if resource.type == "Filesystem" and resource.value("fstype").lower() in _LOCAL_FILESYSTEMS
-              and not {"ro", "bind"} & set(resource.value("options").split(",")) and "subvol" not in resource.value("options")]
+    mounts = [
+        resource
+        for resource in cib.resources
+        if resource.type == "Filesystem"
+        and resource.value("fstype").lower() in _LOCAL_FILESYSTEMS
+        and not {"ro", "bind"} & set(resource.value("options").split(","))
+        and "subvol" not in resource.value("options")
+    ]
     uses_local_disks = any(resource.type in _LOCAL_DISK_AGENTS for resource in cib.resources)
     for resource in mounts:
         meta = cib.meta_of(resource.clone) if resource.clone is not None else {}
-        if resource.clone is not None and meta.get("clone-max", ("", ""))[0] != "1" and not uses_local_disks and not cib.is_promotable(
-                resource.clone.get("id")):
-            yield diagnostic_at(resource.location, cib.at(resource.clone), resource.parameters["fstype"][1],
-                     message=f"{resource.id}: all nodes mount {resource.value('fstype')} on {resource.value('device')} at once: it is not a cluster file system and will be corrupted")
+        if (
+            resource.clone is not None
+            and meta.get("clone-max", ("", ""))[0] != "1"
+            and not uses_local_disks
+            and not cib.is_promotable(resource.clone.get("id"))
+        ):
+            yield diagnostic_at(
+                resource.location,
+                cib.at(resource.clone),
+                resource.parameters["fstype"][1],
+                message=f"{resource.id}: all nodes mount {resource.value('fstype')} on {resource.value('device')} at once: it is not a cluster file system and will be corrupted",
+            )
     for resource in cib.resources:
-        if resource.type == "LVM-activate" and resource.value("vg_access_mode") == "lvmlockd" and resource.clone is not None and (
-                resource.value("activation_mode", "exclusive") != "shared"):
-            yield diagnostic_at(resource.parameters.get("activation_mode", resource.parameters["vg_access_mode"])[1], cib.at(resource.clone),
-                     message=f"{resource.id} is cloned, but activates the volume group exclusively (activation_mode): the second node cannot activate it")
+        if (
+            resource.type == "LVM-activate"
+            and resource.value("vg_access_mode") == "lvmlockd"
+            and resource.clone is not None
+            and (resource.value("activation_mode", "exclusive") != "shared")
+        ):
+            yield diagnostic_at(
+                resource.parameters.get("activation_mode", resource.parameters["vg_access_mode"])[1],
+                cib.at(resource.clone),
+                message=f"{resource.id} is cloned, but activates the volume group exclusively (activation_mode): the second node cannot activate it",
+            )
     for index, resource in enumerate(mounts):
         for other in mounts[:index]:
-            if resource.value("device") != other.value("device") or not resource.value("device") or not (
-                    resource.clone is other.clone is None):
+            if (
+                resource.value("device") != other.value("device")
+                or not resource.value("device")
+                or not (resource.clone is other.clone is None)
+            ):
                 continue
             if resource.top_level_id == other.top_level_id and resource.value("directory") != other.value("directory"):
-                yield diagnostic_at(resource.parameters["device"][1], other.parameters["device"][1],
-                         message=f"{resource.id} and {other.id} both mount {resource.value('device')}: {resource.value('directory')} and {other.value('directory')} show the same files, and the data meant for one of them is missing")
+                yield diagnostic_at(
+                    resource.parameters["device"][1],
+                    other.parameters["device"][1],
+                    message=f"{resource.id} and {other.id} both mount {resource.value('device')}: {resource.value('directory')} and {other.value('directory')} show the same files, and the data meant for one of them is missing",
+                )
             elif _may_run_apart(cib, resource, other):
-                yield diagnostic_at(resource.parameters["device"][1], other.parameters["device"][1],
-                         message=f"{resource.id} and {other.id} both mount {resource.value('device')} and may run on different nodes: the file system will be corrupted")
+                yield diagnostic_at(
+                    resource.parameters["device"][1],
+                    other.parameters["device"][1],
+                    message=f"{resource.id} and {other.id} both mount {resource.value('device')} and may run on different nodes: the file system will be corrupted",
+                )
 
 
 @cib_rule("address-twice", "ocf_heartbeat_IPaddr2(7): ip", SHOWN_BY_POWER_LOSS)
 def address_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     """A VIP is also a node's fixed address, belongs to two resources, or is cloned to all nodes."""
     seen: dict[str, Primitive] = {}
-    nodes_by_address = {address: node for node in (nodes_of(config.corosync) if config.corosync else ())
-           for address in (directive.value for directive in node.body or () if directive.name.startswith("ring"))}
+    nodes_by_address = {
+        address: node
+        for node in (nodes_of(config.corosync) if config.corosync else ())
+        for address in (directive.value for directive in node.body or () if directive.name.startswith("ring"))
+    }
     for resource in config.cib.resources:
         if config.corosync and resource.type in ADDRESS_AGENTS and resource.value("ip") in nodes_by_address:
-            yield diagnostic_at(resource.parameters["ip"][1], config.corosync.at(nodes_by_address[resource.value("ip")]),
-                     message=f"{resource.id}: {resource.value('ip')} is the fixed address of a node: two nodes have it when the service runs elsewhere")
-        if resource.type == "IPaddr2" and resource.clone is not None and resource.value("nic")[:2] != "lo" and not is_true(
-                config.cib.meta_of(resource.clone), "globally-unique", False) and not config.cib.is_promotable(
-                resource.clone.get("id")) and config.cib.meta_of(resource.clone).get("clone-max", ("", ""))[0] != "1":
-            yield diagnostic_at(config.cib.at(resource.clone), message=f"{resource.id} is in a clone that is not globally unique: all nodes have the address {resource.value('ip')} at once")
+            yield diagnostic_at(
+                resource.parameters["ip"][1],
+                config.corosync.at(nodes_by_address[resource.value("ip")]),
+                message=f"{resource.id}: {resource.value('ip')} is the fixed address of a node: two nodes have it when the service runs elsewhere",
+            )
+        if (
+            resource.type == "IPaddr2"
+            and resource.clone is not None
+            and resource.value("nic")[:2] != "lo"
+            and not is_true(config.cib.meta_of(resource.clone), "globally-unique", False)
+            and not config.cib.is_promotable(resource.clone.get("id"))
+            and config.cib.meta_of(resource.clone).get("clone-max", ("", ""))[0] != "1"
+        ):
+            yield diagnostic_at(
+                config.cib.at(resource.clone),
+                message=f"{resource.id} is in a clone that is not globally unique: all nodes have the address {resource.value('ip')} at once",
+            )
         address = resource.value("ip").split("/")[0]
         if resource.type in ADDRESS_AGENTS and address and resource.clone is None and resource.value("nic") != "lo":
             if address in seen and _may_run_apart(config.cib, resource, seen[address]):
-                yield diagnostic_at(resource.parameters["ip"][1], seen[address].parameters["ip"][1],
-                         message=f"{resource.id} and {seen[address].id} both have the address {address}: two nodes may answer for it")
+                yield diagnostic_at(
+                    resource.parameters["ip"][1],
+                    seen[address].parameters["ip"][1],
+                    message=f"{resource.id} and {seen[address].id} both have the address {address}: two nodes may answer for it",
+                )
             elif address in seen and resource.top_level_id == seen[address].top_level_id:
-                yield diagnostic_at(resource.parameters["ip"][1], seen[address].parameters["ip"][1],
-                         message=f"{resource.id} and {seen[address].id} both have the address {address}: the address meant for one of them is missing")
+                yield diagnostic_at(
+                    resource.parameters["ip"][1],
+                    seen[address].parameters["ip"][1],
+                    message=f"{resource.id} and {seen[address].id} both have the address {address}: the address meant for one of them is missing",
+                )
             seen.setdefault(address, resource)
 
 
@@ -89,7 +153,15 @@ def unit_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if resource.kind not in ("systemd", "service", "lsb", "upstart") or resource.clone is not None:
             continue
         first = seen.setdefault(resource.type.removesuffix(".service"), resource)
-        are_kept_apart = any({resource.top_level_id, first.top_level_id} == set(pair) for colocation in config.cib.constraints("rsc_colocation")
-                     if score_or_zero(colocation.get("score", "INFINITY")) <= -INFINITY for pair in config.cib.dependencies(colocation))
+        are_kept_apart = any(
+            {resource.top_level_id, first.top_level_id} == set(pair)
+            for colocation in config.cib.constraints("rsc_colocation")
+            if score_or_zero(colocation.get("score", "INFINITY")) <= -INFINITY
+            for pair in config.cib.dependencies(colocation)
+        )
         if first is not resource and not are_kept_apart:
-            yield diagnostic_at(resource.location, first.location, message=f"{resource.id} and {first.id} manage the same unit {resource.type}: when they share a node, stopping one stops the other")
+            yield diagnostic_at(
+                resource.location,
+                first.location,
+                message=f"{resource.id} and {first.id} manage the same unit {resource.type}: when they share a node, stopping one stops the other",
+            )
