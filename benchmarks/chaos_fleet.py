@@ -19,11 +19,11 @@ from typing import Any
 import dask
 import distributed
 
-from fenceline.chaos.workers import fleet
-from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan
+from fenceline.chaos.workers import fleet
+from fenceline.chaos.workers.pool import Job
 from fenceline.model.verdict import Verdict
 
 IDENTITY = {"code": "x"}
@@ -75,7 +75,8 @@ def main(arguments: list[str]) -> int:
                 done += store.end(message.number, outcome_from_json(message.outcome), 0.0)
         seconds = time.monotonic() - start
         print(
-            f"{done} episodes by {workers} workers in {seconds:.0f} s: {1000 * seconds / done:.1f} ms each, {1000 * (time.process_time() - cpu) / done:.1f} ms of CPU; none lost or duplicated"
+            f"{done} episodes by {workers} workers in {seconds:.0f} s: {1000 * seconds / done:.1f} ms each, "
+            f"{1000 * (time.process_time() - cpu) / done:.1f} ms of CPU; none lost or duplicated"
         )
         pool.close()
     return 0

@@ -14,10 +14,10 @@ import sys
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.profile import Profile, load_profile
+from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Schedule
 from fenceline.model.load import load_topology
 from fenceline.report.stats import bootstrap
@@ -228,15 +228,26 @@ def main(arguments: Sequence[str]) -> int:
 
     for name in DEFECTS:
         print(
-            f"| {name} | {' | '.join(format_median([trial[name] for trial in first_episodes[strategy]]) for strategy in STRATEGIES)} |"
+            f"| {name} | "
+            + " | ".join(format_median([trial[name] for trial in first_episodes[strategy]]) for strategy in STRATEGIES)
+            + " |"
         )
     print(
-        f"| all of them | {' | '.join(format_median([max(trial.values()) for trial in first_episodes[strategy]]) for strategy in STRATEGIES)} |"
+        "| all of them | "
+        + " | ".join(
+            format_median([max(trial.values()) for trial in first_episodes[strategy]]) for strategy in STRATEGIES
+        )
+        + " |"
     )
     print(
         f"| of {len(DEFECTS)}, shown within {episodes} | "
         + " | ".join(
-            f"{statistics.mean(sum(value <= episodes for value in trial.values()) for trial in first_episodes[strategy]):.1f}"
+            format(
+                statistics.mean(
+                    sum(value <= episodes for value in trial.values()) for trial in first_episodes[strategy]
+                ),
+                ".1f",
+            )
             for strategy in STRATEGIES
         )
         + " |"

@@ -24,15 +24,15 @@ from functools import cached_property
 from itertools import pairwise, product
 from pathlib import Path
 
-from fenceline.chaos.confirmation import Confirmation, ConfirmPlan
-from fenceline.chaos.workers.pool import WorkerPool
-from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.campaign_store import NAME, CampaignStore
+from fenceline.chaos.confirmation import Confirmation, ConfirmPlan
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import family, load_profile
 from fenceline.chaos.run_to_schedule import schedule_of_run
 from fenceline.chaos.schedule import Action, Schedule, ScheduleError, dump_schedule, parse_schedule, topology_of
+from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import log_progress
@@ -40,8 +40,8 @@ from fenceline.core.project import current_project
 from fenceline.faults import FAULTS
 from fenceline.faults.samples import chaos_samples
 from fenceline.judge.verdict import load_run
-from fenceline.model.impact import Impact
 from fenceline.model.documents import parse_yaml
+from fenceline.model.impact import Impact
 
 _DRIVER, _PROFILE = "virtual", "everything"
 _CAMPAIGN_EPISODES, _LENGTH_S = 1000, 45.0

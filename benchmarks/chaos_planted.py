@@ -29,15 +29,15 @@ from typing import Any
 
 from benchmarks.chaos_guidance import STRATEGIES, pair_schedule
 from fenceline.chaos.campaign import Campaign
-from fenceline.chaos.random_stream import RandomStream
-from fenceline.chaos.workers.pool import WorkerPool
+from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.generation.guide import Guide
-from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import Profile
+from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, Schedule
+from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.workers.process import worker_command
 from fenceline.cli.commands.chaos import reap_dead
 from fenceline.cli.commands.cluster import log_progress
@@ -265,7 +265,8 @@ def print_results(output: Path) -> int:
     for name, cells in rows.items():
         print(f"| {name} | {' | '.join(cells)} |")
     print(
-        f"\n{len(outcomes_by_strategy[_SINGLE])} single faults and {len(outcomes_by_strategy[_AIMED])} aimed schedules were run",
+        f"\n{len(outcomes_by_strategy[_SINGLE])} single faults and {len(outcomes_by_strategy[_AIMED])} aimed "
+        "schedules were run",
         *problems,
         sep="\n",
     )

@@ -41,14 +41,16 @@ def main() -> int:
     print(f"{'known (s)':>10} {'reported (s)':>12} {'error (ms)':>10} {'bound (ms)':>10}")
     for comparison in compared:
         cells = (
-            f"{comparison.reported.seconds:12.4f} {comparison.error * 1e3:10.2f} {comparison.reported.plus_minus * 1e3:10.2f}"
+            f"{comparison.reported.seconds:12.4f} {comparison.error * 1e3:10.2f} "
+            f"{comparison.reported.plus_minus * 1e3:10.2f}"
             if comparison.reported
             else "      missed"
         )
         print(f"{comparison.known.seconds:10.4f} {cells}{'' if comparison.within_bound else '  OUTSIDE'}")
     target = f"service of {options.cluster}" if options.cluster else "plain HTTP server"
     print(
-        f"{target}: n={summary['n']:.0f} missed={summary['missed']:.0f} error: median {summary['median'] * 1e3:.1f} ms, "
+        f"{target}: n={summary['n']:.0f} missed={summary['missed']:.0f} error: median {summary['median'] * 1e3:.1f} "
+        "ms, "
         f"p95 {summary['p95'] * 1e3:.1f} ms, max {summary['max'] * 1e3:.1f} ms, bias {summary['bias'] * 1e3:+.1f} ms; "
         f"without the service's own time to answer: median {summary['own_median'] * 1e3:.1f} ms, "
         f"p95 {summary['own_p95'] * 1e3:.1f} ms, max {summary['own_max'] * 1e3:.1f} ms; "

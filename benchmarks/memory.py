@@ -70,7 +70,8 @@ def measure(cluster: Cluster, balloons: list[int]) -> None:
     pids = [program_pid(member.processes()[0]) for member in members]
     move_and_return(cluster)
     print(
-        f"| a member of 512M | MiB of host memory |\n|---|---|\n| unchanged | {sum(map(host_memory_mib, pids)) / 2:.0f} |"
+        "| a member of 512M | MiB of host memory |\n|---|---|\n| unchanged | "
+        f"{sum(map(host_memory_mib, pids)) / 2:.0f} |"
     )
     first_pages, second_pages = map(page_digests, pids)
     print(

@@ -42,7 +42,8 @@ def main() -> int:
         cluster.up()
         try:
             print(
-                f"{'percent':>8} {'packets':>8} {'per s':>9} {'links down':>11} {'splits':>6} {'first (s)':>10} {'model':>8}"
+                f"{'percent':>8} {'packets':>8} {'per s':>9} {'links down':>11} {'splits':>6} {'first (s)':>10} "
+                f"{'model':>8}"
             )
             for percent in options.percent or (1, 2, 5, 10, 20):
                 row = measure(cluster, percent, options.seconds)

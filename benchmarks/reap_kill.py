@@ -20,9 +20,9 @@ import tempfile
 import time
 from pathlib import Path
 
+from fenceline.host import process
 from fenceline.journal.journal import open_entries
 from fenceline.machines.reaper import reap
-from fenceline.host import process
 
 ROOT = Path(__file__).resolve().parents[1]
 RUN_DURATION_S = 19.0  # duration on an idle host: bring-up, faults, healing and teardown
@@ -70,7 +70,8 @@ def main() -> int:
         killed += was_alive
         total += leftovers
         print(
-            f"run {number} of {options.runs}: {moment}, {'killed' if was_alive else 'already finished'}; residue: {', '.join(leftovers) or 'none'}",
+            f"run {number} of {options.runs}: {moment}, {'killed' if was_alive else 'already finished'}; residue: "
+            f"{', '.join(leftovers) or 'none'}",
             flush=True,
         )
     print(f"{options.runs} clusters, {killed} killed while running; residue: {len(total)}")

@@ -140,7 +140,8 @@ def main() -> int:
             if None in durations:
                 return 1
             print(
-                f"{name:16}{min(durations):9.1f}{statistics.median(durations):9.1f}{max(durations):9.1f}{target_s or '':>9}",
+                f"{name:16}{min(durations):9.1f}{statistics.median(durations):9.1f}"
+                f"{max(durations):9.1f}{target_s or '':>9}",
                 flush=True,
             )
     return 0

@@ -41,7 +41,8 @@ class Run:
     simulation_cpu_s: float = 0.0  # seconds so far
 
     def count_steps_of(self, calendar: Calendar) -> None:
-        """Add the CPU time of each calendar step to ``simulation_cpu_s``. All simulation work happens in these steps."""
+        """Add the CPU time of each calendar step to ``simulation_cpu_s``. All simulation work happens in these
+        steps."""
         step = calendar.step
 
         def timed() -> bool:
@@ -131,7 +132,8 @@ def main() -> int:
         print(f"{'':28}{'virtual s':>10}{'real s':>9}{'guests CPU s':>14}{'harness CPU s':>15}{'sim':>7}")
         for name, virtual, real, guests, harness, simulation in runs[-1].phases:
             print(
-                f"{name:28}{virtual:10.3f}{real:9.2f}{guests:14.2f}{harness:15.2f}{simulation / (guests + harness):7.0%}"
+                f"{name:28}{virtual:10.3f}{real:9.2f}{guests:14.2f}{harness:15.2f}"
+                f"{simulation / (guests + harness):7.0%}"
             )
         print("steps {}, digest {}, event log {}".format(*runs[-1].fingerprint), flush=True)
     differ = [number for number, run in enumerate(runs, 1) if run.fingerprint != runs[0].fingerprint]

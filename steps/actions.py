@@ -13,8 +13,8 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.network import shapes
 from fenceline.model.event import is_fencing
 from fenceline.model.totem import Totem
-from fenceline.scenario.step_requirements import injects, needs
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import injects, needs
 from fenceline.steps.patterns import networks, phrase, when
 
 

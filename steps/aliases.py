@@ -13,7 +13,8 @@ ALIASES = {
     'the promise "{}" may break, too': 'the invariant "{}" may also be violated',
     'the promise "{}" is broken within {}': 'the invariant "{}" is violated within {}',
     "the cluster is whole again within {}": "the cluster has recovered within {}",
-    "the cluster software is restarted on {}, whole again within {} each time": "the cluster software is restarted on {}, recovering within {} each time",
+    "the cluster software is restarted on {}, whole again within {} each "
+    "time": "the cluster software is restarted on {}, recovering within {} each time",
     "the networks of {} are mended": "the networks of {} are restored",
     "the {} of {} is mended": "the {} of {} is restored",
     "the partition is mended": "the partition is healed",
@@ -29,7 +30,8 @@ ALIASES = {
     "all that was to come has come within {}": "all scheduled steps have run within {}",
     "DRBD tells of a split brain of {}": "DRBD reports a split brain of {}",
     "at most {} are lost, as its protocol may": "at most {} are lost, as its protocol allows",
-    "no node has anything to show that it should not: core files, crashes, full disks, empty logs": "no node has core files, crashes, full disks or empty logs",
+    "no node has anything to show that it should not: core files, crashes, full disks, empty "
+    "logs": "no node has core files, crashes, full disks or empty logs",
 }
 
 _FORMER_PATTERNS = [

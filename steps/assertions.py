@@ -7,17 +7,17 @@ from collections.abc import Collection, Sequence
 from dataclasses import asdict
 from typing import cast
 
-from fenceline.model.topology import Daemon
 from fenceline.core.errors import ClusterSilent
 from fenceline.faults.admin.cluster_software import configuration_digests
 from fenceline.guest import audit
 from fenceline.judge.registry import INVARIANTS
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event, good_reply, is_event, is_fencing
+from fenceline.model.topology import Daemon
 from fenceline.model.verdict import Outage, Verdict
-from fenceline.scenario.timed_assertions import DeadlineMissed
-from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import needs
+from fenceline.scenario.timed_assertions import DeadlineMissed
 from fenceline.scenario.vip_tracker import VipTracker
 from fenceline.stacks.state import ClusterState
 from fenceline.steps.patterns import phrase, then, when
@@ -114,7 +114,11 @@ def _quick_reboot_hint(context: ScenarioContext, service: str) -> str:
     ]
     if last_reply is None or not boots or context.cluster.topology.boot_time:
         return ""
-    return f"; it runs on {last_reply.data['from']}, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after the fault. These machines boot in seconds, whereas servers take minutes: set boot_time: 30s in the topology to delay them"
+    return (
+        f"; it runs on {last_reply.data['from']}, which started again {(boots[0].t_ns - since_ns) / 1e9:.1f} s after "
+        "the fault. These machines boot in seconds, whereas servers take minutes: set boot_time: 30s in the "
+        "topology to delay them"
+    )
 
 
 @then(phrase(r"<service> relocates to <node> within <seconds>"))
@@ -146,7 +150,8 @@ def relocates(context: ScenarioContext, service: str, node: str, seconds: str) -
 
 @then(phrase(r"<service> answers within <seconds>"))
 def answers(context: ScenarioContext, service: str, seconds: str) -> None:
-    """Assert that a request sent after the fault became active is answered by a node that the fault did not take out."""
+    """Assert that a request sent after the fault became active is answered by a node that the fault did not take
+    out."""
     is_good_reply = good_reply(service, context.moments.fault_injected_ns)
     context.since_fault.expect_event(
         lambda event: is_good_reply(event) and not context.faults.is_lost(event.data["from"]),

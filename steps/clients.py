@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from fenceline.model.event import good_reply
-from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import needs
 from fenceline.steps.patterns import phrase, then
 
 #: Errors that start like this are timeouts, which count as a pause. All others are real errors.

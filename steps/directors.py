@@ -14,7 +14,8 @@ _STABLE_S = 1.0
 
 @then(phrase(r"every client of <service> is answered again within <seconds>"))
 def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
-    """Assert that all clients get replies, including those behind a router, which may have missed the move of the VIP."""
+    """Assert that all clients get replies, including those behind a router, which may have missed the move of the
+    VIP."""
     recovery_s = context.since_fault.expect_quiet_period(
         lambda since: failed_reply(service, since, ("reply", "reply.routed")),
         float(seconds),
@@ -27,7 +28,8 @@ def all_answered(context: ScenarioContext, service: str, seconds: str) -> None:
 
 
 def _is_in_front(context: ScenarioContext, service: str, node: str) -> bool:
-    """Return whether other machines answer on behalf of ``node``: a director's real servers, or an NFS server's client."""
+    """Return whether other machines answer on behalf of ``node``: a director's real servers, or an NFS server's
+    client."""
     real_servers = context.cluster.topology.services[service].real_servers
     return bool(real_servers) and node not in real_servers
 

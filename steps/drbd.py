@@ -6,12 +6,12 @@ from typing import cast
 
 from fenceline.faults.storage.drbd import DrbdSplitBrain, is_in_sync, repair_split_brain
 from fenceline.judge import build_history
-from fenceline.judge.invariants.durability import lost_records
 from fenceline.judge.invariants.drbd_replicas import SPLIT_BRAIN
+from fenceline.judge.invariants.durability import lost_records
 from fenceline.model.event import Event, is_event
 from fenceline.scenario.anchors import replica_behind
-from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import needs
 from fenceline.steps.assertions import assert_invariant
 from fenceline.steps.patterns import phrase, then, when
 

@@ -19,7 +19,7 @@ from fenceline.faults.parameters import NETWORK, types_of
 from fenceline.faults.step_text import StepText
 from fenceline.scenario.context import ScenarioContext
 from fenceline.steps.aliases import AliasingParser
-from fenceline.steps.patterns import NUMBER, given, networks, when, placeholder_pattern
+from fenceline.steps.patterns import NUMBER, given, networks, placeholder_pattern, when
 
 _DECORATORS = {"given": given, "when": when}
 
@@ -77,7 +77,8 @@ def placeholder(cls: type[Fault], name: str, kind: str) -> _Placeholder:
         kind = types_of(cls)[name].placeholder_kind if name in types_of(cls) else name
     if kind not in _KINDS:
         raise TypeError(
-            f"{cls.__name__}: in a step text of the fault {cls.name!r}, <{name}> is not a parameter: give its kind as <{name}:KIND>, where KIND is one of {', '.join(_KINDS)} or a|b"
+            f"{cls.__name__}: in a step text of the fault {cls.name!r}, <{name}> is not a parameter: give its kind "
+            f"as <{name}:KIND>, where KIND is one of {', '.join(_KINDS)} or a|b"
         )
     return _KINDS[kind]
 

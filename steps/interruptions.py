@@ -22,12 +22,16 @@ def not_interrupted(context: ScenarioContext, service: str) -> None:
     context.wait_for_fault_effects()
     undecided_reason, events = None, context.run.log.events()
     for at_ns, observation, waiting_since_ns in interruptions(context, service):
-        message = f"{service} was interrupted {(at_ns - context.moments.when_steps_start_ns) / 1e9:.1f} s after the fault: {observation}"
+        message = (
+            f"{service} was interrupted {(at_ns - context.moments.when_steps_start_ns) / 1e9:.1f} s after the fault: "
+            f"{observation}"
+        )
         waited_s = (at_ns - waiting_since_ns) / 1e9
         host_delay = host_delay_s(events, waiting_since_ns, at_ns)
         assert host_delay > waited_s / 2, message
         undecided_reason = undecided_reason or (
-            f"{message}; but runnable machines waited for a CPU of the host for {host_delay:.1f} s of those {waited_s:.1f} s"
+            f"{message}; but runnable machines waited for a CPU of the host for {host_delay:.1f} s of those "
+            f"{waited_s:.1f} s"
         )
     if undecided_reason:
         raise Undecided(undecided_reason)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from fenceline.judge.registry import Invariant, all_invariants
-from fenceline.scenario.step_requirements import needs
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import needs
 from fenceline.steps.assertions import assert_invariant
 from fenceline.steps.patterns import then
 

@@ -11,11 +11,11 @@ from typing import Any, Literal, cast
 import pytest_bdd
 from pytest_bdd import parsers
 
-from fenceline.model.topology_fields import NetworkRole
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS
 from fenceline.judge.registry import INVARIANTS
 from fenceline.model.topology import Topology
+from fenceline.model.topology_fields import NetworkRole
 from fenceline.scenario.anchors import anchor_predicate
 from fenceline.scenario.feature_checks import readable_pattern
 from fenceline.steps.aliases import AliasingParser

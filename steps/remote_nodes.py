@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import cast
 
 from fenceline.faults.base import OnNode
-from fenceline.scenario.step_requirements import injects
 from fenceline.scenario.context import ScenarioContext
+from fenceline.scenario.step_requirements import injects
 from fenceline.steps.patterns import phrase, then, when
 
 

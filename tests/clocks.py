@@ -6,8 +6,8 @@ import contextlib
 import threading
 from collections.abc import Callable, Iterator
 
-from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import HOST_CLOCK
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.wait import poll_until
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.network.sockets import VirtualPoller

@@ -26,13 +26,13 @@ from fenceline.fencing.bmc import BmcMode
 from fenceline.guest.ssh import Result
 from fenceline.journal.journal import Journal
 from fenceline.machines.image.guest_image import GuestImage
-from fenceline.machines.protocol import AgentStream, Power
 from fenceline.machines.network.bridge_rules import BridgeRules
+from fenceline.machines.protocol import AgentStream, Power
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
+from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
-from fenceline.scenario.context import ScenarioContext
 from tests.clocks import WAIT_TIMEOUT_S, SimulatedClock
 from tests.fakestack import FakeStack
 

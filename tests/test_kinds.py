@@ -103,7 +103,8 @@ try:
     parse_topology(raw | {"stack": {"kind": "coffee", "cup": "0.5s"}}, "here")
 except TopologyError as error:
     problem = str(error)
-results = [member_timeout_s(topology), make_stack(topology, {}, "", None), "daemon coffeed" in capabilities_of(topology),
+results = [member_timeout_s(topology), make_stack(topology, {}, "", None),
+           "daemon coffeed" in capabilities_of(topology),
         "CoffeeHa" in topology_schema()["$defs"], "stack.cup: empty" in problem,
         incompatibility(make_fault("daemon-kill", node="rs-01", daemon="coffeed"), topology)]
 print(json.dumps(results))
@@ -319,7 +320,8 @@ seed = Seed()
 for kind in storage_kinds_in(topology):
     kind.seed(topology, "rs-01", seed, "")
 mount = mount_of(topology, topology.services["web"].filesystem)
-print(json.dumps([topology.storage_host("web"), mount.device, {"rewinding", "packets tape"} <= capabilities_of(topology),
+print(json.dumps([topology.storage_host("web"), mount.device,
+                  {"rewinding", "packets tape"} <= capabilities_of(topology),
                   "there is no tape 'lost' in storage.tapes.tapes" in problem, seed.setup,
                   sorted(common_impacts.machine_lost(topology, "san-01").victims),
                   sorted(packet_impacts.traffic_lost(topology, "storage", "tape", 100).stopped),

@@ -9,7 +9,7 @@ from fenceline.core.places import shipped
 from fenceline.core.registry import modules
 from fenceline.faults import FAULTS
 from fenceline.model.stack import STACKS
-from fenceline.model.storage import storage_kinds_in, storage_kinds
+from fenceline.model.storage import storage_kinds, storage_kinds_in
 from fenceline.scenario.feature_checks import step_definitions
 from fenceline.scenario.step_requirements import faults_of, topology_of
 

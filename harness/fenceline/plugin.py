@@ -27,15 +27,15 @@ from fenceline.core.disk_space import (
 )
 from fenceline.core.errors import ClusterSilent, FencelineError, Undecided
 from fenceline.model.verdict import Verdict
-from fenceline.scenario.feature_file import FeatureFile, group_by_cluster, collect
-from fenceline.scenario.names import REPEAT, REPEAT_TAG, CONTEXT_FIXTURE
-from fenceline.scenario.options import add_options, add_short_options, option_arguments, option, project_of
+from fenceline.scenario.feature_file import FeatureFile, collect, group_by_cluster
+from fenceline.scenario.names import CONTEXT_FIXTURE, REPEAT, REPEAT_TAG
+from fenceline.scenario.options import add_options, add_short_options, option, option_arguments, project_of
 from fenceline.scenario.result_output import (
     TerminalWriter,
     failover_times,
-    reraise_interrupt,
     record_in_history,
     report_result,
+    reraise_interrupt,
 )
 
 if TYPE_CHECKING:
@@ -105,14 +105,15 @@ def _remote_target(config: pytest.Config) -> str | None:
 def _configure_remote_runs(config: pytest.Config) -> None:
     """Register the plugin that runs the scenarios on other hosts."""
     from fenceline.chaos.workers.fleet import Fleet
-    from fenceline.chaos.workers.ssh import SshWorker
     from fenceline.chaos.workers.identity import identity
     from fenceline.chaos.workers.remote_scenarios import RemoteScenarios, run_scenario_job
+    from fenceline.chaos.workers.ssh import SshWorker
     from fenceline.machines.drivers import AUTO
 
     if getattr(config.option, "numprocesses", None) or option(config, "deb"):
         raise pytest.UsageError(
-            "fenceline: scenarios that run on other hosts support neither -n (each worker sets its own number of clusters) nor --fenceline-deb (the files are on this host)"
+            "fenceline: scenarios that run on other hosts support neither -n (each worker sets its own number of "
+            "clusters) nor --fenceline-deb (the files are on this host)"
         )
     target, allure, progress = _remote_target(config), config.getoption("--alluredir", None), TerminalWriter(config)
     options = option_arguments(config, "seed", "repeat", "rebuild", "release")
@@ -310,8 +311,8 @@ def fenceline_pool(request: pytest.FixtureRequest) -> Iterator[ClusterPool]:
 @pytest.fixture
 def fenceline_scene(request: pytest.FixtureRequest, fenceline_pool: ClusterPool) -> Iterator[ScenarioContext]:
     """The ``ScenarioContext`` of the current scenario: its run, and its cluster once a step has brought one up."""
-    from fenceline.scenario.run import Run, RunInfo
     from fenceline.scenario.context import ScenarioContext
+    from fenceline.scenario.run import Run, RunInfo
 
     config = request.config
     if request.node.originalname in getattr(request.node.parent, "swept", ()):
@@ -486,7 +487,7 @@ def _check_fault_requirements(config: pytest.Config, scenario: Scenario) -> None
     Raises:
         NotJudged: If it cannot. The message names the faults and what is missing.
     """
-    from fenceline.faults.requirements import unmet_requirements, local_environment
+    from fenceline.faults.requirements import local_environment, unmet_requirements
     from fenceline.scenario.feature_checks import step_definitions
     from fenceline.scenario.step_requirements import faults_of
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from fenceline.config.source.failover_budget import failover_budget
+from fenceline.config.formats.source import Source, read_source
 from fenceline.config.lint.diagnostic import Diagnostic, run_rules
+from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.source.input_files import classify_sources
 from fenceline.config.source.source_config import SourceConfig, read_source_config
-from fenceline.config.formats.source import Source, read_source
 
 CASES = Path(__file__).parent / "cases"
 

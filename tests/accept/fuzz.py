@@ -8,12 +8,12 @@ import sys
 import traceback
 from collections.abc import Iterator
 
-from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source, read_source
+from fenceline.config.source.input_files import classify_sources
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, CLEAN
-from tests.importers.fuzz import main, corrupt
+from tests.importers.fuzz import corrupt, main
 
 
 def examples() -> list[dict[str, str]]:

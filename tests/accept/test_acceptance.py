@@ -10,9 +10,9 @@ import pytest
 
 from fenceline.cli import main
 from fenceline.config.adopt import acceptance
-from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
+from fenceline.config.source.input_files import classify_sources
 from fenceline.core.errors import FencelineError
 from fenceline.judge.verdict import judgement_to_json
 from fenceline.model.event import Event

@@ -3,8 +3,8 @@
 import pytest
 import yaml
 
-from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.lint.diagnostic import run_rules
+from fenceline.config.source.failover_budget import failover_budget
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, load_case
 

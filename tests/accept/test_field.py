@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.config.source.input_files import classify_sources
-from fenceline.config.source.tool_readers import verification_errors
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source, read_source
+from fenceline.config.source.input_files import classify_sources
+from fenceline.config.source.tool_readers import verification_errors
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import Secrets
 from tests.accept.clusters import CASES

@@ -8,10 +8,10 @@ import zipfile
 import pytest
 
 from fenceline.cli import main
-from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.convert.combine import import_sources
 from fenceline.config.formats.source import Source
+from fenceline.config.source.input_files import classify_sources, read_input_files
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CLEAN, COROSYNC, CRM
 
@@ -170,7 +170,8 @@ def test_file_that_is_merely_named_template_is_a_service_file():
 @pytest.mark.parametrize(
     "script",
     [
-        "crm configure property maintenance-mode=true\napt-get -y upgrade\ncrm configure property maintenance-mode=false\n",
+        "crm configure property maintenance-mode=true\napt-get -y upgrade\ncrm configure property "
+        "maintenance-mode=false\n",
         "crm node standby $(uname -n)\n",
         "crm node standby one\n",
         "pcs resource move g two\npcs resource clear g\n",

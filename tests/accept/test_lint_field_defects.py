@@ -277,7 +277,8 @@ FIELD_DEFECTS = [
                 (
                     "votequorum\n",
                     (
-                        "votequorum\n    device {\n        model: net\n        votes: 1\n        net {\n            host: 10.9.9.9\n"
+                        "votequorum\n    device {\n        model: net\n        votes: 1\n        net {\n            "
+                        "host: 10.9.9.9\n"
                         "            algorithm: ffsplit§\n        }\n    }\n"
                     ),
                 )
@@ -329,7 +330,8 @@ FIELD_DEFECTS = [
         {
             "filer.sh": [
                 (
-                    "pcs resource create dlm ocf:pacemaker:controld op monitor interval=30s on-fail=fence --group locking\n",
+                    "pcs resource create dlm ocf:pacemaker:controld op monitor interval=30s on-fail=fence --group "
+                    "locking\n",
                     "",
                 ),
                 ("pcs resource create lvmlockd", "§pcs resource create lvmlockd"),
@@ -380,7 +382,8 @@ FIELD_DEFECTS = [
                 (
                     "allow-migrate=true\norder o-dns",
                     "allow-migrate=true§\nprimitive own Filesystem params device=/dev/sdq1 "
-                    "directory=/srv/dns fstype=ext4 op start timeout=60s op stop timeout=60s op monitor interval=20s timeout=40s\n"
+                    "directory=/srv/dns fstype=ext4 op start timeout=60s op stop timeout=60s op monitor interval=20s "
+                    "timeout=40s\n"
                     "group dns own vm-dns\norder o-dns",
                 )
             ]
@@ -435,7 +438,8 @@ FIELD_DEFECTS = [
                 (
                     "group g-ledger db-fs db-ip",
                     (
-                        "primitive src IPsrcaddr params ipaddress=10.71.4.31 op start timeout=20s interval=0 op stop timeout=20s "
+                        "primitive src IPsrcaddr params ipaddress=10.71.4.31 op start timeout=20s interval=0 op stop "
+                        "timeout=20s "
                         "interval=0 op monitor interval=10s timeout=20s§\ngroup g-ledger db-fs src db-ip"
                     ),
                 )
@@ -465,7 +469,8 @@ FIELD_DEFECTS = [
                 (
                     "group g-ledger",
                     (
-                        "primitive web systemd:nginx op start timeout=100s interval=0 op stop timeout=100s interval=0 op monitor "
+                        "primitive web systemd:nginx op start timeout=100s interval=0 op stop timeout=100s "
+                        "interval=0 op monitor "
                         "interval=10s timeout=100s\norder web-last Mandatory: g-ledger web§\ngroup g-ledger"
                     ),
                 )
@@ -486,8 +491,10 @@ FIELD_DEFECTS = [
                 (
                     "property",
                     (
-                        "primitive net ethmonitor params interface=bond1 op start timeout=60 op stop timeout=20 op monitor interval=10 "
-                        "timeout=60\nclone cl-net net\nlocation wired g-ledger rule -inf: ethmonitor-bond0 eq 0§\nproperty"
+                        "primitive net ethmonitor params interface=bond1 op start timeout=60 op stop timeout=20 op "
+                        "monitor interval=10 "
+                        "timeout=60\nclone cl-net net\nlocation wired g-ledger rule -inf: ethmonitor-bond0 eq 0§\n"
+                        "property"
                     ),
                 )
             ]
@@ -611,7 +618,8 @@ FIELD_DEFECTS = [
                     "listen stats",
                     (
                         "listen pg\n    bind *:5000\n    mode tcp\n    option httpchk GET /health§\n"
-                        "    server a 10.1.1.1:5432 check port 8008\n    server b 10.1.1.2:5432 check port 8008\n\nlisten stats"
+                        "    server a 10.1.1.1:5432 check port 8008\n    server b 10.1.1.2:5432 check port 8008\n\n"
+                        "listen stats"
                     ),
                 )
             ]
@@ -777,7 +785,8 @@ LOOKALIKES = [
                 (
                     "property",
                     (  # It connects to the database over the network.
-                        "primitive queue systemd:sidekiq op start timeout=100 interval=0 op stop timeout=100 interval=0 op monitor "
+                        "primitive queue systemd:sidekiq op start timeout=100 interval=0 op stop timeout=100 "
+                        "interval=0 op monitor "
                         "interval=10 timeout=100\norder redis-first Mandatory: vip queue\nproperty"
                     ),
                 )
@@ -862,7 +871,8 @@ LOOKALIKES = [
                 (
                     "location needs-wan",
                     (
-                        "primitive st-c stonith:fence_ilo4 params ipaddr=10.16.9.3 login=fence passwd=Ilo-5 pcmk_host_list=fw-c"
+                        "primitive st-c stonith:fence_ilo4 params ipaddr=10.16.9.3 login=fence passwd=Ilo-5 "
+                        "pcmk_host_list=fw-c"
                         " op monitor interval=300s timeout=60s\nlocation st-c-not-c st-c -inf: fw-c\n"
                         "location c-votes { router cl-link ms-ctd } -inf: fw-c\nlocation needs-wan"
                     ),
@@ -873,7 +883,8 @@ LOOKALIKES = [
                 (
                     "nodelist {\n",
                     (
-                        "nodelist {\nnode {\nring0_addr: 10.16.250.3\nring1_addr: 10.16.251.3\nnodeid: 3\nname: fw-c\n}\n"
+                        "nodelist {\nnode {\nring0_addr: 10.16.250.3\nring1_addr: 10.16.251.3\nnodeid: 3\nname: "
+                        "fw-c\n}\n"
                     ),
                 ),
             ],

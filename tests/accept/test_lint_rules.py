@@ -654,8 +654,10 @@ DEFECTS = [
                 (
                     "rsc_ticket t ticket-a: g",
                     (
-                        "primitive b ocf:pacemaker:booth-site op start timeout=90s op stop timeout=100s op monitor interval=10s "
-                        "timeout=20s\nprimitive bi IPaddr2 params ip=10.1.4.70 op monitor interval=10s timeout=20s\ngroup bb bi b\n"
+                        "primitive b ocf:pacemaker:booth-site op start timeout=90s op stop timeout=100s op monitor "
+                        "interval=10s "
+                        "timeout=20s\nprimitive bi IPaddr2 params ip=10.1.4.70 op monitor interval=10s timeout=20s\n"
+                        "group bb bi b\n"
                         "rsc_ticket t ticket-a: bb"
                     ),
                 )
@@ -684,7 +686,8 @@ DEFECTS = [
                 (
                     "group g vg fs ip web",
                     (
-                        "primitive ex exportfs params directory=/srv/www clientspec=* fsid=1 options=rw,async op start timeout=40s "
+                        "primitive ex exportfs params directory=/srv/www clientspec=* fsid=1 options=rw,async op "
+                        "start timeout=40s "
                         "op stop timeout=120s op monitor interval=10s timeout=20s\ngroup g vg fs ex ip web"
                     ),
                 )
@@ -717,7 +720,8 @@ DEFECTS = [
                 ('expected_votes="3"', 'two_node="1" expected_votes="2"'),
                 ('port="a"', 'port="a" delay="9"'),
                 (
-                    '<clusternode name="c" nodeid="3"><fence><method name="m"><device name="f" port="c"/></method></fence>'
+                    '<clusternode name="c" nodeid="3"><fence><method name="m"><device name="f" '
+                    'port="c"/></method></fence>'
                     "</clusternode>\n",
                     "",
                 ),
@@ -739,7 +743,8 @@ DEFECTS = [
                 (
                     "pcs property",
                     (
-                        "pcs resource create web systemd:nginx op monitor interval=9s\nsystemctl enable nginx\npcs property"
+                        "pcs resource create web systemd:nginx op monitor interval=9s\nsystemctl enable nginx\npcs "
+                        "property"
                     ),
                 )
             ]
@@ -947,9 +952,12 @@ DEFECTS = [
                 (
                     "group g",
                     (
-                        "primitive more Filesystem params device=/dev/sdx directory=/srv/more fstype=xfs \\\n    op start timeout=60s "
-                        "op stop timeout=60s op monitor interval=20s timeout=40s\nprimitive again Filesystem params device=/dev/sdx "
-                        "directory=/srv/again fstype=xfs \\\n    op start timeout=60s op stop timeout=60s op monitor interval=20s "
+                        "primitive more Filesystem params device=/dev/sdx directory=/srv/more fstype=xfs \\\n    op "
+                        "start timeout=60s "
+                        "op stop timeout=60s op monitor interval=20s timeout=40s\nprimitive again Filesystem params "
+                        "device=/dev/sdx "
+                        "directory=/srv/again fstype=xfs \\\n    op start timeout=60s op stop timeout=60s op monitor "
+                        "interval=20s "
                         "timeout=40s\ngroup g"
                     ),
                 )
@@ -1002,7 +1010,8 @@ DEFECTS = [
                 (
                     "    token: 3000",
                     (
-                        "    interface {\n        linknumber: 0\n        knet_ping_interval: 1000\n        knet_ping_timeout: 5000\n"
+                        "    interface {\n        linknumber: 0\n        knet_ping_interval: 1000\n        "
+                        "knet_ping_timeout: 5000\n"
                         "    }\n    token: 3000"
                     ),
                 )
@@ -1055,7 +1064,8 @@ DEFECTS = [
                 (
                     "</service>",
                     (
-                        '\n<script name="shop" file="/etc/init.d/shop">\n<fs name="data" device="/dev/sdb1" mountpoint="/srv/shop" '
+                        '\n<script name="shop" file="/etc/init.d/shop">\n<fs name="data" device="/dev/sdb1" '
+                        'mountpoint="/srv/shop" '
                         'fstype="ext4"/>\n</script></service>'
                     ),
                 )
@@ -1116,7 +1126,8 @@ DEFECTS = [
                     (
                         "location home",
                         "".join(
-                            f"primitive ip{defect} IPaddr2 params ip=10.1.4.8{defect} op monitor interval=10s timeout=20s\n"
+                            f"primitive ip{defect} IPaddr2 params ip=10.1.4.8{defect} op monitor interval=10s "
+                            "timeout=20s\n"
                             for defect in (1, 2)
                         )
                         + f"{constraint}: ( ip1 ip2 )\nlocation home",

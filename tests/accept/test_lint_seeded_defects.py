@@ -6,7 +6,7 @@ line that may be.
 
 import pytest
 
-from tests.accept.clusters import load_case, diagnose, apply_marked_changes
+from tests.accept.clusters import apply_marked_changes, diagnose, load_case
 
 #: {case: the changes that fix its own defects}
 FIXES = {
@@ -209,7 +209,8 @@ SEEDED_DEFECTS = [
                 (
                     '<rsc_location id="not-self.db1"',
                     (
-                        '<rsc_location id="east" rsc="grp.mariadb"><rule id="east-r" score="9">\n<expression id="east-e" '
+                        '<rsc_location id="east" rsc="grp.mariadb"><rule id="east-r" score="9">\n<expression '
+                        'id="east-e" '
                         'attribute="datacentre" operation="eq" value="east1"/>§\n</rule></rsc_location>\n'
                         '<rsc_location id="not-self.db1"'
                     ),
@@ -365,7 +366,8 @@ SEEDED_DEFECTS = [
                 (
                     "location l-fence-alpha",
                     (
-                        'primitive dump stonith:fence_kdump params pcmk_host_list="alpha beta" op monitor interval=60s\n'
+                        'primitive dump stonith:fence_kdump params pcmk_host_list="alpha beta" op monitor '
+                        "interval=60s\n"
                         "fencing_topology beta: dump§\nlocation l-fence-alpha"
                     ),
                 )
@@ -447,7 +449,8 @@ SEEDED_DEFECTS = [
                 (
                     "group forge data",
                     (
-                        "primitive also systemd:nginx§ op start timeout=100s \\\n\top stop timeout=100s op monitor interval=15s "
+                        "primitive also systemd:nginx§ op start timeout=100s \\\n\top stop timeout=100s op monitor "
+                        "interval=15s "
                         "timeout=100s\ngroup forge data"
                     ),
                 ),
@@ -532,8 +535,10 @@ SEEDED_DEFECTS = [
                     TARGET.replace(
                         "group g-web",
                         (
-                            "primitive unit2 iSCSILogicalUnit params target_iqn=iqn.2020-01.net:a lun=1 path=/dev/sdy §\\\n"
-                            "\top start timeout=20s op stop timeout=20s op monitor interval=10s timeout=20s\ngroup g-web unit2"
+                            "primitive unit2 iSCSILogicalUnit params target_iqn=iqn.2020-01.net:a lun=1 "
+                            "path=/dev/sdy §\\\n"
+                            "\top start timeout=20s op stop timeout=20s op monitor interval=10s timeout=20s\ngroup "
+                            "g-web unit2"
                         ),
                     ).replace("primitive unit ", "¤primitive unit "),
                 )
@@ -815,8 +820,10 @@ SEEDED_DEFECTS = [
                 (
                     "location l-fence-alpha",
                     (
-                        "primitive mta systemd:postfix op start timeout=100s op stop timeout=100s op monitor interval=20s "
-                        "timeout=100s\nprimitive mx IPaddr2 params ip=10.20.4.83 op start timeout=20s op stop timeout=20s op monitor "
+                        "primitive mta systemd:postfix op start timeout=100s op stop timeout=100s op monitor "
+                        "interval=20s "
+                        "timeout=100s\nprimitive mx IPaddr2 params ip=10.20.4.83 op start timeout=20s op stop "
+                        "timeout=20s op monitor "
                         "interval=10s timeout=20s\norder mta-first Mandatory: mta mx§\nlocation l-fence-alpha"
                     ),
                 )
@@ -1072,7 +1079,8 @@ SEEDED_DEFECTS = [
                 (
                     "group forge data",
                     "primitive lb azure-lb op monitor interval=10s "
-                    "timeout=20s\nprimitive ip2 IPaddr2 params ip=10.50.3.21 op monitor interval=10s timeout=20s§\nprimitive web2 "
+                    "timeout=20s\nprimitive ip2 IPaddr2 params ip=10.50.3.21 op monitor interval=10s timeout=20s§\n"
+                    "primitive web2 "
                     "systemd:lighttpd op start timeout=100s op stop timeout=100s op monitor interval=15s timeout=100s\n"
                     "group two ip2 web2\ngroup forge lb data",
                 )

@@ -5,11 +5,11 @@ from itertools import combinations
 
 import pytest
 
-from fenceline.config.source.input_files import classify_sources
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
+from fenceline.config.source.input_files import classify_sources
 from tests.accept.clusters import CMAN, COROSYNC, CRM, DRBD, DRBD_CRM, KEEPALIVED, parse_config
-from tests.accept.test_lint_rules import THIRD_NODE, with_changes, diagnose
+from tests.accept.test_lint_rules import THIRD_NODE, diagnose, with_changes
 from tests.importers.files import DATA
 
 #: (rule id, correct cluster, {file: [(old text, new text)]})
@@ -285,7 +285,8 @@ LOOKALIKES = [
                 (
                     "resource r0 {",
                     (
-                        "resource r0 {\n    connection-mesh { hosts one two three; }\n    on three { address 10.1.5.3:7788; disk none; "
+                        "resource r0 {\n    connection-mesh { hosts one two three; }\n    on three { address "
+                        "10.1.5.3:7788; disk none; "
                         "}"
                     ),
                 ),
@@ -316,8 +317,10 @@ LOOKALIKES = [
                 (
                     "rsc_defaults",
                     (
-                        "primitive track conntrackd op start timeout=30s op stop timeout=30s op monitor interval=20s timeout=20s \\\n"
-                        "    op monitor interval=10s timeout=20s role=Promoted\nclone tracks track meta promotable=true notify=true "
+                        "primitive track conntrackd op start timeout=30s op stop timeout=30s op monitor interval=20s "
+                        "timeout=20s \\\n"
+                        "    op monitor interval=10s timeout=20s role=Promoted\nclone tracks track meta "
+                        "promotable=true notify=true "
                         "interleave=true\ncolocation there inf: tracks:Promoted g\nrsc_defaults"
                     ),
                 )
@@ -544,7 +547,8 @@ LOOKALIKES = [
                     "<rm>",
                     "<rm><failoverdomains>"
                     + "".join(
-                        f'<failoverdomain name="{name}" restricted="1"><failoverdomainnode name="{name}"/></failoverdomain>'
+                        f'<failoverdomain name="{name}" restricted="1"><failoverdomainnode '
+                        f'name="{name}"/></failoverdomain>'
                         for name in "ab"
                     )
                     + "</failoverdomains>",
@@ -605,7 +609,8 @@ LOOKALIKES = [
                 (
                     "order after-drbd",
                     (
-                        "primitive r1 IPaddr2 params ip=10.1.4.81 op monitor interval=10s timeout=20s\nprimitive r2 IPaddr2 params "
+                        "primitive r1 IPaddr2 params ip=10.1.4.81 op monitor interval=10s timeout=20s\nprimitive r2 "
+                        "IPaddr2 params "
                         "ip=10.1.4.82 op monitor interval=10s timeout=20s\ncolocation rr inf: r2 r1\n"
                         "order r r1 r2 symmetrical=false\norder after-drbd"
                     ),

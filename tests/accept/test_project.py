@@ -7,10 +7,10 @@ from xml.etree import ElementTree as ET
 import pytest
 import yaml
 
-from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import parse_xml
+from fenceline.config.source.input_files import classify_sources, read_input_files
 from fenceline.core.errors import FencelineError
 from fenceline.model.load import load_topology
 from fenceline.scenario.feature_checks import feature_problems

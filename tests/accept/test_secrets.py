@@ -9,8 +9,8 @@ import sys
 import pytest
 
 from fenceline.cli import main
-from fenceline.config.source import tools
 from fenceline.config.adopt.acceptance import write_report
+from fenceline.config.source import tools
 from fenceline.core.masking import Secrets
 from tests.accept.clusters import CLEAN, COROSYNC, CRM
 from tests.accept.test_acceptance import run_folder

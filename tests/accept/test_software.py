@@ -7,10 +7,10 @@ import pytest
 
 from fenceline.config.lint.diagnostic import RULES
 from fenceline.core.errors import FencelineError
-from tests.accept.clusters import BOOTH, CLEAN, COROSYNC, CRM, GFS, diagnose, apply_marked_changes, parse_config
+from tests.accept.clusters import BOOTH, CLEAN, COROSYNC, CRM, GFS, apply_marked_changes, diagnose, parse_config
+from tests.accept.test_lint_field_defects import FIELD_DEFECTS
 from tests.accept.test_lint_rules import DEFECTS
 from tests.accept.test_lint_seeded_defects import SEEDED_DEFECTS
-from tests.accept.test_lint_field_defects import FIELD_DEFECTS
 
 AGENT = """\
 #!/bin/sh
@@ -290,7 +290,8 @@ WRONG = [
                 (
                     "pcs resource create ip",
                     (
-                        "pcs resource create u2 Filesystem device=/dev/ora/home directory=/u02 fstype=xfs --group oracl§\n"
+                        "pcs resource create u2 Filesystem device=/dev/ora/home directory=/u02 fstype=xfs --group "
+                        "oracl§\n"
                         "pcs resource create ip"
                     ),
                 )
@@ -305,7 +306,8 @@ WRONG = [
                 (
                     "pcs resource create ip",
                     (
-                        "pcs resource create u2 Filesystem device=/dev/data/d directory=/u02 fstype=xfs --group oracl§\n"
+                        "pcs resource create u2 Filesystem device=/dev/data/d directory=/u02 fstype=xfs --group "
+                        "oracl§\n"
                         "pcs resource create ip"
                     ),
                 )
@@ -324,7 +326,8 @@ WRONG = [
                 (
                     "<bundle",
                     (
-                        '<primitive id="near" class="ocf" provider="pacemaker" type="remote"><instance_attributes id="n">\n'
+                        '<primitive id="near" class="ocf" provider="pacemaker" type="remote"><instance_attributes '
+                        'id="n">\n'
                         '<nvpair id="n1" name="server" value="far.example.com"/>§</instance_attributes>\n'
                         '<operations><op id="no" name="monitor" interval="60s"/></operations></primitive>\n<bundle'
                     ),

@@ -4,16 +4,16 @@ import os
 
 import pytest
 
-from fenceline.config.source.failover_budget import failover_budget
-from fenceline.config.lint.diagnostic import run_rules
-from fenceline.config.source.input_files import classify_sources
-from fenceline.config.source.source_config import read_source_config
-from fenceline.config.source.tool_readers import read_with_crmsh, verification_errors
 from fenceline.config.adopt.project_builder import make_project
-from fenceline.config.source.tools import Tools, ToolsError, find_tools
 from fenceline.config.formats.crm.parser import parse_crm
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
+from fenceline.config.lint.diagnostic import run_rules
+from fenceline.config.source.failover_budget import failover_budget
+from fenceline.config.source.input_files import classify_sources
+from fenceline.config.source.source_config import read_source_config
+from fenceline.config.source.tool_readers import read_with_crmsh, verification_errors
+from fenceline.config.source.tools import Tools, ToolsError, find_tools
 from tests.accept.clusters import COROSYNC, CRM, GFS
 
 TOOLS = find_tools()

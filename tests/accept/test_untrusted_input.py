@@ -18,12 +18,12 @@ import pytest
 import yaml
 
 from fenceline.cli import main, make_parser
-from fenceline.config.source import tools
 from fenceline.config.adopt.acceptance import write_report
-from fenceline.config.source.input_files import read_input_files, classify_sources
 from fenceline.config.adopt.project_builder import make_project
 from fenceline.config.formats.shell import interpreter
 from fenceline.config.formats.source import Source
+from fenceline.config.source import tools
+from fenceline.config.source.input_files import classify_sources, read_input_files
 from fenceline.core.errors import FencelineError
 from tests.accept.clusters import CASES, CLEAN, CRM, GFS, KEEPALIVED
 from tests.accept.test_input_files import CIB

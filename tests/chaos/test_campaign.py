@@ -16,20 +16,20 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.chaos.workers import pool
 from fenceline.chaos.campaign import EPISODES, Campaign
-from fenceline.chaos.workers.pool import WorkerPool
+from fenceline.chaos.campaign_store import CampaignFileError, CampaignStore
 from fenceline.chaos.disk_limit import enforce_limit, size_bytes, trim
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.generation.guide import Guide
-from fenceline.chaos.campaign_store import CampaignStore, CampaignFileError
 from fenceline.chaos.history import open_chaos_history
-from fenceline.chaos.results.summary import junit, summarize
-from fenceline.chaos.results.allure import write_allure
-from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.outcome import Outcome, outcome_from_json, outcome_to_json
 from fenceline.chaos.plan import Plan, PlanError, load_plan
 from fenceline.chaos.profile import load_profile
+from fenceline.chaos.results.allure import write_allure
+from fenceline.chaos.results.page import campaign_page
+from fenceline.chaos.results.summary import junit, summarize
+from fenceline.chaos.workers import pool
+from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.workers.process import save_outcome
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError

@@ -7,13 +7,13 @@ import sys
 
 import pytest
 
-from fenceline.chaos.confirmation import ConfirmPlan, first_episode_per_finding
-from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.campaign_store import CampaignStore
+from fenceline.chaos.confirmation import ConfirmPlan, first_episode_per_finding
 from fenceline.chaos.history import open_chaos_history
-from fenceline.chaos.results.summary import summarize
-from fenceline.chaos.results.page import campaign_page
 from fenceline.chaos.plan import Plan, PlanError, load_plan
+from fenceline.chaos.results.page import campaign_page
+from fenceline.chaos.results.summary import summarize
+from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.cli.commands.nightly import confirm, write_reports
 from tests.chaos.test_campaign import PLAN, ScriptedCampaign
 from tests.fakecluster import ROOT

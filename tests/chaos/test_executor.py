@@ -11,15 +11,15 @@ from typing import Any, ClassVar
 import pytest
 
 from fenceline.chaos.episode import EpisodeRunner
-from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.executor import ScheduleExecutor, run_chaos
+from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.schedule import SCHEDULE, ScheduleError, load_schedule, parse_schedule
 from fenceline.cluster.cluster import ClusterOptions
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.core.progress import Progress
 from fenceline.faults.base import FAULTS, OnNode, fault
-from fenceline.judge.evidence import _judge_chaos, _judge_faults
 from fenceline.judge.check_results import Tally
+from fenceline.judge.evidence import _judge_chaos, _judge_faults
 from fenceline.judge.timeline.history import build_history
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.model.impact import Impact

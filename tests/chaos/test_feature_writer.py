@@ -7,15 +7,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text, injection_step
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, parse_schedule, resolve_roles
 from fenceline.chaos.step_writer import StepWriter
 from fenceline.faults import make_fault
 from fenceline.model.load import load_topology
-from fenceline.scenario.roles import assign_roles
 from fenceline.reference.steps import load_steps
+from fenceline.scenario.roles import assign_roles
 from fenceline.steps.scheduling import step_for
 
 TOPOLOGIES = (

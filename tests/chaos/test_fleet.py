@@ -14,11 +14,11 @@ from pathlib import Path
 import pytest
 
 from fenceline.chaos.campaign import Campaign
-from fenceline.chaos.workers.pool import Job
-from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.campaign_store import CampaignStore
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import load_profile
+from fenceline.chaos.workers.pool import Job
 from fenceline.core.errors import HostError
 from fenceline.journal.journal import open_entries
 from fenceline.machines.reaper import reap

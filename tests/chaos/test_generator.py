@@ -11,12 +11,12 @@ import sys
 import pytest
 import yaml
 
-from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
 from fenceline.chaos.generation.moments import failover_moments
+from fenceline.chaos.generation.survivability import Footprint, Survivability
 from fenceline.chaos.profile import Profile, known_profiles, load_profile
+from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import ACTIVE_NODE_NOW, Action, check_schedule, dump_schedule, parse_schedule
-from fenceline.chaos.generation.survivability import Survivability, Footprint
 from fenceline.core.errors import FaultError
 from fenceline.faults import FAULTS, make_fault
 from fenceline.judge.exemptions.survivability import exemption_reason
@@ -32,7 +32,8 @@ from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import dump_schedule
 from fenceline.model.load import load_topology
 digest = hashlib.sha256()
-generators = [ScheduleGenerator(load_topology(topology), load_profile(profile), title=profile) for topology, profile in (
+generators = [ScheduleGenerator(load_topology(topology), load_profile(profile), title=profile)
+              for topology, profile in (
     ("web-iscsi", "network"), ("ledger-drbd", "everything"), ("web-iscsi-3", "admin"), ("lvs-keepalived", "power"))]
 for seed in range(10_000):
     digest.update(dump_schedule(generators[seed % 4].generate(seed, 24.0)).encode())

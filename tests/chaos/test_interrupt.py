@@ -16,10 +16,10 @@ import pytest
 from fenceline.core.interrupts import uninterrupted
 from fenceline.host import rootless
 from fenceline.machines.image.guest_image import find_image
-from tests.chaos.test_tls import running_fleet
 from tests.chaos.test_full_disk import FAKE_FENCELINE, PLAN
-from tests.chaos.test_ssh_worker import PASSES, uri  # noqa: F401
 from tests.chaos.test_remote_scenarios import PATIENT
+from tests.chaos.test_ssh_worker import PASSES, uri  # noqa: F401
+from tests.chaos.test_tls import running_fleet
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.fakecluster import ROOT
 from tests.scenario.test_plugin import CONFTEST, started

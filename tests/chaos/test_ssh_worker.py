@@ -9,8 +9,8 @@ import sys
 
 import pytest
 
-from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.workers.fleet import packed
+from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.workers.ssh import SshWorker
 from tests.chaos.test_remote_scenarios import FAILS
 from tests.clocks import WAIT_TIMEOUT_S, eventually

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.chaos.states import StateTracker, State, sequence_key, track_states
+from fenceline.chaos.states import State, StateTracker, sequence_key, track_states
 from fenceline.core.clock import SECOND
 from fenceline.model.event import Event
 from fenceline.model.load import load_topology

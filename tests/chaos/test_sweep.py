@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import dump_schedule, parse_schedule
@@ -27,6 +26,7 @@ from fenceline.chaos.sweep import (
     second_action,
     variants,
 )
+from fenceline.chaos.workers.pool import WorkerPool
 from fenceline.cli import main
 from fenceline.cli.commands.sweep import _keep_for_resuming
 from fenceline.core.errors import FaultError

@@ -15,15 +15,15 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.chaos.workers import archive
-from fenceline.chaos.workers.archive import BadArchiveError, packed, unpack
 from fenceline.chaos.campaign import Campaign
-from fenceline.chaos.workers.pool import Job
-from fenceline.chaos.workers.fleet import CLUSTER, Fleet
 from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome, outcome_to_json
-from fenceline.chaos.workers.remote_scenarios import pack_project
+from fenceline.chaos.workers import archive
 from fenceline.chaos.workers.answer import receive
+from fenceline.chaos.workers.archive import BadArchiveError, packed, unpack
+from fenceline.chaos.workers.fleet import CLUSTER, Fleet
+from fenceline.chaos.workers.pool import Job
+from fenceline.chaos.workers.remote_scenarios import pack_project
 from fenceline.cli.commands.nightly import write_reports
 from fenceline.model.verdict import Verdict
 from fenceline.report.coverage import coverage_svg

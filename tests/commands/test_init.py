@@ -1,4 +1,5 @@
-"""The project that ``fenceline init`` creates works unchanged: its feature runs, and its CI files call valid commands."""
+"""The project that ``fenceline init`` creates works unchanged: its feature runs, and its CI files call valid
+commands."""
 
 from __future__ import annotations
 

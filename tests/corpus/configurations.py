@@ -10,8 +10,8 @@ import tempfile
 from pathlib import Path
 
 from fenceline.cli import main
-from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.lint.diagnostic import run_rules
+from fenceline.config.source.failover_budget import failover_budget
 from fenceline.config.source.input_files import read_input_files
 from fenceline.config.source.source_config import read_source_config
 from fenceline.core.errors import FencelineError

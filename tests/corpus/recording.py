@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 from fenceline.chaos.generation.generator import ScheduleGenerator
-from fenceline.chaos.profile import load_profile
 from fenceline.chaos.local_runner import episode_runner
+from fenceline.chaos.profile import load_profile
 from fenceline.core.project import current_project
 from fenceline.model.load import load_topology
 from tests.corpus import ROOT

@@ -7,7 +7,7 @@ import pytest
 from fenceline.core.errors import FaultError
 from fenceline.faults import make_fault
 from fenceline.faults.storage.drbd import is_in_sync, repair_split_brain
-from fenceline.model.load import load_with_overrides, load_topology
+from fenceline.model.load import load_topology, load_with_overrides
 from tests.fakes import make_cluster
 
 ONE, OTHER = "node1", "node2"

@@ -9,9 +9,9 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.core.errors import FaultError, MachineError
-from fenceline.faults.machine import clock
 from fenceline.faults import make_fault
 from fenceline.faults.background import worker_of
+from fenceline.faults.machine import clock
 from fenceline.faults.machine.clock import _SET_TICK_SCRIPT
 from fenceline.guest.ssh import Result
 from fenceline.machines.protocol import Power
@@ -363,8 +363,8 @@ def test_session_reset_needs_a_connection(cluster):
 
 @pytest.mark.parametrize("name", ["_STROBE_SCRIPT", "_SHUT_DOWN_SCRIPT", "_TIMEOUT_SCRIPT", "_SET_TICK_SCRIPT"])
 def test_scripts_for_the_guest_are_python(name):
-    from fenceline.faults.machine import clock
     from fenceline.faults.fencing import watchdog
+    from fenceline.faults.machine import clock
     from fenceline.faults.storage import iscsi
 
     source = next(getattr(module, name) for module in (clock, iscsi, watchdog) if hasattr(module, name))

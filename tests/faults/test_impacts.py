@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from fenceline.faults import FAULTS
+from fenceline.faults.samples import RoleMap, fault_from_sample, samples
 from fenceline.judge import build_history, check
 from fenceline.judge.exemptions.survivability import exemption_reason
 from fenceline.judge.timeline.fault_records import serves_clients
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
-from fenceline.faults.samples import RoleMap, fault_from_sample, samples
 from fenceline.reference.impacts import page, shipped_faults, shipped_topologies, table_lines
 
 TABLE = Path(__file__).with_name("impacts.txt")

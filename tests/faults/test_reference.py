@@ -9,7 +9,7 @@ import pytest
 
 from fenceline.faults import FAULTS
 from fenceline.faults.parameters import help_of, types_of
-from fenceline.reference.faults import families, page, injecting_steps
+from fenceline.reference.faults import families, injecting_steps, page
 
 OWN = {name: cls for name, cls in FAULTS.items() if cls.__module__.startswith("fenceline.faults.")}
 

@@ -6,7 +6,7 @@ import pytest
 
 from fenceline.faults import FAULTS, requirements
 from fenceline.faults.compatibility import environment_needs
-from fenceline.faults.requirements import Environment, guest_modules, unmet_requirements, local_environment
+from fenceline.faults.requirements import Environment, guest_modules, local_environment, unmet_requirements
 from fenceline.machines.image.guest_image import find_image
 
 ALL = frozenset({"dm-flakey", "dm-delay", "dm-snapshot", "brd", "softdog", "sch_netem", "nft_reject_ipv4"})

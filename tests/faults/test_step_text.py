@@ -18,7 +18,7 @@ from fenceline.faults.step_text import StepText, serving_node
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.reference.faults import families
-from fenceline.steps.faults import step_texts_of, fault_steps
+from fenceline.steps.faults import fault_steps, step_texts_of
 
 
 def _what_it_does(stage, words) -> str:

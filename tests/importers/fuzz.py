@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from fenceline.config.convert.validation import validate_topology
 from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.validation import validate_topology
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA
@@ -59,7 +59,8 @@ def corrupt(rng: random.Random, text: str) -> str:
 
 
 def failures(files: Sequence[Path], times: int, seed: int | None = None) -> Iterator[str]:
-    """Corrupt one of ``files`` ``times`` times, and yield each result that is neither a topology nor an error message."""
+    """Corrupt one of ``files`` ``times`` times, and yield each result that is neither a topology nor an error
+    message."""
     rng = random.Random(str(files[0]) if seed is None else seed)
     texts = {path.name: path.read_bytes().decode(errors="replace") for path in files}
     for _ in range(times):

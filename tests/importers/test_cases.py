@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fenceline.config.convert.validation import validate_topology
 from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.validation import validate_topology
 from fenceline.config.formats.source import Source, read_source
 from fenceline.core.errors import FencelineError
 

@@ -118,7 +118,8 @@ def test_status_action_on_a_reference_sets_the_monitor():
                 '<cluster><clusternodes><clusternode name="a"><multicast addr="239.0.0.1"/></clusternode>'
                 '<clusternode name="b"/></clusternodes><rm>'
                 '<resources><ip address="192.168.50.200"/></resources><service name="s">'
-                '<ip ref="192.168.50.200"><action name="status" interval="60" depth="10"/></ip></service></rm></cluster>'
+                '<ip ref="192.168.50.200"><action name="status" interval="60" '
+                'depth="10"/></ip></service></rm></cluster>'
             ),
         )
     )
@@ -147,7 +148,8 @@ def test_drbd_element_becomes_a_drbd_resource():
         source(
             "c",
             (
-                '<cluster><clusternodes><clusternode name="a"/><clusternode name="b"/></clusternodes><rm><service name="s">'
+                '<cluster><clusternodes><clusternode name="a"/><clusternode name="b"/></clusternodes><rm><service '
+                'name="s">'
                 '<drbd name="d" resource="r0"><fs name="f" device="/dev/drbd0" mountpoint="/srv" fstype="ext3"/></drbd>'
                 "</service></rm></cluster>"
             ),

@@ -269,10 +269,12 @@ def test_document_is_read_if_no_other_file_defines_services(name, text, line):
     [
         "```\ncrm configure primitive v IPaddr2 params ip=192.168.50.200\ncrm configure primitive w nginx\n```\nThen\n"
         "```\nsudo crm configure group g v w\n```\nand look:\n```\ncrm status\n```\n",
-        "```\nroot@alpha:~# crm configure\ncrm(live)configure# primitive v IPaddr2 \\\n> params ip=192.168.50.200 # VIP\n"
+        "```\nroot@alpha:~# crm configure\ncrm(live)configure# primitive v IPaddr2 \\\n> params ip=192.168.50.200 # "
+        "VIP\n"
         "crm(live)configure# primitive w nginx\ncrm(live)configure# group g v w # in this order\ncrm(live)configure# "
         "commit\nINFO: done\n```\n",
-        "   <pre><code>\n   crm configure primitive <b>v</b> IPaddr2 \\\n     params ip=192.168.50.200\n   </code></pre>\n"
+        "   <pre><code>\n   crm configure primitive <b>v</b> IPaddr2 \\\n     params ip=192.168.50.200\n   "
+        "</code></pre>\n"
         "```bash\ncrm configure primitive w nginx\ncrm configure group g v w\n```\n",
         "{% codeblock %}\nprimitive v IPaddr2 params ip=192.168.50.200\nprimitive w nginx\ngroup g v w\n"
         "{% endcodeblock %}\n",

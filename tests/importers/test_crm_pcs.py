@@ -339,7 +339,8 @@ def test_pcs_roles_are_case_insensitive_and_normalised():
         source(
             "p.sh",
             (
-                "pcs resource create d ocf:linbit:drbd drbd_resource=r --master\npcs resource create v IPaddr2 ip=10.0.0.9\n"
+                "pcs resource create d ocf:linbit:drbd drbd_resource=r --master\npcs resource create v IPaddr2 "
+                "ip=10.0.0.9\n"
                 "pcs constraint colocation add v with master d-master\npcs constraint colocation set v set d-master "
                 "role=master\n"
             ),
@@ -356,7 +357,8 @@ def test_commands_exported_by_pcs_are_read():
             "p.sh",
             (
                 "pcs cluster setup c a b\npcs -- resource defaults set \\\n  id=x \\\n  meta resource-stickiness=9\n"
-                "pcs resource create --no-default-ops --force -- v ocf:heartbeat:IPaddr2 \\\n  ip=10.0.0.200 \\\n  op \\\n"
+                "pcs resource create --no-default-ops --force -- v ocf:heartbeat:IPaddr2 \\\n  ip=10.0.0.200 \\\n  "
+                "op \\\n"
                 "    monitor interval=7s id=v-m\npcs -- constraint location add l resource%v b 100\n"
             ),
         )

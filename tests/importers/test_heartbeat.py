@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from fenceline.config.convert.validation import validate_topology
 from fenceline.config.convert.combine import import_sources
+from fenceline.config.convert.validation import validate_topology
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA, imported, line_of, source
 

@@ -109,7 +109,8 @@ def test_two_masters_are_noted_and_the_device_stays_on_drbd(resource):
         source(
             "crm",
             (
-                f"{NODES}primitive d ocf:linbit:drbd params drbd_resource=r0{meta['d']}\nms c d{meta['c']}\nprimitive f "
+                f"{NODES}primitive d ocf:linbit:drbd params drbd_resource=r0{meta['d']}\nms c d{meta['c']}\n"
+                "primitive f "
                 "Filesystem params device=/dev/drbd0 directory=/srv/x fstype=ext4\ncolocation k inf: f c:Master\n"
                 "order o inf: c:promote f:start\n"
             ),
@@ -606,8 +607,10 @@ def test_a_clone_that_is_not_interleaved_waits_for_all_nodes(meta):
         source(
             "crm",
             (
-                f"{NODES}primitive d ocf:pacemaker:controld\nclone cd d\nprimitive f Filesystem params device=/dev/sdb1 "
-                f"directory=/srv/x fstype=gfs2\nclone cf f meta {meta}\norder o cd cf\nprimitive s stonith:fence_ipmilan "
+                f"{NODES}primitive d ocf:pacemaker:controld\nclone cd d\nprimitive f Filesystem params "
+                "device=/dev/sdb1 "
+                f"directory=/srv/x fstype=gfs2\nclone cf f meta {meta}\norder o cd cf\nprimitive s "
+                "stonith:fence_ipmilan "
                 "params power_wait=4\n"
             ),
         )
@@ -621,7 +624,8 @@ def test_terminal_output_is_not_read_as_commands():
         source(
             "session.txt",
             (
-                "[root@a ~]# pcs cluster setup c a b\nDestroying cluster on hosts: 'a', 'b'...\n[root@a ~]# pcs resource "
+                "[root@a ~]# pcs cluster setup c a b\nDestroying cluster on hosts: 'a', 'b'...\n[root@a ~]# pcs "
+                "resource "
                 "create v IPaddr2 \\\n  ip=192.168.50.200\nAssumed agent name 'ocf:heartbeat:IPaddr2' (deduced)\n"
                 "pcs resource create x Dummy\n[root@a ~]# pcs status\nOnline: [ a b ]\n"
             ),

@@ -281,8 +281,10 @@ def test_flags_of_rgmanager_are_numbers(flag, ordered):
         source(
             "c",
             (
-                '<cluster><clusternodes><clusternode name="a"/><clusternode name="b"/></clusternodes><rm><failoverdomains>'
-                f'<failoverdomain name="d" ordered="{flag}"><failoverdomainnode name="b" priority="1"/><failoverdomainnode '
+                '<cluster><clusternodes><clusternode name="a"/><clusternode '
+                'name="b"/></clusternodes><rm><failoverdomains>'
+                f'<failoverdomain name="d" ordered="{flag}"><failoverdomainnode name="b" '
+                'priority="1"/><failoverdomainnode '
                 'name="a" priority="2"/></failoverdomain></failoverdomains><service name="s" domain="d"><ip '
                 'address="192.168.50.200"/></service></rm></cluster>'
             ),

@@ -129,7 +129,8 @@ def test_promoted_role_synonyms_and_sets():
         _cib(
             DRBD + _vip("v") + _vip("w", 201),
             '<rsc_colocation id="a" score="INFINITY"><resource_set id="s"><resource_ref id="v"/><resource_ref id="w"/>'
-            '</resource_set><resource_set id="t" role="Promoted"><resource_ref id="c"/></resource_set></rsc_colocation>',
+            '</resource_set><resource_set id="t" role="Promoted"><resource_ref '
+            'id="c"/></resource_set></rsc_colocation>',
         )
     )
     assert topology.storage.drbd[0].dual_primary
@@ -286,7 +287,8 @@ def test_rhcs_fencing_action(devices, action):
             "c",
             (
                 f'<cluster><clusternodes>{nodes}</clusternodes><fencedevices><fencedevice name="x" agent="fence_apc"/>'
-                '<fencedevice name="y" agent="fence_apc"/><fencedevice name="z" agent="fence_apc" option="off"/></fencedevices>'
+                '<fencedevice name="y" agent="fence_apc"/><fencedevice name="z" agent="fence_apc" '
+                'option="off"/></fencedevices>'
                 '<rm><service name="s"><ip address="192.168.50.200" monitor_link="1"/></service></rm></cluster>'
             ),
         )
@@ -367,7 +369,8 @@ def test_daemon_parameters_and_drbd_operations_are_noted():
         source(
             "c",
             (
-                '<cluster><clusternodes><clusternode name="a"/><clusternode name="b"/></clusternodes><rm><service name="s">'
+                '<cluster><clusternodes><clusternode name="a"/><clusternode name="b"/></clusternodes><rm><service '
+                'name="s">'
                 '<ip address="192.168.50.200"/><apache name="w" config_file="conf/x.conf"/></service></rm></cluster>'
             ),
         )

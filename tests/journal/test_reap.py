@@ -15,12 +15,12 @@ from pathlib import Path
 import pytest
 
 from fenceline.core.errors import HostError
-from fenceline.journal import journal as journal_module
-from fenceline.machines import reaper as module
-from fenceline.journal.journal import Journal, open_entries
-from fenceline.machines.reaper import reap, reap_journal
 from fenceline.host import process
+from fenceline.journal import journal as journal_module
+from fenceline.journal.journal import Journal, open_entries
+from fenceline.machines import reaper as module
 from fenceline.machines.network.fabric import Fabric
+from fenceline.machines.reaper import reap, reap_journal
 from fenceline.model.load import load_topology
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 

@@ -19,10 +19,10 @@ from pathlib import Path
 
 import pytest
 
-from fenceline.journal.journal import Journal
-from fenceline.machines.reaper import reap
 from fenceline.host import process
+from fenceline.journal.journal import Journal
 from fenceline.machines.network.fabric import Fabric
+from fenceline.machines.reaper import reap
 from fenceline.model.load import load_topology
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 

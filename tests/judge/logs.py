@@ -7,8 +7,8 @@ from typing import Any
 
 from fenceline.judge import build_history, check
 from fenceline.model.addressing import mac
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 from fenceline.model.load import parse_topology
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.judge.check_results import CLEAN_GAP_NS, MAX_EVIDENCE, TRUSTED_LATE_NS, Tally, is_after, check_overlap
+from fenceline.judge.check_results import CLEAN_GAP_NS, MAX_EVIDENCE, TRUSTED_LATE_NS, Tally, check_overlap, is_after
 from fenceline.judge.timeline.history import Edge, Ended, Interval
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict

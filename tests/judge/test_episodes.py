@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 
 from fenceline.model.load import load_topology
-from tests.judge.logs import A, B, C, topology
 from tests.judge.episode_builder import Episode
+from tests.judge.logs import A, B, C, topology
 
 D = "rs-04"
 N1, N2, N3, REMOTE, L1, L2 = "node1", "node2", "node3", "remote1", "lb1", "lb2"

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from fenceline.judge.timeline.history import build_history
 from fenceline.judge.pending import pending_items
+from fenceline.judge.timeline.history import build_history
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict

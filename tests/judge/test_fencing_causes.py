@@ -7,9 +7,9 @@ import pytest
 from fenceline.judge import build_history
 from fenceline.judge.exemptions.causes import Causes, reaction_time_s
 from fenceline.judge.exemptions.survivability import unfenceable_nodes
-from fenceline.model.impact import Impact
 from fenceline.model.common_impacts import fence_device_delayed, sbd_disks_lost
 from fenceline.model.fencing import Fencing, Sbd
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, green, ns, topology
@@ -322,7 +322,8 @@ def test_fenced_only_for_cause(what, build, verdict):
 
 @pytest.mark.parametrize(("fenced", "verdict"), [(45, PASS), (16, FAIL)])
 def test_a_node_with_a_frozen_file_system_may_be_fenced(fenced, verdict):
-    """rs-02 lost power and could not be fenced for a long time. Its checks failed, and it fences rs-01 when it returns."""
+    """rs-02 lost power and could not be fenced for a long time. Its checks failed, and it fences rs-01 when it
+    returns."""
     log = lost().fault(10.6, "power-off", B, cost=Impact(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
     log.quorum(fenced + 4, B, True, A, B).quorum(fenced + 4, A, True, A, B)
     result = end_and_check(fence_and_rejoin(log, fenced + 12, A), CAUSE)

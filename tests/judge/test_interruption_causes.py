@@ -66,7 +66,8 @@ def split() -> Log:
 
 
 def partition_merged() -> Log:
-    """No node is fenced after a heartbeat cut. Both run ``web`` until the partition merges, and only rs-01 afterwards."""
+    """No node is fenced after a heartbeat cut. Both run ``web`` until the partition merges, and only rs-01
+    afterwards."""
     log = (
         base()
         .fault(
@@ -854,7 +855,8 @@ def test_interruptions_record_both_owners_and_the_kind_of_loss():
 
 @pytest.mark.parametrize(("placement", "verdict"), [("default", FAIL), ("utilization", PASS)])
 def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdict):
-    """From a real run: one of three hosts was lost, and a small virtual machine moved to make room for the large ones."""
+    """From a real run: one of three hosts was lost, and a small virtual machine moved to make room for the large
+    ones."""
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {**raw.get("stack", {}), "properties": {"placement-strategy": placement}}
     log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(10, "power-off", B, cost=LOST_B)

@@ -6,9 +6,9 @@ import pytest
 
 from fenceline.faults import make_fault
 from fenceline.judge import build_history, is_survivable
-from fenceline.judge.exemptions.survivability import legitimate_victims, exemption_reason
-from fenceline.judge.timeline.impairment import impairment_timeline
+from fenceline.judge.exemptions.survivability import exemption_reason, legitimate_victims
 from fenceline.judge.pending import pending_items
+from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
@@ -504,7 +504,8 @@ def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
     ],
 )
 def test_wait_for_all_applies_after_corosync_was_killed(waits, cost, seen, verdict):
-    """rs-03 of three is off. There is no exemption without wait_for_all, without a fault, or if a live node is missing."""
+    """rs-03 of three is off. There is no exemption without wait_for_all, without a fault, or if a live node is
+    missing."""
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
     log.fault(2, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(2, C, "power_off")
     log.fault(5, "daemon-kill", B, id=2, healed=8, cost=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
@@ -661,7 +662,8 @@ def test_required_services_and_legitimate_victims(what, about, cost, owed, victi
 @pytest.mark.parametrize("name", ["file-exhaustion", "process-exhaustion"])
 @pytest.mark.parametrize(("others", "owed"), [(Impact(), True), (Impact(unfit=frozenset({B})), False)])
 def test_a_node_out_of_files_or_processes_needs_a_standby(name, others, owed):
-    """Found by chaos: the standby's Pacemaker was stopped, and the service was required of a node out of file handles."""
+    """Found by chaos: the standby's Pacemaker was stopped, and the service was required of a node out of file
+    handles."""
     assert (exemption_reason(topology(2), "web", make_fault(name, node=A).impact(topology(2)) | others) is None) is owed
 
 

@@ -6,11 +6,11 @@ import time
 
 import pytest
 
-from fenceline.faults.admin.commands import FencingOff
 from fenceline.faults.admin.cluster_software import ComponentStop
-from fenceline.judge.timeline.history import build_history
-from fenceline.judge.pending import pending_items
+from fenceline.faults.admin.commands import FencingOff
 from fenceline.judge.invariants.lost_members import unfenced_losses
+from fenceline.judge.pending import pending_items
+from fenceline.judge.timeline.history import build_history
 from fenceline.model.impact import Impact
 from fenceline.model.load import parse_topology
 from fenceline.model.verdict import Verdict
@@ -119,7 +119,8 @@ def test_no_fencing_is_required_while_it_is_disabled():
 
 
 def test_a_node_that_stopped_its_resource_manager_cleanly_is_not_fenced():
-    """The peers expect the node to be down although its Corosync still runs, so they do not react when Corosync ends."""
+    """The peers expect the node to be down although its Corosync still runs, so they do not react when Corosync
+    ends."""
     log = without_standby().fault(3, "component-stop", C, id=2, cost=ComponentStop(C).impact(topology(3)))
     assert log.end(100).check(NAME).verdict is PASS
 

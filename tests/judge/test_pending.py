@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from fenceline.judge.pending import PendingItem, detection_s, may_change_pending, pending_items
 from fenceline.judge.timeline.history import build_history
-from fenceline.judge.pending import PendingItem, detection_s, pending_items, may_change_pending
 from fenceline.model.load import load_topology
 from tests.judge.logs import SAN, VIP, A, B, Log, farm, green, ns, topology
 
@@ -84,7 +84,8 @@ def test_a_failover_that_is_over_has_settled():
                 ("an answer of web, which rs-01 had", 15.02),
             ],
         ),
-        # Regression: a script got the node fenced, which violated the invariant, and the log was closed 1 s later during an
+        # Regression: a script got the node fenced, which violated the invariant, and the log was closed 1 s later
+        # during an
         # outage.
         (
             "it was shot for nothing",

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.impact import Impact
 from fenceline.model.fencing import Fencing, Sbd
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, ns, topology
 

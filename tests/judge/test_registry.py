@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from fenceline.judge.check_results import Tally
-from fenceline.judge.registry import INVARIANTS, invariant, all_invariants
+from fenceline.judge.registry import INVARIANTS, all_invariants, invariant
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import Verdict
 from fenceline.reference.invariants import page

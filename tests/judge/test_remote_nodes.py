@@ -4,14 +4,14 @@ import pytest
 
 from fenceline.faults import make_fault
 from fenceline.judge import build_history
+from fenceline.judge.pending import pending_items
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.impairment import impairment_timeline
-from fenceline.judge.pending import pending_items
 from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.verdict import Verdict
-from tests.judge.logs import Log, ns
 from tests.judge.episode_builder import Episode
+from tests.judge.logs import Log, ns
 
 FIRST, SECOND, REMOTE = "node1", "node2", "remote1"
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fenceline.judge import build_history
-from fenceline.judge.timeline.outages import routed_outages
 from fenceline.judge.pending import pending_items
+from fenceline.judge.timeline.outages import routed_outages
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, Log, green, ns, topology

@@ -7,7 +7,7 @@ import pytest
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, topology
-from tests.judge.test_fencing_causes import lost_links, fence_and_rejoin
+from tests.judge.test_fencing_causes import fence_and_rejoin, lost_links
 from tests.judge.test_interruption_causes import restarted_in_place
 
 SURVIVES = "serving side survives"

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from fenceline.model.impact import Impact
 from fenceline.model.fencing import Fencing, Sbd
+from fenceline.model.impact import Impact
 from fenceline.model.verdict import Verdict
 from tests.judge.logs import A, B, C, Log, green, topology
-from tests.judge.test_interruption_causes import with_service_settings, directors, vrrp
+from tests.judge.test_interruption_causes import directors, vrrp, with_service_settings
 
 TAKES_OVER = "standby takes over"
 PASS, FAIL = Verdict.PASS, Verdict.FAIL

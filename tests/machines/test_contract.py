@@ -19,13 +19,13 @@ import pytest
 
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import MachineError
-from fenceline.journal.journal import Journal
 from fenceline.host import process
+from fenceline.journal.journal import Journal
 from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power
 from fenceline.machines.uml.driver import UmlDriver
-from fenceline.machines.virtual.kernel_build import VirtualKernel
 from fenceline.machines.virtual.clock import VirtualClock
 from fenceline.machines.virtual.driver import VirtualDriver
+from fenceline.machines.virtual.kernel_build import VirtualKernel
 from fenceline.machines.virtual.network.fabric import VirtualFabric
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog

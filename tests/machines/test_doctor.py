@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from fenceline.host.packages import host_packages
 from fenceline.machines.doctor import checks
 from fenceline.machines.doctor.checks import GIB, State
-from fenceline.machines.doctor.report import all_checks, examine, missing_packages, format_report
-from fenceline.host.packages import host_packages
 from fenceline.machines.doctor.host_info import HostInfo
+from fenceline.machines.doctor.report import all_checks, examine, format_report, missing_packages
 from fenceline.machines.libvirt import checks as libvirt_checks
 from fenceline.machines.virtual import checks as virtual_checks
 from fenceline.machines.virtual.kernel_build import VirtualKernel

@@ -8,8 +8,8 @@ import pytest
 
 from fenceline.core.errors import HostError
 from fenceline.machines import drivers
+from fenceline.machines.drivers import DRIVERS, driver_names, make_driver, resolve_driver_name
 from fenceline.machines.image import guest_image
-from fenceline.machines.drivers import DRIVERS, make_driver, driver_names, resolve_driver_name
 from fenceline.machines.libvirt import kvm
 
 

@@ -21,11 +21,10 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults import make_fault
 from fenceline.faults.base import FaultControl
-from fenceline.host import rootless
-from fenceline.journal.journal import Journal, open_entries
-from fenceline.host import namespace
-from fenceline.machines.network.fabric import Fabric
+from fenceline.host import namespace, rootless
 from fenceline.host.namespace import remove_namespace
+from fenceline.journal.journal import Journal, open_entries
+from fenceline.machines.network.fabric import Fabric
 from fenceline.model.addressing import address, mac
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog

@@ -19,8 +19,8 @@ import pytest
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.image import guest_image, rootfs
 from fenceline.machines.image.guest_image import ImageError, find_image, recipe_key
-from fenceline.machines.kinds import DRIVERS
 from fenceline.machines.image.rootfs import read_packages
+from fenceline.machines.kinds import DRIVERS
 from fenceline.machines.uml import kernel as uml_kernel
 from fenceline.machines.uml.kernel import UmlKernelError
 from fenceline.model.guest import Guest

@@ -11,7 +11,7 @@ import pytest
 
 from fenceline.cli.commands.host import image_prune
 from fenceline.machines.image.guest_image import GuestImage, ImageError, recipe_key
-from fenceline.machines.image.store import using_image, is_in_use, prune, list_images
+from fenceline.machines.image.store import is_in_use, list_images, prune, using_image
 from fenceline.model.guest import Guest
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.fakes import fake_image

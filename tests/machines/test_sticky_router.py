@@ -23,7 +23,8 @@ A, B = "rs-01", "rs-02"
 
 
 class Card:
-    """A machine's card in the service network. It counts what it receives, and answers for the VIP if it ``owns`` it."""
+    """A machine's card in the service network. It counts what it receives, and answers for the VIP if it ``owns``
+    it."""
 
     def __init__(self, fabric, node: str, fd: int) -> None:
         self.fd, self.mac = fd, fabric.mac(node, "service")

@@ -19,8 +19,8 @@ from fenceline.cluster.guests import versions_in
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.trust import NO_SANDBOX
 from fenceline.guest.seed import Seed
-from fenceline.journal.journal import Journal, open_entries
 from fenceline.host import process
+from fenceline.journal.journal import Journal, open_entries
 from fenceline.machines.console import last_lines
 from fenceline.machines.protocol import DriverContext, MachineSpec, Nic, Power
 from fenceline.machines.uml.driver import UmlDriver

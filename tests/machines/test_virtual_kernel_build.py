@@ -10,9 +10,9 @@ import pytest
 
 from fenceline.cli.commands import host
 from fenceline.core.errors import HostError
+from fenceline.machines.drivers import ensure_driver_kernel
 from fenceline.machines.image import debs
 from fenceline.machines.image.debs import ToolError
-from fenceline.machines.drivers import ensure_driver_kernel
 from fenceline.machines.virtual import kernel_build
 from fenceline.machines.virtual.kernel_build import KernelBuildError
 from tests.fakes import fake_image

@@ -22,7 +22,8 @@ from tests.model.sample import raw
 
 
 def _scaled_topology(name: str, others: dict, prefix: int, **roles: int) -> dict:
-    """Return the shipped topology ``name`` with the nodes ``others``, a count of machines per role, and larger subnets."""
+    """Return the shipped topology ``name`` with the nodes ``others``, a count of machines per role, and larger
+    subnets."""
     settings = yaml.safe_load((TOPOLOGY_DIR / f"{name}.yaml").read_text())
     settings["nodes"] = others | {
         f"{role}-{number}": {"role": role} for role, count in roles.items() for number in range(count)

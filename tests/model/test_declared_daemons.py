@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from fenceline.core.errors import FencelineError
-from fenceline.judge.timeline.history import resource_key
 from fenceline.judge.invariants.one_instance import exclusive_ports
+from fenceline.judge.timeline.history import resource_key
 from fenceline.model.declared_daemons import declare
 from fenceline.model.load import TOPOLOGY_DIR, TopologyError, dump_topology, load_topology, parse_topology
 from fenceline.observe.probers import PROBERS

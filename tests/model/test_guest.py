@@ -6,7 +6,7 @@ import pytest
 import yaml
 
 from fenceline.model.guest import Guest
-from fenceline.model.load import TopologyError, dump_topology, load_with_overrides, load_topology
+from fenceline.model.load import TopologyError, dump_topology, load_topology, load_with_overrides
 
 
 def changed(**changes):

@@ -19,10 +19,10 @@ from fenceline.model.load import (
     dump_topology,
     find_topology,
     known_topologies,
-    stable_name,
-    load_with_overrides,
     load_topology,
+    load_with_overrides,
     parse_topology,
+    stable_name,
     topology_schema,
 )
 from fenceline.model.topology import Topology

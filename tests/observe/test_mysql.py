@@ -15,11 +15,11 @@ import pytest
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import Timeout
 from fenceline.model.daemon import RECORDS_TABLE
+from fenceline.observe.append_client import AppendClient
 from fenceline.observe.client import ClientObserver
 from fenceline.observe.dialogue import Answer
-from fenceline.observe.append_client import AppendClient
-from fenceline.observe.sql_writer import SqlWriter, open_connection
 from fenceline.observe.mysql import MysqlDialogue, packet
+from fenceline.observe.sql_writer import SqlWriter, open_connection
 from tests.clocks import WAIT_TIMEOUT_S
 
 # recorded on node1 of mysql-iscsi
@@ -95,7 +95,8 @@ def test_invalid_replies(parts, words):
 
 
 class Database:
-    """A fake server that behaves like the recorded one. ``rows`` has the inserted rows. If ``silent``, it only accepts."""
+    """A fake server that behaves like the recorded one. ``rows`` has the inserted rows. If ``silent``, it only
+    accepts."""
 
     def __init__(self) -> None:
         self.rows: list[int] = []

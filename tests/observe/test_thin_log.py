@@ -13,7 +13,7 @@ from fenceline.judge import build_history, judge, outages
 from fenceline.model.event import Event
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
-from fenceline.observe.thin_log import SAMPLE_INTERVAL_NS, KEEP_AROUND_NS, ThinLog
+from fenceline.observe.thin_log import KEEP_AROUND_NS, SAMPLE_INTERVAL_NS, ThinLog
 from tests.clocks import WAIT_TIMEOUT_S
 from tests.judge import logs
 

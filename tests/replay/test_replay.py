@@ -16,7 +16,7 @@ from fenceline.machines.virtual.console_session import CommandChannel
 from fenceline.model.load import dump_topology, load_topology
 from fenceline.observe.log import EventLog
 from fenceline.replay.comparison import TraceComparison
-from fenceline.replay.debugger import Debugger, BreakpointError, QuitReplay, Breakpoint, parse_breakpoint
+from fenceline.replay.debugger import Breakpoint, BreakpointError, Debugger, QuitReplay, parse_breakpoint
 from fenceline.replay.prompt import Prompt
 from fenceline.replay.saved_run import NotReplayableError, differences, feature_file, load_saved
 from fenceline.scenario import run as run_module

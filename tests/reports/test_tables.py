@@ -9,13 +9,13 @@ from html.parser import HTMLParser
 import pytest
 
 from fenceline.model.verdict import CheckResult, Judgement, Outage, Phase, Verdict
-from fenceline.report.pages import results_html, phases_html
+from fenceline.report.pages import phases_html, results_html
 from fenceline.report.tables import (
     closing_text,
-    results_table_text,
     headline,
     outages_text,
     phases_gap,
+    results_table_text,
     shown_seconds,
 )
 from tests.reports import sample

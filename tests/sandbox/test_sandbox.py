@@ -13,9 +13,9 @@ from fenceline.cluster.cluster import Cluster
 from fenceline.core.errors import HostError
 from fenceline.core.paths import remove_folder
 from fenceline.core.trust import NO_SANDBOX
+from fenceline.host import process
 from fenceline.host import sandbox as module
 from fenceline.host.sandbox import SANDBOX_ID, Sandbox, program_pid
-from fenceline.host import process
 from fenceline.observe.log import EventLog
 from tests.clocks import WAIT_TIMEOUT_S, eventually
 from tests.sandbox.conftest import SECRET

@@ -10,16 +10,16 @@ import pytest
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FaultError, Undecided
 from fenceline.faults import make_fault
-from fenceline.judge.timeline.history import build_history
 from fenceline.judge.pending import PendingItem
+from fenceline.judge.timeline.history import build_history
 from fenceline.machines.protocol import Power
 from fenceline.machines.virtual.clock import VirtualClock
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.observe.log import EventLog
-from fenceline.scenario.ending import heal_and_recover, settle, reason_to_skip_recovery
+from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle
 from tests.fakes import make_cluster
 from tests.judge.logs import A, B, Log, green, topology
 from tests.judge.test_recovery import base

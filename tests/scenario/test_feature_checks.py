@@ -13,9 +13,9 @@ from pytest_bdd.feature import get_feature
 from fenceline.scenario import step_synonyms
 from fenceline.scenario.feature_checks import (
     _without_arguments,
-    step_definitions,
-    similar_steps,
     display_text,
+    similar_steps,
+    step_definitions,
     step_problems,
     tag_problems,
     title_problems,

@@ -6,8 +6,8 @@ import pytest
 
 from fenceline.core.errors import ClusterError, ClusterSilent
 from fenceline.judge.expectations import check
-from fenceline.judge.timeline.history import build_history
 from fenceline.judge.invariants.membership import status_timeout_s
+from fenceline.judge.timeline.history import build_history
 from fenceline.model.load import load_topology
 from fenceline.model.verdict import Verdict
 from fenceline.steps.assertions import invariant_violated

@@ -7,9 +7,9 @@ from pytest_bdd import parsers
 
 from fenceline.core.errors import FaultError
 from fenceline.model.load import load_topology
-from fenceline.scenario.step_requirements import _unknown_reference, required_capabilities, needs
 from fenceline.scenario.static_context import StaticContext
-from fenceline.stacks.capabilities import missing_capabilities_reason, capabilities_of, packet_kinds
+from fenceline.scenario.step_requirements import _unknown_reference, needs, required_capabilities
+from fenceline.stacks.capabilities import capabilities_of, missing_capabilities_reason, packet_kinds
 from fenceline.steps.patterns import _with_context_fixture, phrase, then
 
 FEATURE = """Feature: f

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from fenceline.observe.log import EventLog
-from fenceline.scenario.timed_assertions import TimedAssertions, DeadlineMissed
+from fenceline.scenario.timed_assertions import DeadlineMissed, TimedAssertions
 from tests.clocks import FakeClock
 
 SECOND = 1_000_000_000

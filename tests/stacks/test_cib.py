@@ -6,7 +6,7 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from fenceline.model.load import TOPOLOGY_DIR, load_with_overrides, load_topology, parse_topology
+from fenceline.model.load import TOPOLOGY_DIR, load_topology, load_with_overrides, parse_topology
 from fenceline.stacks.pacemaker.cib import cib_xml
 from tests.model.sample import raw
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fenceline.guest.seed import Seed
-from fenceline.model.load import load_with_overrides, load_topology, parse_topology
-from fenceline.stacks.capabilities import missing_capabilities_reason, capabilities_of
+from fenceline.model.load import load_topology, load_with_overrides, parse_topology
+from fenceline.stacks.capabilities import capabilities_of, missing_capabilities_reason
 from fenceline.stacks.pacemaker import sbd
 from fenceline.stacks.pacemaker.stack import PacemakerStack
 from tests.checks import assert_shell

@@ -6,11 +6,10 @@ import pytest
 
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, Undecided
 from fenceline.machines.protocol import Power
-from fenceline.model.load import load_with_overrides, load_topology
+from fenceline.model.load import load_topology, load_with_overrides
 from fenceline.model.verdict import Verdict
 from fenceline.scenario.timed_assertions import DeadlineMissed
-from fenceline.steps import assertions
-from fenceline.steps import directors
+from fenceline.steps import assertions, directors
 from tests.fakes import make_cluster, make_context
 from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
 

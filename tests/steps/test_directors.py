@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from fenceline.model.load import load_topology
-from fenceline.steps import assertions
-from fenceline.steps import directors
+from fenceline.steps import assertions, directors
 from tests.fakes import make_cluster, make_context
 from tests.steps.colours import SOON, A, B, fault_was, green, keep, red
 

@@ -1,4 +1,5 @@
-"""Deadlines on an overloaded host: a step is undecided if the host's delay could explain a miss, and fails otherwise."""
+"""Deadlines on an overloaded host: a step is undecided if the host's delay could explain a miss, and fails
+otherwise."""
 
 from __future__ import annotations
 

@@ -13,8 +13,8 @@ from fenceline.core.errors import ClusterError, FaultError
 from fenceline.machines.protocol import Power
 from fenceline.scenario.feature_checks import step_problems, title_problems
 from fenceline.steps import actions, faults, preconditions  # noqa: F401 - importing a module registers its steps
-from fenceline.steps.scheduling import step_for
 from fenceline.steps.patterns import phrase
+from fenceline.steps.scheduling import step_for
 
 FEATURES = Path(__file__).parents[2] / "features"
 FILES = sorted(FEATURES.rglob("*.feature"))

@@ -19,8 +19,8 @@ from types import SimpleNamespace
 import pytest
 import yaml
 
-from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.feature_writer import FailingSchedule, feature_text
+from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import load_profile
 from fenceline.chaos.schedule import check_schedule, dump_schedule, topology_of
 from fenceline.cli.commands.chaos import load_schedule_or_run

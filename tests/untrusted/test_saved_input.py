@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from fenceline.chaos import local_runner
-from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.campaign_store import CampaignStore
+from fenceline.chaos.feature_writer import FailingSchedule, feature_text
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.plan import load_plan
 from fenceline.chaos.schedule import Schedule, topology_of

@@ -15,7 +15,7 @@ from fenceline.machines.image import rootfs
 from fenceline.machines.image.guest_image import ImageError, ensure_image
 from fenceline.model.declared_daemons import DAEMONS
 from fenceline.model.guest import Guest
-from fenceline.model.load import TopologyError, load_with_overrides, load_topology
+from fenceline.model.load import TopologyError, load_topology, load_with_overrides
 from fenceline.stacks.pacemaker import custom_config
 from fenceline.storage.disks import make_disk
 from tests.untrusted.inputs import SECRET, write_topology

@@ -11,17 +11,17 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import cast
 
-from fenceline.chaos.workers.pool import WorkerPool, WorkerMessage, Job
+from fenceline.chaos.campaign_store import EPISODES, CampaignStore
 from fenceline.chaos.disk_limit import enforce_limit, trim
 from fenceline.chaos.generation.generator import ScheduleGenerator
-from fenceline.chaos.workers.fleet import Fleet
 from fenceline.chaos.generation.guide import Guide
-from fenceline.chaos.campaign_store import EPISODES, CampaignStore
 from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import CampaignPlan, Plan
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
-from fenceline.chaos.workers.process import OUTCOME, save_outcome
 from fenceline.chaos.workers.answer import redraw_page
+from fenceline.chaos.workers.fleet import Fleet
+from fenceline.chaos.workers.pool import Job, WorkerMessage, WorkerPool
+from fenceline.chaos.workers.process import OUTCOME, save_outcome
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import (
     DiskFullError,
@@ -198,7 +198,8 @@ class Campaign:
         return False
 
     def _recover_outcome(self, number: int) -> bool:
-        """Record an outcome that an earlier session saved only in the episode's folder. Return whether there was one."""
+        """Record an outcome that an earlier session saved only in the episode's folder. Return whether there was
+        one."""
         outcome = self._saved_outcome(number)
         if outcome is None or self._is_broken_by_full_disk(number, outcome):
             return False
@@ -233,7 +234,8 @@ class Campaign:
                 )
             if self._crashes >= _MAX_CRASHES:
                 raise HostError(
-                    f"{self._crashes} workers in a row ended without a result. The last one: {message.text}; finished episodes are kept in {self.folder}"
+                    f"{self._crashes} workers in a row ended without a result. The last one: {message.text}; "
+                    f"finished episodes are kept in {self.folder}"
                 )
         elif message.outcome and message.number is not None:
             self._crashes = 0
@@ -302,6 +304,7 @@ class Campaign:
         running = "; ".join(f"{order.number} on {order.topology}" for order in self.workers.busy.values()) or "nothing"
         remaining_minutes = max(0.0, self.plan.time - elapsed_s) / 60
         self.log_progress(
-            f"{len(outcomes)} episodes, {len(outcomes) * 3600 / max(elapsed_s, 1.0):.0f} an hour; {finding_count} findings; running: {running}"
+            f"{len(outcomes)} episodes, {len(outcomes) * 3600 / max(elapsed_s, 1.0):.0f} an hour; {finding_count} "
+            f"findings; running: {running}"
             + (f"; {remaining_minutes:.0f} min left" if math.isfinite(remaining_minutes) else "")
         )

@@ -76,7 +76,8 @@ class CampaignStore:
             raise CampaignFileError(f"{self.path}: not a usable campaign: {error}") from error
         if self._fact("plan") != plan.key:
             raise CampaignFileError(
-                f"{self.path}: this campaign was started with another plan: use that plan, or name another folder with --output"
+                f"{self.path}: this campaign was started with another plan: use that plan, or name another folder "
+                "with --output"
             )
 
     def _fact(self, name: str) -> str:

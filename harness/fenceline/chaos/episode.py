@@ -10,9 +10,9 @@ import json
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
+from fenceline.chaos.executor import ScheduleExecutor
 from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome
-from fenceline.chaos.executor import ScheduleExecutor
 from fenceline.chaos.schedule import SCHEDULE, Schedule, check_schedule, dump_schedule, service_of, topology_of
 from fenceline.chaos.states import track_states
 from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, reports_full_disk, require_space
@@ -23,9 +23,9 @@ from fenceline.judge.timeline.history import build_history
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
+from fenceline.scenario.context import ScenarioContext
 from fenceline.scenario.pool import ClusterPool
 from fenceline.scenario.run import Run, RunInfo
-from fenceline.scenario.context import ScenarioContext
 
 
 def title_of(schedule: Schedule) -> str:

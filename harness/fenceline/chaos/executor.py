@@ -15,8 +15,8 @@ from typing import Any
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import PROFILES, load_profile
 from fenceline.chaos.schedule import (
-    SCHEDULE,
     ACTIVE_NODE_NOW,
+    SCHEDULE,
     Action,
     Schedule,
     dump_schedule,
@@ -29,7 +29,7 @@ from fenceline.core.clock import Flag, Task
 from fenceline.core.errors import ClusterError, FaultError, FencelineError
 from fenceline.core.project import current_project
 from fenceline.faults import ActiveFault, make_fault
-from fenceline.faults.requirements import unmet_requirements, local_environment
+from fenceline.faults.requirements import local_environment, unmet_requirements
 from fenceline.model.event import Event
 from fenceline.scenario.anchors import AnchoredAction, anchor_predicate
 from fenceline.scenario.context import ScenarioContext

@@ -102,7 +102,10 @@ def _when_steps(schedule: Schedule, writer: StepWriter) -> Iterator[str]:
     for action in schedule.actions:
         if action.after is None:
             continue
-        yield f"{round(action.delay * 1000)} ms after {_moment_text(action.after, writer)}: {injection_step(action, writer)}"
+        yield (
+            f"{round(action.delay * 1000)} ms after {_moment_text(action.after, writer)}: "
+            f"{injection_step(action, writer)}"
+        )
         if action.lasts is not None and _needs_healing_step(action):
             delay_ms = round((action.delay + action.lasts) * 1000)
             yield f"{delay_ms} ms after {_moment_text(action.after, writer)}: {writer.healing_step(action)}"

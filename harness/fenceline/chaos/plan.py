@@ -79,7 +79,9 @@ class Plan(Strict):
     hang: Duration = Field(
         900.0,
         gt=0,
-        description="an episode that overruns its length by this much is killed; time spent waiting for a CPU does not count",
+        description=(
+            "an episode that overruns its length by this much is killed; time spent waiting for a CPU does not count"
+        ),
     )
     least: int = Field(1, ge=0, description="the campaign is inconclusive if fewer episodes pass or fail")
 

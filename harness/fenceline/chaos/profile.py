@@ -104,7 +104,8 @@ class Profile(Strict):
     def weights(self) -> dict[str, float]:
         """Return the positive weights of the faults, by name.
 
-        A fault with empty ``chaos_samples`` gets no share of its family's weight. It counts only if ``faults`` names it.
+        A fault with empty ``chaos_samples`` gets no share of its family's weight. It counts only if ``faults``
+        names it.
         """
         faults_by_family: dict[str, list[str]] = {}
         for name in FAULTS:

@@ -29,7 +29,8 @@ def schedule_of_run(folder: Path) -> Schedule:
         events, topology = load_run(folder)
     except FileNotFoundError as error:
         raise ScheduleError(
-            f"{folder}: contains neither a schedule nor a run: name a schedule file, or the run folder of an episode or a scenario"
+            f"{folder}: contains neither a schedule nor a run: name a schedule file, or the run folder of an episode "
+            "or a scenario"
         ) from error
     except (OSError, ValueError) as error:
         raise ScheduleError(f"{folder}: its run can't be read: {error}") from error

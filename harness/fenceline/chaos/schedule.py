@@ -178,7 +178,9 @@ def topology_of(schedule: Schedule, project_folders: Sequence[Path] = ()) -> Top
     service_of(topology, schedule.service)
     if schedule.topology_key not in (None, topology_key(topology)):
         raise ScheduleError(
-            f"topology_key: the topology {schedule.topology!r} has changed since this schedule was generated ({schedule.topology_key}, now {topology_key(topology)}): delete this line to run the schedule on the current topology"
+            f"topology_key: the topology {schedule.topology!r} has changed since this schedule was generated "
+            f"({schedule.topology_key}, now {topology_key(topology)}): delete this line to run the schedule on the "
+            "current topology"
         )
     return topology
 
@@ -269,7 +271,8 @@ def schedule_errors(schedule: Schedule, topology: Topology) -> Iterator[str]:
             return name
         if text not in node_by_role:
             raise FaultError(
-                f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, {ACTIVE_NODE_NOW}, or one of {', '.join(topology.nodes)}"
+                f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, {ACTIVE_NODE_NOW}, or one "
+                f"of {', '.join(topology.nodes)}"
             )
         return node_by_role[text]
 

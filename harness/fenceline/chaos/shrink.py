@@ -137,7 +137,9 @@ class Shrinker:
         before = self.repeat(schedule)
         if not before.failures:
             raise NotReproducedError(
-                f"{invariant or 'an invariant'} was violated in none of {before.runs} runs (the rate is below {100 * share_interval(0, before.runs)[1]:.0f} %), so there is nothing to shrink; try more runs with --times"
+                f"{invariant or 'an invariant'} was violated in none of {before.runs} runs (the rate is below "
+                f"{100 * share_interval(0, before.runs)[1]:.0f} %), so there is nothing to shrink; try more runs "
+                "with --times"
             )
         self._log_progress(f"{self.invariant} is violated in {before} runs")
         result = self._result = ShrinkResult(schedule, self.invariant, before, before, last_failure=self._last_failure)

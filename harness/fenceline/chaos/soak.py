@@ -101,7 +101,10 @@ def _trend_text(samples: Sequence[Sample], series_count: int) -> str:
     if fitted.p * series_count >= _ALPHA:
         return f"{span}; no trend ({significance})"
     within = " within a boot" if len({sample.block for sample in samples}) > 1 else ""
-    return f"{span}; {'GROWS' if fitted.slope > 0 else 'shrinks'} by {abs(fitted.slope):.4g} an hour{within} ({significance})"
+    return (
+        f"{span}; {'GROWS' if fitted.slope > 0 else 'shrinks'} by {abs(fitted.slope):.4g} an hour{within} "
+        f"({significance})"
+    )
 
 
 def sample_node(cluster: Any, node: str) -> tuple[str, int, int, int]:

@@ -13,7 +13,7 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.faults.base import affected_part_of
-from fenceline.judge.timeline.history import resource_key, POWER_CUT_ACTIONS
+from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, resource_key
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.topology import Topology
 
@@ -237,7 +237,8 @@ class StateTracker:
     # Roles.
 
     def role(self, node: str | None, fault: str = "") -> str:
-        """Return the role that coverage records for ``node`` as the target of ``fault``. None means the whole cluster."""
+        """Return the role that coverage records for ``node`` as the target of ``fault``. None means the whole
+        cluster."""
         if part := affected_part_of(fault):
             return part
         if node is None:

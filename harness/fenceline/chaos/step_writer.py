@@ -123,7 +123,8 @@ class StepWriter:
         active_node: str,
         must_match_fully: bool,
     ) -> bool:
-        """Return whether the step with these ``values`` produces the fault ``wanted`` while ``active_node`` is active."""
+        """Return whether the step with these ``values`` produces the fault ``wanted`` while ``active_node`` is
+        active."""
         context = SimpleNamespace(
             cluster=SimpleNamespace(topology=self.topology, serving=lambda service: active_node),
             node=self._name_of(active_node),

@@ -219,7 +219,8 @@ def features_of(
             action = action.model_copy(update={"at": None, "after": anchor[0], "delay": round(anchor[1], 3)})
         schedule = plan.base.with_actions([*plan.base.actions, action])
         notes = [
-            f"found by fenceline sweep: {plan.second_fault} {_parameter_text(parameters)} at {point.at_s:.9f} s, just after "
+            f"found by fenceline sweep: {plan.second_fault} {_parameter_text(parameters)} at {point.at_s:.9f} s, "
+            "just after "
             f"{point.description}",
             f"to the nanosecond: fenceline replay {outcome.folder} --until 'event {point.number}'",
         ]
@@ -240,4 +241,8 @@ def coverage(
     for point in all_points:
         if point.number in tested or point is all_points[-1]:
             longest_gap_s, previous_s = max(longest_gap_s, point.at_s - previous_s), point.at_s
-    return f"{len(tested)} of {len(all_points)} points tested ({len(tested_numbers)} of {len(cases)} runs), from {all_points[0].at_s:.3f} s to {all_points[-1].at_s:.3f} s; the longest untested gap is {longest_gap_s:.3f} s"
+    return (
+        f"{len(tested)} of {len(all_points)} points tested ({len(tested_numbers)} of {len(cases)} runs), from "
+        f"{all_points[0].at_s:.3f} s to {all_points[-1].at_s:.3f} s; the longest untested gap is {longest_gap_s:.3f} "
+        "s"
+    )

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any, cast
 
 from fenceline.cluster.access import close_ssh_connections
-from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import Clock
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.paths import remove_folder
 from fenceline.daemons import tables
 from fenceline.fencing.bmc import bmc_settings
@@ -76,7 +76,8 @@ def make_folder(topology: Topology, identity: str, journal: Journal, secrets: Se
 
 
 def open_journal(identity: str, undo: ExitStack) -> Journal:
-    """Open the undo journal of the cluster ``identity``. ``undo`` closes it, and removes it if nothing is left to undo."""
+    """Open the undo journal of the cluster ``identity``. ``undo`` closes it, and removes it if nothing is left to
+    undo."""
     journal = Journal(state_dir() / "journal" / f"{identity}.jsonl")
 
     def close() -> None:

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
-from fenceline.machines.network.protocols import HostNetworks
 from fenceline.cluster.access import write_access
 from fenceline.cluster.agents import Agents
 from fenceline.cluster.builder import MachinePlan, Secrets, make_folder, make_sessions, open_journal
@@ -30,14 +29,15 @@ from fenceline.fencing.pdu import PduRack
 from fenceline.fencing.progress import is_being_fenced
 from fenceline.guest.ssh import Session
 from fenceline.host.sandbox import require_sandbox
-from fenceline.machines.drivers import make_driver, make_fabric, needs_network, ensure_driver_kernel
+from fenceline.machines.drivers import ensure_driver_kernel, make_driver, make_fabric, needs_network
 from fenceline.machines.image.store import using_image
+from fenceline.machines.network.protocols import HostNetworks
 from fenceline.machines.protocol import DriverContext, Machine, Power
 from fenceline.model.topology import Topology
+from fenceline.observe.append_client import AppendClient
 from fenceline.observe.capture import Capture
 from fenceline.observe.client import ClientObserver, RoutedClientObserver
 from fenceline.observe.host import HostObserver
-from fenceline.observe.append_client import AppendClient
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.wire import WireObserver

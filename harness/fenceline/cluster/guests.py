@@ -8,8 +8,8 @@ from fenceline.core.errors import ClusterError
 from fenceline.core.progress import Progress
 from fenceline.daemons.tables import has_database
 from fenceline.machines.image.guest_image import GuestImage, ensure_image
-from fenceline.machines.kinds import DRIVERS, BootsDisks, BootsOwnKernel, kinds_with
 from fenceline.machines.image.rootfs import deb_files
+from fenceline.machines.kinds import DRIVERS, BootsDisks, BootsOwnKernel, kinds_with
 from fenceline.model.guest import Guest
 from fenceline.model.topology import Topology
 
@@ -71,7 +71,8 @@ class Guests:
             )
         if custom_nodes and has_database(topology):
             raise ClusterError(
-                f"{custom_nodes[0]} uses your own disk image (guest.image), but a database's tables can only be created with Fenceline's guest image"
+                f"{custom_nodes[0]} uses your own disk image (guest.image), but a database's tables can only be "
+                "created with Fenceline's guest image"
             )
 
     def all_images(self) -> Iterator[GuestImage]:
@@ -109,7 +110,8 @@ class Guests:
 
 
 def versions_in(image: GuestImage, driver: str, wanted: Sequence[str] = FAILOVER_PACKAGES) -> dict[str, str]:
-    """Return the versions of ``image``, of the kernel that ``driver`` boots, and of the installed ``wanted`` packages."""
+    """Return the versions of ``image``, of the kernel that ``driver`` boots, and of the installed ``wanted``
+    packages."""
     packages = image.versions()
     kind = DRIVERS.find(driver)
     kernel_packages = dict(kind.kernel_packages(image)) if isinstance(kind, BootsOwnKernel) else {}

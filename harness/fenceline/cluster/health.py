@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, cast
 
 from fenceline.core.errors import FencelineError
+from fenceline.judge.timeline.cluster_status import status_problems, unmanaged_problems
 from fenceline.judge.timeline.fault_records import serves_clients
-from fenceline.judge.timeline.cluster_status import unmanaged_problems, status_problems
 from fenceline.machines.protocol import Power
 from fenceline.model.storage import storage_kinds_in
 from fenceline.stacks.state import ClusterState

@@ -134,11 +134,15 @@ class Waits:
         cpu_wait_s = host_delay_s(self._cluster.log.events(), deadline.start_ns, self._cluster.clock.now_ns())
         if cpu_wait_s <= deadline.elapsed_s / 2:
             return ""
-        return f"; its machines waited for a CPU for {cpu_wait_s:.0f} s of that time: the host is overloaded, try again when it is less busy"
+        return (
+            f"; its machines waited for a CPU for {cpu_wait_s:.0f} s of that time: the host is overloaded, try again "
+            "when it is less busy"
+        )
 
 
 def try_cleanup(cluster: Any) -> bool:
-    """Clean up the cluster's failed actions. Return False if that failed, as after a change of DC, and needs a retry."""
+    """Clean up the cluster's failed actions. Return False if that failed, as after a change of DC, and needs a
+    retry."""
     try:
         cluster.stack.cleanup()
     except ClusterError:

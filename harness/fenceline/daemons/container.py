@@ -7,7 +7,7 @@ unshare(1).
 
 from __future__ import annotations
 
-from fenceline.daemons.ledger import PROGRAM_SOURCE, FILE, PROGRAM
+from fenceline.daemons.ledger import FILE, PROGRAM, PROGRAM_SOURCE
 from fenceline.daemons.resource_agent import process_agent
 from fenceline.guest.seed import Seed
 from fenceline.model.topology import Service

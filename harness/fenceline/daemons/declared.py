@@ -1,4 +1,5 @@
-"""Support for applications declared in YAML: their files, their agents' parameters and the one-time disk preparation."""
+"""Support for applications declared in YAML: their files, their agents' parameters and the one-time disk
+preparation."""
 
 from __future__ import annotations
 

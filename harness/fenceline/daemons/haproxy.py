@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
-from fenceline.model.topology_view import TopologyView
 from fenceline.model.stack import stacks_with
+from fenceline.model.topology_view import TopologyView
 
 
 class HAProxy(DaemonKind):

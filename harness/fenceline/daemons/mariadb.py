@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.model.topology_view import TopologyView
 from fenceline.guest.seed import Seed
 from fenceline.model.daemon import DAEMON_KINDS, DATABASE_USER, RECORDS_TABLE, DaemonKind
 from fenceline.model.topology import Service, Topology
+from fenceline.model.topology_view import TopologyView
 
 CONF = "/etc/mysql/my.cnf"  # read by the OCF agent, the init script and the systemd unit
 INIT = "/etc/mysql/fenceline.sql"
@@ -72,7 +72,8 @@ class MariaDB(DaemonKind):
                 )
         if len(service_names) > 1:
             messages.append(
-                f"services: {' and '.join(service_names)} each have a mariadb, but a node has only one configuration for it"
+                f"services: {' and '.join(service_names)} each have a mariadb, but a node has only one configuration "
+                "for it"
             )
         return messages
 

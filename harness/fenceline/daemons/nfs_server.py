@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.model.topology_view import TopologyView
-from fenceline.daemons.ledger import PROGRAM_SOURCE, FILE, PROGRAM
+from fenceline.daemons.ledger import FILE, PROGRAM, PROGRAM_SOURCE
 from fenceline.guest.seed import Seed
 from fenceline.model.addressing import service_subnet
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
+from fenceline.model.filesystems import EXPORT_DIRECTORY
 from fenceline.model.stack import stacks_with
 from fenceline.model.topology import Service, Topology
-from fenceline.model.filesystems import EXPORT_DIRECTORY
+from fenceline.model.topology_view import TopologyView
 
 CONF = "/etc/nfs.conf"
 AGENT = "ocf:heartbeat:exportfs"

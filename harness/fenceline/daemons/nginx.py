@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import cast
 
-from fenceline.model.topology_view import TopologyView
 from fenceline.guest.seed import Seed
 from fenceline.model.addressing import harness_address, router_address
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind
 from fenceline.model.topology import Daemon, Service, Topology
+from fenceline.model.topology_view import TopologyView
 
 NGINX_CONF = "/etc/nginx/fenceline-{service}.conf"
 

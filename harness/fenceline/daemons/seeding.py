@@ -6,8 +6,8 @@ from fenceline.daemons import container, declared, nfs_server
 from fenceline.daemons.virtual_machine import machine
 from fenceline.guest.seed import Seed
 from fenceline.model.declared_daemons import AgentResource
-from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Daemon, Service, Topology
+from fenceline.model.virtual_machines import is_virtual_machine
 
 #: The agent of an ``export`` resource.
 EXPORT_AGENT = nfs_server.AGENT

@@ -52,7 +52,8 @@ def extract(rootfs: Path, folder: Path) -> None:
     missing = [name for name in _REQUIRED_FILES if not confined(target.parent, f"{DATA}/{name}").exists()]
     if result.returncode or missing:
         raise HostError(
-            f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): {result.stderr.strip().rpartition(chr(10))[2]}; rebuild it with: fenceline image build"
+            f"the guest image {rootfs} has no MariaDB tables in {_SOURCE} ({', '.join(missing)}): "
+            f"{result.stderr.strip().rpartition(chr(10))[2]}; rebuild it with: fenceline image build"
         )
     # The log file has 96 MiB of mostly zeros, which debugfs writes out in full.
     subprocess.run(

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import asdict, dataclass, fields
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, cast
 
-from fenceline.core.errors import FaultError, FencelineError, CommandIgnored, Timeout
+from fenceline.core.errors import CommandIgnored, FaultError, FencelineError, Timeout
 from fenceline.core.registry import Registry
 from fenceline.faults.claims import Claim, ClaimTracker, OneShot, ended_by_restart_of
 from fenceline.faults.parameters import Node, parse_parameters, types_of
@@ -155,7 +155,8 @@ def fault(cls: type) -> type:
         raise TypeError(f"{subject} has no docstring: add one, it becomes the entry in the fault reference")
     if not callable(getattr(cls, "impact", None)):
         raise TypeError(
-            f"{subject} does not declare its impact: add impact(topology) -> Impact, so that the judge knows what to require of the cluster while the fault is active"
+            f"{subject} does not declare its impact: add impact(topology) -> Impact, so that the judge knows what to "
+            "require of the cluster while the fault is active"
         )
     missing = [
         member for member in ("targets", "inject", "confirm", "heal", "confirm_healed") if not hasattr(cls, member)

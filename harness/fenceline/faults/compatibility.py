@@ -2,7 +2,8 @@
 
 Every name in the fault's parameters must exist in the topology, and the topology must offer what the fault needs.
 
-A fault class lists its requirements in ``needs``. Each is a capability of ``fenceline.stacks.capabilities``, in which {name}
+A fault class lists its requirements in ``needs``. Each is a capability of ``fenceline.stacks.capabilities``, in
+which {name}
 stands for a parameter, or a requirement of ``fenceline.faults.requirements``. The class can make further checks in
 ``incompatibility(topology)``.
 """

@@ -309,7 +309,8 @@ def _declarations(cls: type) -> dict[str, tuple[ParameterType, str]]:
         types = [annotation for annotation in metadata if isinstance(annotation, ParameterType)]
         if not types:
             raise TypeError(
-                f"{cls.__name__}: the parameter {field.name!r} has no parameter type: declare it with a type of fenceline.faults.parameters"
+                f"{cls.__name__}: the parameter {field.name!r} has no parameter type: declare it with a type of "
+                "fenceline.faults.parameters"
             )
         declarations[field.name] = (
             types[-1],

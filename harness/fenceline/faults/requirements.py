@@ -51,7 +51,8 @@ class Environment:
                 None
                 if is_repeatable(self.driver)
                 else (
-                    f"it needs the simulated hardware of virtual time, which the driver {self.driver} does not have: try another --driver"
+                    f"it needs the simulated hardware of virtual time, which the driver {self.driver} does not have: "
+                    "try another --driver"
                 )
             )
         *kind, name = requirement.split()

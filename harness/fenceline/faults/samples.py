@@ -10,7 +10,6 @@ import re
 from dataclasses import dataclass
 from typing import Any
 
-from fenceline.model.topology_fields import NodeRole
 from fenceline.faults.base import make_fault
 from fenceline.faults.compatibility import incompatibility
 from fenceline.faults.parameters import (
@@ -20,14 +19,15 @@ from fenceline.faults.parameters import (
     NODE,
     SERVICE,
     Groups,
-    ParameterType,
     NameList,
+    ParameterType,
     default_of,
     types_of,
 )
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
+from fenceline.model.topology_fields import NodeRole
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
 _ORDINALS = ("active", "standby", "third", "fourth")

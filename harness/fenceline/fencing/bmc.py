@@ -9,11 +9,11 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.clock import Task
 from fenceline.core.errors import FencelineError, HostError
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.wait import Deadline
-from fenceline.fencing.ipmi import FAILED, NOT_IN_THIS_STATE, OK, Reply, Endpoint
+from fenceline.fencing.ipmi import FAILED, NOT_IN_THIS_STATE, OK, Endpoint, Reply
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.protocol import Machine, Power
 from fenceline.model.addressing import bmc_address

@@ -14,10 +14,10 @@ from typing import Any
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import KeyPair
 from fenceline.model.addressing import address, device, mac
-from fenceline.model.virtual_machines import is_virtual_machine
+from fenceline.model.service import Service
 from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import NetworkRole
-from fenceline.model.service import Service
+from fenceline.model.virtual_machines import is_virtual_machine
 
 #: The image build keeps packages from starting their services. In a running machine they may do so.
 _ALLOW_SERVICE_STARTS = (

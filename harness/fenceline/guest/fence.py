@@ -88,7 +88,8 @@ def main(arguments, lines):
     plug = options.get("plug") or options.get("port") or options.get("nodename")
     if action not in FORWARDED_ACTIONS or plug not in bmcs:
         print(
-            f"fence_fenceline: {action} of {plug!r}: the actions are {', '.join(FORWARDED_ACTIONS)}; the nodes are {', '.join(bmcs)}",
+            f"fence_fenceline: {action} of {plug!r}: the actions are {', '.join(FORWARDED_ACTIONS)}; the nodes are "
+            f"{', '.join(bmcs)}",
             file=sys.stderr,
         )
         return 1

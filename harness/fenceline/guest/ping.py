@@ -38,7 +38,8 @@ class Ping:
 
 
 def ping_command(address: str, count: int, interval: float) -> list[str]:
-    """Return the command that pings ``address`` ``count`` times, every ``interval`` s. It waits 1 s for the last reply."""
+    """Return the command that pings ``address`` ``count`` times, every ``interval`` s. It waits 1 s for the last
+    reply."""
     return ["ping", "-n", "-c", str(count), "-i", f"{interval:g}", "-W", "1", address]
 
 

@@ -20,7 +20,7 @@ _FIRST_BOOT_ARCHIVE = "/etc/fenceline/first.tar"
 _FIRST_BOOT = f"""\
 if [ ! -e var/lib/fenceline/seeded ]; then
     tar -xp --keep-directory-symlink -f .{_FIRST_BOOT_ARCHIVE} && sync && mkdir -p var/lib/fenceline && : >var/lib/fenceline/seeded
-fi"""
+fi"""  # noqa: E501
 _BLOCK = 64 * 1024
 _LATE_UNIT = """\
 [Unit]

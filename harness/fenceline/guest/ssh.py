@@ -11,11 +11,11 @@ import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Protocol
 
 import paramiko
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from typing import Protocol
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import ClusterError, CommandFailed, MachineError, Timeout
@@ -35,7 +35,8 @@ class KeyPair:
 
 
 def make_key(secret: bytes) -> KeyPair:
-    """Return the Ed25519 key for ``secret`` (``KEY_BYTES`` long). Keys are made per run and never stored in the image."""
+    """Return the Ed25519 key for ``secret`` (``KEY_BYTES`` long). Keys are made per run and never stored in the
+    image."""
     key = Ed25519PrivateKey.from_private_bytes(secret)
     public = key.public_key().public_bytes(serialization.Encoding.OpenSSH, serialization.PublicFormat.OpenSSH)
     blob = base64.b64decode(public.split()[1])

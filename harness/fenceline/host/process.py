@@ -334,7 +334,8 @@ def kill_all(find: Callable[[], Collection[int]], timeout_s: float = SIGNAL_TIME
 
 
 def wait_exit(pid: int, timeout_s: float, reap: bool = False) -> bool:
-    """Wait up to ``timeout_s`` for ``pid`` to exit, and return whether it did. With ``reap``, reap it if it is a child."""
+    """Wait up to ``timeout_s`` for ``pid`` to exit, and return whether it did. With ``reap``, reap it if it is a
+    child."""
     with _open_pidfd(pid) as fd:
         if fd is None:
             return True

@@ -166,7 +166,8 @@ def reexec_if_unprivileged(
         return
     if problems := obstacles():
         raise HostError(
-            f"a cluster's network needs root or user namespaces, which this host does not provide: run as root (sudo), or fix: {'; '.join(problems)}"
+            "a cluster's network needs root or user namespaces, which this host does not provide: run as root "
+            f"(sudo), or fix: {'; '.join(problems)}"
         )
     sys.stdout.flush()
     sys.stderr.flush()

@@ -22,8 +22,7 @@ from typing import Any
 from fenceline.core.errors import HostError
 from fenceline.core.places import search_path
 from fenceline.core.trust import NO_SANDBOX
-from fenceline.host import rootless
-from fenceline.host import process
+from fenceline.host import process, rootless
 
 #: The user and group id of root's sandboxes. Debian Policy 9.2.2 reserves it, so no account or service has it.
 SANDBOX_ID = 65533

@@ -62,7 +62,8 @@ class Journal:
                 os.close(folder)
         except OSError as error:
             raise HostError(
-                f"{path}: can't open the journal: {error.strerror}; free space there or set FENCELINE_STATE to a writable folder"
+                f"{path}: can't open the journal: {error.strerror}; free space there or set FENCELINE_STATE to a "
+                "writable folder"
             ) from error
 
     @property

@@ -7,9 +7,9 @@ why an invariant may not be required. ``verdict`` combines the results. Everythi
 
 from fenceline.judge.exemptions.survivability import is_survivable
 from fenceline.judge.expectations import check
+from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.timeline.history import History, build_history
 from fenceline.judge.timeline.outages import certain_outages, outages
-from fenceline.judge.registry import INVARIANTS, all_invariants
 from fenceline.judge.verdict import judge, judge_folder, judgement_to_json, load_run
 
 __all__ = [

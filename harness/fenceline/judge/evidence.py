@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections import Counter
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.causes import Causes
+from fenceline.judge.exemptions.host_starvation import starvation_remark
+from fenceline.judge.invariants.clean_stop import ignored_commands
+from fenceline.judge.invariants.healthy_cluster import healthy_cluster_fences_nobody
 from fenceline.judge.timeline.fault_records import (
-    scheduled_end_ns,
     fault_records,
+    scheduled_end_ns,
     serves_clients,
     targets_were_powered_off,
 )
-from fenceline.judge.check_results import Tally
-from fenceline.judge.invariants.healthy_cluster import healthy_cluster_fences_nobody
 from fenceline.judge.timeline.history import OFF, ON, History
-from fenceline.judge.invariants.clean_stop import ignored_commands
-from fenceline.judge.timeline.requests import requests_of, client_stalls
-from fenceline.judge.exemptions.host_starvation import starvation_remark
+from fenceline.judge.timeline.requests import client_stalls, requests_of
 from fenceline.model.event import is_self_shutdown
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -57,7 +57,9 @@ def check_evidence(history: History) -> CheckResult:
         tally.add(
             Verdict.INVALID,
             event.t_ns,
-            f"a command in the rc_local of {event.node} failed: `{event.data['command']}` exited with status {event.data['status']}, so its effect may be missing. If the command is allowed to fail, append `|| true`",
+            f"a command in the rc_local of {event.node} failed: `{event.data['command']}` exited with status "
+            f"{event.data['status']}, so its effect may be missing. If the command is allowed to fail, append `|| "
+            "true`",
             event,
         )
     if not history.by_kind.get("scenario.end"):
@@ -131,7 +133,8 @@ def _judge_chaos(history: History, tally: Tally) -> None:
             tally.add(
                 Verdict.INVALID,
                 event.t_ns,
-                f"none of the {event.data.get('actions', 0)} actions of the chaos episode that began at {history.at(event.t_ns)} was confirmed to take effect",
+                f"none of the {event.data.get('actions', 0)} actions of the chaos episode that began at "
+                f"{history.at(event.t_ns)} was confirmed to take effect",
                 event,
             )
 
@@ -168,20 +171,23 @@ def _judge_clients(history: History, tally: Tally) -> None:
                 tally.add(
                     Verdict.BROKEN,
                     begin_ns,
-                    f"the observer was stalled for {length_ns / SECOND:.1f} s from {history.at(begin_ns)}: it did not probe {name}",
+                    f"the observer was stalled for {length_ns / SECOND:.1f} s from {history.at(begin_ns)}: it did "
+                    f"not probe {name}",
                 )
         if total_ns > service.failover_budget * SECOND:
             tally.add(
                 Verdict.BROKEN,
                 history.end_ns,
-                f"the observer did not probe {name} for {total_ns / SECOND:.1f} s in total, which is more than the budget of {service.failover_budget:g} s",
+                f"the observer did not probe {name} for {total_ns / SECOND:.1f} s in total, which is more than the "
+                f"budget of {service.failover_budget:g} s",
             )
         last_ns = max(request.t_ns for request in requests)
         if history.end_ns - last_ns > TAIL_NS:
             tally.add(
                 Verdict.BROKEN,
                 last_ns,
-                f"the observer was stalled for {(history.end_ns - last_ns) / SECOND:.1f} s at the end: it last probed {name} at {history.at(last_ns)}",
+                f"the observer was stalled for {(history.end_ns - last_ns) / SECOND:.1f} s at the end: it last "
+                f"probed {name} at {history.at(last_ns)}",
             )
         first_ns = min(request.sent_ns for request in requests)
         fault_ns = history.first_fault_ns()
@@ -224,7 +230,8 @@ def _judge_guests(history: History, tally: Tally) -> None:
                 tally.add(
                     Verdict.UNKNOWN,
                     heard[node],
-                    f"the agent of {node} was silent for the last {silent_ns / SECOND:.1f} s while its machine was running: its resources are unknown",
+                    f"the agent of {node} was silent for the last {silent_ns / SECOND:.1f} s while its machine was "
+                    "running: its resources are unknown",
                 )
 
 
@@ -250,7 +257,8 @@ def _judge_silences(history: History, tally: Tally, causes: Causes) -> None:
                 tally.add(
                     Verdict.UNKNOWN,
                     begin_ns,
-                    f"the agent of {node} was silent for {(event.t_ns - begin_ns) / SECOND:.1f} s from {history.at(begin_ns)} while its machine was running: its resources at that time are unknown",
+                    f"the agent of {node} was silent for {(event.t_ns - begin_ns) / SECOND:.1f} s from "
+                    f"{history.at(begin_ns)} while its machine was running: its resources at that time are unknown",
                     event,
                 )
             last_heard_ns[node] = event.t_ns
@@ -308,7 +316,8 @@ def _judge_power(history: History, tally: Tally, node: str, causes: Causes) -> N
             tally.add(
                 Verdict.BROKEN,
                 late_event.t_ns,
-                f"{node} was reported off since {history.at(event.t_ns)}, but its agent sent an event at {history.at(late_event.t_ns)}",
+                f"{node} was reported off since {history.at(event.t_ns)}, but its agent sent an event at "
+                f"{history.at(late_event.t_ns)}",
                 event,
                 late_event,
             )

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fenceline.judge.evidence import check_evidence
 from fenceline.judge.check_results import Tally, event_to_dict
-from fenceline.judge.timeline.history import History
+from fenceline.judge.evidence import check_evidence
 from fenceline.judge.registry import INVARIANTS, all_invariants
+from fenceline.judge.timeline.history import History
 from fenceline.model.verdict import VIOLATED_AS_EXPECTED, CheckResult, Verdict
 
 
@@ -45,7 +45,10 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
                     verdict=Verdict.UNKNOWN,
                     at_ns=step.t_ns,
                     evidence=(event_to_dict(step),),
-                    reason=f"a violation was expected, and had not occurred when a step was left undecided: {result.reason}",
+                    reason=(
+                        "a violation was expected, and had not occurred when a step was left undecided: "
+                        f"{result.reason}"
+                    ),
                 )
         return replace(
             result,
@@ -65,14 +68,16 @@ def _validate_expectations(result: CheckResult, history: History) -> CheckResult
             tally.add(
                 Verdict.INVALID,
                 event.t_ns,
-                f"the scenario expects a violation of {event.data['break']!r}; the invariants are {', '.join(invariant.name for invariant in all_invariants())}",
+                f"the scenario expects a violation of {event.data['break']!r}; the invariants are "
+                f"{', '.join(invariant.name for invariant in all_invariants())}",
                 event,
             )
         if "outage" in event.data and event.data["outage"] not in history.topology.services:
             tally.add(
                 Verdict.INVALID,
                 event.t_ns,
-                f"the scenario expects an outage of {event.data['outage']!r}; the services are {', '.join(history.topology.services)}",
+                f"the scenario expects an outage of {event.data['outage']!r}; the services are "
+                f"{', '.join(history.topology.services)}",
                 event,
             )
     validation = tally.result("")

@@ -14,27 +14,27 @@ from operator import or_
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
+from fenceline.judge.exemptions.survivability import exemption_reason, has_quorum, partition_victims, unfenceable_nodes
 from fenceline.judge.invariants.arp_announcements import pending_announcements
-from fenceline.judge.exemptions.survivability import partition_victims, has_quorum, exemption_reason, unfenceable_nodes
 from fenceline.judge.invariants.failback import missing_failbacks
+from fenceline.judge.invariants.liveness import outage_deadline_ns, ownership_outages
+from fenceline.judge.invariants.lost_members import unfenced_losses
+from fenceline.judge.invariants.routed_clients import pending_routed_outages
 from fenceline.judge.timeline.fault_records import (
     FaultRecord,
-    scheduled_end_ns,
     fault_records,
+    scheduled_end_ns,
     serves_clients,
     targets_were_powered_off,
 )
-from fenceline.judge.timeline.history import OFF, ON, History, POWER_CUT_ACTIONS, slowdown, node_of
+from fenceline.judge.timeline.history import OFF, ON, POWER_CUT_ACTIONS, History, node_of, slowdown
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
-from fenceline.judge.invariants.liveness import ownership_outages, outage_deadline_ns
 from fenceline.judge.timeline.outages import outages, write_outages
 from fenceline.judge.timeline.remote_nodes import CONNECTION_TIMEOUT_S
 from fenceline.judge.timeline.requests import Request, availability_requests
-from fenceline.judge.invariants.routed_clients import pending_routed_outages
-from fenceline.judge.invariants.lost_members import unfenced_losses
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
 from fenceline.model.fencing import SBD
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 
 #: A little more than the client's timeout: a hanging service is visible by then.

@@ -9,14 +9,14 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.check_results import Tally
 from fenceline.judge.evidence import check_evidence
 from fenceline.judge.expectations import apply_expectations
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
-from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History, build_history
 from fenceline.judge.invariants.durability import lost_records
-from fenceline.judge.timeline.outages import certain_outages, outages, routed_outages
 from fenceline.judge.registry import INVARIANTS, all_invariants
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.history import History, build_history
+from fenceline.judge.timeline.outages import certain_outages, outages, routed_outages
 from fenceline.judge.timeline.redundancy import redundancy
 from fenceline.judge.timeline.requests import requests_of
 from fenceline.model.event import Event
@@ -135,7 +135,8 @@ def _figures(history: History, reported_outages: tuple[Outage, ...]) -> dict[str
 
 
 def _reported_seconds(events: Iterable[Event]) -> float | None:
-    """Return ``data["seconds"]`` of the last event. Return None if there is no such value, or the event lists problems."""
+    """Return ``data["seconds"]`` of the last event. Return None if there is no such value, or the event lists
+    problems."""
     last = list(events)[-1:]
     return last[0].data.get("seconds") if last and not last[0].data.get("problems") else None
 

@@ -24,8 +24,8 @@ from typing import Any
 from fenceline.core import lock
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import ClusterError, FencelineError, HostError
-from fenceline.journal.journal import state_dir
 from fenceline.host.process import send
+from fenceline.journal.journal import state_dir
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9-]{0,30}")
 #: The limit for a request or a reply. A status has a few kilobytes.

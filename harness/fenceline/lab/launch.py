@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.core.errors import ClusterError, FencelineError
-from fenceline.lab.control import ClusterInfo, find
 from fenceline.host.process import send, signal_child
+from fenceline.lab.control import ClusterInfo, find
 
 SUPERVISOR = (sys.executable, "-c", "import sys; from fenceline.lab.supervisor import main; sys.exit(main())")
 

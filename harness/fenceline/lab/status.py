@@ -18,7 +18,8 @@ from fenceline.stacks.state import ClusterState
 
 
 def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, Any]:
-    """Return the current status. If the cluster software does not answer, its fields are None and ``problem`` says why."""
+    """Return the current status. If the cluster software does not answer, its fields are None and ``problem`` says
+    why."""
     state: ClusterState | None = None
     problem = None
     try:

@@ -23,16 +23,16 @@ from typing import Any
 
 from fenceline.core.errors import ClusterError, FaultError, FencelineError, MachineError
 from fenceline.core.wait import Deadline
-from fenceline.machines.reaper import reap_journal
 from fenceline.judge import judgement_to_json
-from fenceline.lab.manual_reboots import ManualRebootWatcher
-from fenceline.lab.control import NameLock, ClusterInfo
+from fenceline.lab.control import ClusterInfo, NameLock
 from fenceline.lab.launch import ClusterSpec, StartupPipe
 from fenceline.lab.main_thread import MainThread
+from fenceline.lab.manual_reboots import ManualRebootWatcher
 from fenceline.lab.notes import Notes
 from fenceline.lab.server import Server
 from fenceline.lab.status import cluster_status, fault_status
 from fenceline.machines.drivers import make_clock
+from fenceline.machines.reaper import reap_journal
 from fenceline.model.load import TopologyError, parse_topology
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement, Verdict
@@ -340,7 +340,8 @@ def _cluster(
 
 
 def main(make_cluster: Callable[..., Any] = _cluster) -> int:
-    """Run as a supervisor. The ClusterSpec is JSON on standard input, and the only argument is the pipe's descriptor."""
+    """Run as a supervisor. The ClusterSpec is JSON on standard input, and the only argument is the pipe's
+    descriptor."""
     pipe = StartupPipe(int(sys.argv[1]))
     for number in _SIGNALS:
         signal.signal(number, _stop)

@@ -7,8 +7,8 @@ import threading
 
 from fenceline.core.clock import Flag
 from fenceline.core.errors import FencelineError, HostError, MachineError
-from fenceline.machines.console import FileTail, shutdown_reason
 from fenceline.machines.boot_delay import BootDelay
+from fenceline.machines.console import FileTail, shutdown_reason
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.kernel_process import RESET_STATUS
 from fenceline.machines.protocol import DriverContext, Link, MachineSpec, Power

@@ -13,9 +13,9 @@ from fenceline.machines.kinds import DRIVERS, CompilesKernel
 
 if TYPE_CHECKING:  # keep imports light: every pytest run loads this module for its options
     from fenceline.core.clock import Clock
+    from fenceline.journal.journal import Journal
     from fenceline.machines.doctor.checks import Check
     from fenceline.machines.doctor.host_info import HostInfo
-    from fenceline.journal.journal import Journal
     from fenceline.machines.image.guest_image import GuestImage
     from fenceline.machines.network.protocols import Networks
     from fenceline.machines.protocol import Driver, DriverContext

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, runtime_checkable, cast
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar, cast, runtime_checkable
 
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import HostError
@@ -44,7 +44,8 @@ class RealTimeKind:
         for name, network in topology.networks.items():
             if network.line is not None:
                 raise HostError(
-                    f"networks.{name}.line: only a network in virtual time has a configurable latency and bandwidth: try another --driver, or the faults packet-delay and rate-limit"
+                    f"networks.{name}.line: only a network in virtual time has a configurable latency and bandwidth: "
+                    "try another --driver, or the faults packet-delay and rate-limit"
                 )
         return Fabric(identity, topology, journal)
 

@@ -13,10 +13,10 @@ from pathlib import Path
 from fenceline.core import lock
 from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.paths import remove_folder
-from fenceline.journal.journal import Entry, open_entries, state_dir
 from fenceline.host import process
-from fenceline.machines.kinds import HasUndoActions, kinds_with
 from fenceline.host.namespace import namespace_pids, remove_namespace
+from fenceline.journal.journal import Entry, open_entries, state_dir
+from fenceline.machines.kinds import HasUndoActions, kinds_with
 
 _NAMESPACE = re.compile(r"fl-[0-9a-f]{8}")
 

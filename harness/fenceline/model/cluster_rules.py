@@ -35,11 +35,13 @@ def _service_problems(topology: TopologyFields, path: str, service: Service) -> 
             fstype = topology.filesystem_type(resource)
             if fstype in CLUSTER_FILESYSTEMS and resource.monitor_depth:
                 problems.append(
-                    f"{resource_path}.monitor_depth: set it to 0: a monitor that reads or writes would mistake a frozen file system for a failed one"
+                    f"{resource_path}.monitor_depth: set it to 0: a monitor that reads or writes would mistake a "
+                    "frozen file system for a failed one"
                 )
             if service.active == "all" and fstype not in {None, *CLUSTER_FILESYSTEMS}:
                 problems.append(
-                    f"{resource_path}: {fstype} on all nodes at once would be corrupted; use {' or '.join(sorted(CLUSTER_FILESYSTEMS))}"
+                    f"{resource_path}: {fstype} on all nodes at once would be corrupted; use "
+                    f"{' or '.join(sorted(CLUSTER_FILESYSTEMS))}"
                 )
             if service.active == "all" and service.supports_appends and "localflocks" in resource.options.split(","):
                 problems.append(f"{resource_path}.options: localflocks: the ledger's locks would hold on one node only")
@@ -55,7 +57,8 @@ def _service_problems(topology: TopologyFields, path: str, service: Service) -> 
             )
         if service.after or service.colocated_with or service.apart_from:
             problems.append(
-                f"{path}: a service that is active on all nodes cannot have after, colocated_with or apart_from; other services may depend on it"
+                f"{path}: a service that is active on all nodes cannot have after, colocated_with or apart_from; "
+                "other services may depend on it"
             )
         if service.domain.restricted or service.domain.failback:
             problems.append(
@@ -68,14 +71,16 @@ def _lock_manager_problems(topology: TopologyFields) -> list[str]:
     stack = topology.stack
     if not stack.on_corosync:
         return [
-            f"stack.kind: a cluster file system needs Corosync's membership for its locks, which {stack.kind} does not provide"
+            f"stack.kind: a cluster file system needs Corosync's membership for its locks, which {stack.kind} does "
+            "not provide"
         ]
     problems: list[str] = []
     if stack.runs_own_configuration:
         return problems
     if stack.quorum.without_quorum != "freeze":
         problems.append(
-            f"stack.quorum.without_quorum: use freeze, not {stack.quorum.without_quorum}: a cluster file system cannot be stopped without quorum, because its locks wait for it"
+            f"stack.quorum.without_quorum: use freeze, not {stack.quorum.without_quorum}: a cluster file system "
+            "cannot be stopped without quorum, because its locks wait for it"
         )
     if len(topology.networks_with("heartbeat")) > 1:
         problems.append("networks: the lock manager supports only one heartbeat network here (SCTP is not set up)")

@@ -10,9 +10,9 @@ from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from fenceline.model.impact import Impact, Link
 from fenceline.model.fencing import SBD, SCSI
-from fenceline.model.storage import StorageKind, storage_kinds_in, storage_kinds
+from fenceline.model.impact import Impact, Link
+from fenceline.model.storage import StorageKind, storage_kinds, storage_kinds_in
 
 if TYPE_CHECKING:
     from fenceline.model.topology import Topology
@@ -150,7 +150,8 @@ def node_paused(topology: Topology, node: str, seconds: float) -> Impact:
 
 
 def manual_changes(topology: Topology) -> Impact:
-    """Return the impact of changes from outside Fenceline, which may repeatedly stop or move services and fence nodes."""
+    """Return the impact of changes from outside Fenceline, which may repeatedly stop or move services and fence
+    nodes."""
     services, nodes = frozenset(topology.services), frozenset(topology.service_nodes)
     return Impact(stopped=services, disturbed=services, unmanaged=services, victims=nodes, restless=True)
 

@@ -17,11 +17,11 @@ from fenceline.model.cluster_rules import cluster_problems
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.declared_daemon_rules import declared_problems
 from fenceline.model.fencing_rules import fencing_problems
-from fenceline.model.virtual_machines import virtual_machine_problems
 from fenceline.model.placement_rules import placement_problems
 from fenceline.model.stack import stacks_with
 from fenceline.model.stack_rules import stack_problems
-from fenceline.model.storage import StorageKind, storage_kinds_in, storage_kinds
+from fenceline.model.storage import StorageKind, storage_kinds, storage_kinds_in
+from fenceline.model.virtual_machines import virtual_machine_problems
 
 if TYPE_CHECKING:
     from fenceline.model.service import Filesystem, Resource, Service, Vip
@@ -75,7 +75,8 @@ def _network_problems(topology: TopologyFields) -> list[str]:
     for (first_name, first), (second_name, second) in combinations(topology.networks.items(), 2):
         if first.subnet.overlaps(second.subnet):
             problems.append(
-                f"networks.{second_name}.subnet: {second.subnet} overlaps with networks.{first_name}.subnet {first.subnet}"
+                f"networks.{second_name}.subnet: {second.subnet} overlaps with networks.{first_name}.subnet "
+                f"{first.subnet}"
             )
     return problems
 
@@ -150,7 +151,8 @@ def _storage_problems(topology: TopologyFields) -> list[str]:
         host = kind.host(topology)
         if host in served:
             problems.append(
-                f"storage.{kind.name}.{kind.host_field}: {host!r} is already {served[host].host_title}; a host can serve only one kind of storage"
+                f"storage.{kind.name}.{kind.host_field}: {host!r} is already {served[host].host_title}; a host can "
+                "serve only one kind of storage"
             )
         elif host is not None:
             served[host] = kind
@@ -195,7 +197,8 @@ def _vip_problems(topology: TopologyFields, path: str, vip: Vip, network: str) -
         problems.append(f"{path}.address: {vip.address} is not in the service network {subnet}")
     elif vip.address in (fixed := _fixed_addresses(topology, network)):
         problems.append(
-            f"{path}.address: {vip.address} is the fixed address of {fixed[vip.address]}; addresses from .{VIP_FIRST} up are free"
+            f"{path}.address: {vip.address} is the fixed address of {fixed[vip.address]}; addresses from "
+            f".{VIP_FIRST} up are free"
         )
     elif vip.address == subnet.broadcast_address:
         problems.append(f"{path}.address: {vip.address} is the broadcast address of the service network")
@@ -212,7 +215,8 @@ def _application_problems(topology: TopologyFields, path: str, service: Service,
         problems.append(f"{path}.real_servers: {resource.name} is not a proxy and has no real servers")
     elif resource.kind == "daemon" and resource.daemon_kind.stored_data and service.filesystem is None:
         problems.append(
-            f"{path}: {resource.name} keeps {resource.daemon_kind.stored_data} on the group's file system, and there is "
+            f"{path}: {resource.name} keeps {resource.daemon_kind.stored_data} on the group's file system, and there "
+            "is "
             "none"
         )
     elif resource.kind == "daemon" and resource.document_root is None and service.filesystem is None:
@@ -240,7 +244,8 @@ def _service_problems(topology: TopologyFields) -> list[str]:
                 # observers identify a mount by its mountpoint
                 if resource.mountpoint in seen_mounts:
                     problems.append(
-                        f"{path}.mountpoint: {resource.mountpoint} is already used by {seen_mounts[resource.mountpoint]}"
+                        f"{path}.mountpoint: {resource.mountpoint} is already used by "
+                        f"{seen_mounts[resource.mountpoint]}"
                     )
                 seen_mounts[resource.mountpoint] = name
                 for disk in resource.disks.items():

@@ -13,7 +13,8 @@ from typing import Any, ClassVar
 from fenceline.core.registry import Registry
 from fenceline.model.topology_view import TopologyView
 
-#: The database user, which needs no password because the test networks are isolated, and the table of the append workload.
+#: The database user, which needs no password because the test networks are isolated, and the table of the append
+#: workload.
 DATABASE_USER, RECORDS_TABLE = "fenceline", "fenceline.ledger"
 
 
@@ -43,7 +44,8 @@ class DaemonKind:
     kill_command: ClassVar[str] = ""
 
     def restarts(self, agent: str) -> bool:
-        """Return whether the application, if ``agent`` started it, is restarted on its node without the stack's help."""
+        """Return whether the application, if ``agent`` started it, is restarted on its node without the stack's
+        help."""
         return False
 
     def problems(self, topology: TopologyView) -> list[str]:

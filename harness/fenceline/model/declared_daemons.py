@@ -63,7 +63,10 @@ ProbeInterval = Annotated[
     Duration | None,
     Field(
         ge=0.008,
-        description="time between two probes, for an application whose probes are expensive; outages may appear longer by this much; default: the protocol's usual interval",
+        description=(
+            "time between two probes, for an application whose probes are expensive; outages may appear longer by "
+            "this much; default: the protocol's usual interval"
+        ),
     ),
 ]
 
@@ -78,7 +81,10 @@ class AgentResource(Strict):
     agent: Annotated[str, Field(pattern=r"^(ocf:[A-Za-z0-9_.-]+|systemd|lsb):[A-Za-z0-9_.@-]+$")]
     parameters: Options = Field(
         default_factory=dict,
-        description="parameters of the resource agent; @mountpoint@, @address@, @port@ and @service@ are replaced with the group's values, here, in files and in shell commands",
+        description=(
+            "parameters of the resource agent; @mountpoint@, @address@, @port@ and @service@ are replaced with the "
+            "group's values, here, in files and in shell commands"
+        ),
     )
     port: int | None = Field(
         None, ge=1, le=65535, description="the TCP port that it listens on, which shows observers where it runs"
@@ -89,7 +95,12 @@ class AgentResource(Strict):
     ask: dict[Literal["http", "tcp", "mysql", "pgsql", "redis", "command"], str] = Field(
         default_factory=dict,
         max_length=1,
-        description="the clients' probe: a path (http), only a connection (tcp), a statement whose first column may name the answering node (mysql, pgsql), a command (redis), or a shell command that the host runs inside the fabric with $ADDRESS and $PORT (command: exit status 0 is success, and the first word of its output names the node)",
+        description=(
+            "the clients' probe: a path (http), only a connection (tcp), a statement whose first column may name the "
+            "answering node (mysql, pgsql), a command (redis), or a shell command that the host runs inside the "
+            "fabric with $ADDRESS and $PORT (command: exit status 0 is success, and the first word of its output "
+            "names the node)"
+        ),
     )
     every: ProbeInterval = None
     packages: tuple[Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9.+-]+$")], ...] = Field(

@@ -22,7 +22,10 @@ class Sbd(Strict):
 
     luns: tuple[Name, ...] = Field(
         (),
-        description="one or three LUNs of storage.iscsi, without a file system, for the poison pills; none: watchdog-only SBD, which needs real quorum and does not work with two_node",
+        description=(
+            "one or three LUNs of storage.iscsi, without a file system, for the poison pills; none: watchdog-only "
+            "SBD, which needs real quorum and does not work with two_node"
+        ),
     )
     watchdog_timeout: Duration = Field(
         5.0, ge=1, le=60, description="time after which the watchdog resets an unhealthy node; whole seconds"
@@ -34,7 +37,10 @@ class Sbd(Strict):
     delay_start: Duration = Field(
         0.0,
         le=60,
-        description="SBD_DELAY_START: time that a node waits at boot; a node that boots faster than msgwait needs it, or it learns of its own fencing and stops; whole seconds",
+        description=(
+            "SBD_DELAY_START: time that a node waits at boot; a node that boots faster than msgwait needs it, or it "
+            "learns of its own fencing and stops; whole seconds"
+        ),
     )
 
     @property
@@ -48,7 +54,10 @@ class Pdu(Strict):
 
     outlets: dict[Annotated[int, Field(ge=1, le=48)], Name] = Field(
         min_length=1,
-        description="the node on each outlet; a node with two power supplies is listed twice, here or on another unit, and is off when all its outlets are",
+        description=(
+            "the node on each outlet; a node with two power supplies is listed twice, here or on another unit, and "
+            "is off when all its outlets are"
+        ),
     )
 
 
@@ -58,7 +67,10 @@ class Fencing(Strict):
     method: Literal["ipmi", "sbd", "scsi", "levels", "none"] = "ipmi"
     levels: tuple[tuple[Name, ...], ...] = Field(
         (),
-        description="for the method levels: the fencing levels, tried in order; all devices of a level must succeed. A device is ipmi, sbd, scsi, or a name from pdus",
+        description=(
+            "for the method levels: the fencing levels, tried in order; all devices of a level must succeed. A "
+            "device is ipmi, sbd, scsi, or a name from pdus"
+        ),
     )
     pdus: dict[Name, Pdu] = Field(
         default_factory=dict, description="power distribution units, controlled with fence_apc_snmp"
@@ -67,20 +79,28 @@ class Fencing(Strict):
     cut_time: Duration = Field(
         0.0,
         le=60,
-        description="time that a server keeps running after its BMC has acknowledged a power-off; real servers take a second or more",
+        description=(
+            "time that a server keeps running after its BMC has acknowledged a power-off; real servers take a second "
+            "or more"
+        ),
     )
     sbd: Sbd | None = Field(None, description="settings of the device sbd")
     action: Literal["reboot", "off"] = "reboot"
     delay: dict[Name, Duration] = Field(
         default_factory=dict,
-        description="pcmk_delay_base per node: the delay before this node is fenced; in a two-node split, the node with the longer delay survives",
+        description=(
+            "pcmk_delay_base per node: the delay before this node is fenced; in a two-node split, the node with the "
+            "longer delay survives"
+        ),
     )
     delay_max: Duration = Field(
         0.0, description="pcmk_delay_max: the upper limit of a random delay before each fencing; 0: no delay"
     )
     priority_delay: Duration = Field(
         0.0,
-        description="priority-fencing-delay: the delay before the node with the higher resource priority is fenced; 0: no delay",
+        description=(
+            "priority-fencing-delay: the delay before the node with the higher resource priority is fenced; 0: no delay"
+        ),
     )
     timeout: Duration = Field(60.0, description="Pacemaker's stonith-timeout")
     watch: Duration = Field(0.0, description="monitor interval of the fence devices; 0: no monitor")

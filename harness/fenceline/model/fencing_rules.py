@@ -10,7 +10,7 @@ from fenceline.model.addressing import MAX_HELPERS
 from fenceline.model.fencing import IPMI, SBD, SCSI
 from fenceline.model.mistakes import Mistake
 from fenceline.model.stack import stacks_with
-from fenceline.model.storage import reserved_disks, scsi_storage_kind, duplicate_problems
+from fenceline.model.storage import duplicate_problems, reserved_disks, scsi_storage_kind
 
 if TYPE_CHECKING:
     from fenceline.model.topology_fields import TopologyFields
@@ -124,7 +124,8 @@ def _bmc_supply_problems(topology: TopologyFields) -> Iterable[str]:
     elif fencing.is_in_every_level(IPMI):
         yield Mistake(
             "bmc-on-node-supply",
-            "fencing.bmc_supply: a node that lost its power cannot be fenced, so its services never fail over: add a level without ipmi",
+            "fencing.bmc_supply: a node that lost its power cannot be fenced, so its services never fail over: add a "
+            "level without ipmi",
         )
 
 
@@ -135,7 +136,8 @@ def _reservation_problems(topology: TopologyFields) -> Iterable[str]:
         yield f"fencing.method: scsi is for the stack {stacks_with('on_corosync')}, not {topology.stack.kind}"
     if not reserved_disks(topology):
         yield (
-            f"fencing.method: scsi cuts a lost node off from its disks, but there is no {scsi_storage_kind().disk_noun} with a file system in {scsi_storage_kind().disks_path}"
+            "fencing.method: scsi cuts a lost node off from its disks, but there is no "
+            f"{scsi_storage_kind().disk_noun} with a file system in {scsi_storage_kind().disks_path}"
         )
 
 
@@ -187,7 +189,9 @@ def _sbd_timeout_problems(topology: TopologyFields) -> list[str]:
         problems.append(
             Mistake(
                 "watchdog-below-quorum-device",
-                f"fencing.sbd.watchdog_timeout: {sbd.watchdog_timeout:g} s is less than the quorum device may take to decide, {stack.quorum_device_s:g} s: sbd would not trust it; use {math.ceil(stack.quorum_device_s):g}s or more",
+                f"fencing.sbd.watchdog_timeout: {sbd.watchdog_timeout:g} s is less than the quorum device may take "
+                f"to decide, {stack.quorum_device_s:g} s: sbd would not trust it; use "
+                f"{math.ceil(stack.quorum_device_s):g}s or more",
             )
         )
     for field in ("watchdog_timeout", "message_wait", "delay_start"):
@@ -197,7 +201,8 @@ def _sbd_timeout_problems(topology: TopologyFields) -> list[str]:
         problems.append(
             Mistake(
                 "msgwait-below-watchdog",
-                f"fencing.sbd.msgwait: {sbd.message_wait:g} s is not longer than watchdog_timeout, {sbd.watchdog_timeout:g} s: the node would count as fenced before its watchdog fired",
+                f"fencing.sbd.msgwait: {sbd.message_wait:g} s is not longer than watchdog_timeout, "
+                f"{sbd.watchdog_timeout:g} s: the node would count as fenced before its watchdog fired",
             )
         )
     if fencing.timeout < 1.2 * sbd.message_wait:

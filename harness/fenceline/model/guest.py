@@ -27,7 +27,10 @@ class Guest(Strict):
         tuple[SingleLine, ...], BeforeValidator(_as_sequence, json_schema_input_type=str | tuple[str, ...])
     ] = Field(
         (),
-        description=".deb files that override the release's packages: a file, a folder, or a list of them, relative to the topology file",
+        description=(
+            ".deb files that override the release's packages: a file, a folder, or a list of them, relative to the "
+            "topology file"
+        ),
     )
     sources: tuple[AptSourceLine, ...] = Field(
         (), description="additional repositories, as lines of apt's sources.list: deb [trusted=yes] URI SUITE COMPONENT"
@@ -38,7 +41,10 @@ class Guest(Strict):
     )
     image: SingleLine | None = Field(
         None,
-        description="your own bootable disk image, qcow2 or raw, instead of all the other fields: see how-to/own-image.md in the documentation",
+        description=(
+            "your own bootable disk image, qcow2 or raw, instead of all the other fields: see how-to/own-image.md in "
+            "the documentation"
+        ),
     )
 
     @model_validator(mode="after")
@@ -46,7 +52,8 @@ class Guest(Strict):
         other_fields = sorted(self.model_fields_set - {"image", "debs"})
         if self.image and other_fields:
             raise ValueError(
-                f"{', '.join(other_fields)}: cannot be combined with your own disk image: make these changes in the image"
+                f"{', '.join(other_fields)}: cannot be combined with your own disk image: make these changes in the "
+                "image"
             )
         return self
 

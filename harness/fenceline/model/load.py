@@ -17,15 +17,15 @@ from fenceline.core.places import shipped
 from fenceline.core.trust import ALLOW_EXECUTABLE, ALLOW_PATH, NAMED_TOPOLOGIES
 from fenceline.model.declared_daemons import declare_folder
 from fenceline.model.documents import errors_text, read_mapping
-from fenceline.model.schema_fields import sibling_fields
 from fenceline.model.guest import resolve_guest_paths
 from fenceline.model.host_access import executable_fields, host_paths, is_inside, named_folders, path_problem
 from fenceline.model.pacemaker_options import field_for_option
 from fenceline.model.run_folder import run_file
-from fenceline.model.topology_fields import TopologyFields
+from fenceline.model.schema_fields import sibling_fields
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import STORAGE
 from fenceline.model.topology import Topology
+from fenceline.model.topology_fields import TopologyFields
 
 #: The folder of the shipped topologies.
 TOPOLOGY_DIR = shipped("topologies")
@@ -179,7 +179,8 @@ def check_executable(topology: Topology, source: Path, project_folders: Sequence
 
 
 def is_own_topology(path: Path, project_folders: Sequence[Path]) -> bool:
-    """Return whether the file is shipped, is directly in one of the ``project_folders``, or was named to this command."""
+    """Return whether the file is shipped, is directly in one of the ``project_folders``, or was named to this
+    command."""
     folder = path.absolute().parent.resolve()
     return (
         folder in [known.resolve() for known in (*project_folders, TOPOLOGY_DIR)]

@@ -7,19 +7,19 @@ from functools import reduce
 from operator import or_
 from typing import TYPE_CHECKING
 
-from fenceline.model.impact import Impact, Link
 from fenceline.model.common_impacts import (
     FENCING_COMMANDS,
     TAKEOVER_TRIPS,
     disk_delayed,
+    external_access_lost,
     fencing_slower,
     heartbeat_networks,
     links_lost,
     links_of,
-    external_access_lost,
     member_timeout_s,
     services_of,
 )
+from fenceline.model.impact import Impact, Link
 from fenceline.model.stack import STACKS
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.totem import Totem
@@ -167,7 +167,8 @@ def rate_limited(topology: Topology, network: str, node: str, kbit: float) -> Im
 
 
 def traffic_lost(topology: Topology, network: str, kind: str, percent: float) -> Impact:
-    """Return the impact of losing ``percent`` of one ``kind`` of traffic (``fenceline.faults.network.traffic``) in ``network``."""
+    """Return the impact of losing ``percent`` of one ``kind`` of traffic (``fenceline.faults.network.traffic``) in
+    ``network``."""
     if network not in topology.networks:
         return Impact()
     if kind == "arp":

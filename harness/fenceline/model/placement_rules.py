@@ -89,7 +89,8 @@ def _daemon_conflicts(
     if first.name == second.name and not (first.agent.startswith("ocf:") or second.agent.startswith("ocf:")):
         # an init script or a unit has only one configuration and one process
         problems.append(
-            f"{path}.agent: {second.agent} and {first_service}'s {first.agent} would be the same {first.name} on a node that runs both"
+            f"{path}.agent: {second.agent} and {first_service}'s {first.agent} would be the same {first.name} on a "
+            "node that runs both"
         )
     return problems
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated, Literal
 from pydantic import AfterValidator, Field, model_validator
 
 from fenceline.model.daemon import DAEMON_KINDS, DaemonKind, default_daemon
-from fenceline.model.declared_daemons import AgentResource, ProbeInterval, Extra, Options
-from fenceline.model.storage import with_disk_fields, storage_kinds
+from fenceline.model.declared_daemons import AgentResource, Extra, Options, ProbeInterval
+from fenceline.model.storage import storage_kinds, with_disk_fields
 from fenceline.model.strict import GuestPath, Mountpoint, Name, Strict
 from fenceline.model.units import Duration
 
@@ -73,20 +73,28 @@ class Daemon(Strict):
         str,
         Field(
             pattern=r"^(ocf:[a-z0-9]+|systemd|lsb):[A-Za-z0-9_.@-]+$",
-            description="default: the application's usual agent; for ledger also ocf:fenceline:container (a container in document_root) or ocf:heartbeat:VirtualDomain (a virtual machine whose disk image is there)",
+            description=(
+                "default: the application's usual agent; for ledger also ocf:fenceline:container (a container in "
+                "document_root) or ocf:heartbeat:VirtualDomain (a virtual machine whose disk image is there)"
+            ),
         ),
     ] = ""
     port: int = Field(80, ge=1, le=65535, description="default: the application's usual port")
     document_root: GuestPath | None = Field(None, description="default: the mountpoint of the group's file system")
     sync: bool = Field(
         True,
-        description="ledger, mariadb: writes are on disk before they are acknowledged; false sets mariadb's innodb_flush_log_at_trx_commit=0",
+        description=(
+            "ledger, mariadb: writes are on disk before they are acknowledged; false sets mariadb's "
+            "innodb_flush_log_at_trx_commit=0"
+        ),
     )
     real_servers: tuple[Name, ...] = Field((), description="haproxy: the machines that it forwards requests to")
     grace: Duration = Field(
         10.0,
         ge=10,
-        description="nfs-server: the grace period after a start, in which only former clients are admitted; also the lease time",
+        description=(
+            "nfs-server: the grace period after a start, in which only former clients are admitted; also the lease time"
+        ),
     )
     monitor: Duration = Field(
         2.0, description="the monitor interval; haproxy also checks its real servers at this interval"
@@ -187,11 +195,19 @@ class Service(Strict):
     )
     mistakes: tuple[Literal["vip-first", "not-together", "not-sticky", "sticky", "not-announced"], ...] = Field(
         (),
-        description="defects seeded into the cluster's configuration, while the invariants stay the same. vip-first: the VIP starts before the rest; not-together: no colocation; not-sticky: no stickiness; sticky: no failback although the domain has it; not-announced: no gratuitous ARP",
+        description=(
+            "defects seeded into the cluster's configuration, while the invariants stay the same. vip-first: the VIP "
+            "starts before the rest; not-together: no colocation; not-sticky: no stickiness; sticky: no failback "
+            "although the domain has it; not-announced: no gratuitous ARP"
+        ),
     )
     recovery: Literal["restart", "relocate", "restart-disable", "disable"] = Field(
         "restart",
-        description="the RHCS recovery policy when a resource fails. restart: in place, then relocate; relocate; restart-disable: in place, then stop; disable: stop. The services of a lost node are relocated under every policy",
+        description=(
+            "the RHCS recovery policy when a resource fails. restart: in place, then relocate; relocate; "
+            "restart-disable: in place, then stop; disable: stop. The services of a lost node are relocated under "
+            "every policy"
+        ),
     )
     after: tuple[Name, ...] = Field((), description="services that must run before this one starts; it stops first")
     colocated_with: tuple[Name, ...] = Field((), description="services that this one must share a node with")
@@ -223,7 +239,8 @@ class Service(Strict):
 
     @property
     def daemon(self) -> Daemon | AgentResource | None:
-        """The application that clients probe: the first that has a probe, otherwise the first. None if there is none."""
+        """The application that clients probe: the first that has a probe, otherwise the first. None if there is
+        none."""
         return next(
             (resource for resource in self.daemons if isinstance(resource, Daemon) or resource.ask),
             next(iter(self.daemons), None),

@@ -17,8 +17,8 @@ from pydantic import Field
 
 from fenceline.core.errors import HostError
 from fenceline.core.registry import Registry, stale_checkout
-from fenceline.model.topology_view import TopologyView
 from fenceline.model.strict import Name, Strict
+from fenceline.model.topology_view import TopologyView
 from fenceline.model.units import Duration
 
 
@@ -44,7 +44,10 @@ class Quorum(Strict):
     algorithm: Literal["ffsplit", "lms"] = "ffsplit"
     tie_breaker: Name = Field(
         "lowest",
-        description="the partition that the quorum device prefers in a tie: the one with the lowest or highest node id (lowest, highest), or with the node of this name",
+        description=(
+            "the partition that the quorum device prefers in a tie: the one with the lowest or highest node id "
+            "(lowest, highest), or with the node of this name"
+        ),
     )
     device_timeout: Duration = Field(
         3.0, ge=0.1, description="time after which the quorum device's vote counts as lost"
@@ -52,7 +55,9 @@ class Quorum(Strict):
     sync_timeout: Duration = Field(
         6.0,
         ge=0.1,
-        description="the same timeout during a membership change; SBD requires it to be shorter than its watchdog timeout",
+        description=(
+            "the same timeout during a membership change; SBD requires it to be shorter than its watchdog timeout"
+        ),
     )
     connect_timeout: Duration = Field(2.0, ge=0.1, description="timeout for connecting to the quorum device")
     heuristics: Heuristics | None = Field(
@@ -60,7 +65,10 @@ class Quorum(Strict):
     )
     auto_tie_breaker: Name | None = Field(
         None,
-        description="without a quorum device: of two equal halves, the one with this node keeps quorum; takes the same values as tie_breaker",
+        description=(
+            "without a quorum device: of two equal halves, the one with this node keeps quorum; takes the same "
+            "values as tie_breaker"
+        ),
     )
     last_man_standing: bool = Field(
         False, description="lower the expected votes after each loss, so that the cluster survives successive losses"
@@ -94,7 +102,9 @@ class StackModel(Strict):
     kind: str
     start: Literal["boot", "never"] = Field(
         "boot",
-        description="when a member starts its cluster software; never: you start it by hand, on a cluster from `fenceline up`",
+        description=(
+            "when a member starts its cluster software; never: you start it by hand, on a cluster from `fenceline up`"
+        ),
     )
 
     #: Whether this stack applies to a topology that has no ``stack`` section.
@@ -214,7 +224,8 @@ class StackModel(Strict):
 
     @property
     def detection_s(self) -> float:
-        """Seconds until the others agree that a silent member is gone. Unlike ``notice_s``, this ignores health checks."""
+        """Seconds until the others agree that a silent member is gone. Unlike ``notice_s``, this ignores health
+        checks."""
         return self.notice_s
 
     @property
@@ -250,7 +261,8 @@ class StackModel(Strict):
 
     @property
     def displaces_services(self) -> bool:
-        """Whether the loss of a node may move services on other nodes, to free capacity for the lost node's services."""
+        """Whether the loss of a node may move services on other nodes, to free capacity for the lost node's
+        services."""
         return False
 
     def problems(self, topology: TopologyView) -> list[str]:

@@ -16,9 +16,9 @@ from pydantic import Field, create_model
 
 from fenceline.core.registry import Registry
 from fenceline.model.impact import Impact, Link
-from fenceline.model.topology_view import TopologyView, MountedResource
 from fenceline.model.managed_resources import ManagedResource, Promotable
 from fenceline.model.strict import Name, Strict
+from fenceline.model.topology_view import MountedResource, TopologyView
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,12 +16,12 @@ from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import Fencing
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS
 from fenceline.model.guest import Guest
-from fenceline.model.virtual_machines import virtual_machine_packages
 from fenceline.model.service import Filesystem, Service
 from fenceline.model.stack import STACKS, StackModel, default_stack
-from fenceline.model.storage import Disk, StorageKind, storage_kinds_in, storage_kinds, storage_model
+from fenceline.model.storage import Disk, StorageKind, storage_kinds, storage_kinds_in, storage_model
 from fenceline.model.strict import Name, Strict
 from fenceline.model.units import Bandwidth, Duration, Size
+from fenceline.model.virtual_machines import virtual_machine_packages
 
 # Both sections are built from the installed plug-ins, so a type checker sees only what all plug-ins have in common.
 if TYPE_CHECKING:
@@ -82,7 +82,9 @@ class LinkQuality(Strict):
     jitter: Duration = Field(
         0.00002,
         le=1,
-        description="the largest extra delay of a frame, chosen from the seed; the frames of one interface keep their order",
+        description=(
+            "the largest extra delay of a frame, chosen from the seed; the frames of one interface keep their order"
+        ),
     )
     bandwidth: Bandwidth = Field(10**9, description="per interface, for example 100Mbit")
 
@@ -94,7 +96,9 @@ class Network(Strict):
     subnet: IPv4Network
     device: Annotated[str, Field(pattern=r"^[A-Za-z][A-Za-z0-9_.-]{0,14}$")] | None = Field(
         None,
-        description="the name of the nodes' interface in this network; default: eth0, eth1, ... in the order of the file",
+        description=(
+            "the name of the nodes' interface in this network; default: eth0, eth1, ... in the order of the file"
+        ),
     )
     line: LinkQuality | None = Field(
         None, description="latency, jitter and bandwidth, for example between two sites; virtual time only"
@@ -108,7 +112,10 @@ class TopologyFields(Strict):
     description: str = ""
     mistakes: tuple[Name, ...] = Field(
         (),
-        description="defects that are seeded on purpose; a known misconfiguration is refused unless it is listed here, and the error message gives its name",
+        description=(
+            "defects that are seeded on purpose; a known misconfiguration is refused unless it is listed here, and "
+            "the error message gives its name"
+        ),
     )
     guest: Guest = Field(Guest(), description="the guest system of all machines")
     upgrade: Guest | None = Field(None, description="overrides for a machine's guest when it is upgraded")
@@ -123,20 +130,31 @@ class TopologyFields(Strict):
     services: dict[Name, Service] = Field(default_factory=dict)
     survivor: Literal["any", "serving"] = Field(
         "any",
-        description="which side must survive a split that either side could survive; serving: the side that runs the services",
+        description=(
+            "which side must survive a split that either side could survive; serving: the side that runs the services"
+        ),
     )
     boot_time: Duration = Field(
         0.0,
         le=3600,
-        description="time from power-on until the guest executes, which is minutes on a real server; the first boot has no delay",
+        description=(
+            "time from power-on until the guest executes, which is minutes on a real server; the first boot has no "
+            "delay"
+        ),
     )
     work: Literal["free", "server"] = Field(
         "free",
-        description="the time that CPU work takes in virtual time: free: almost none; server: as on a real server. Other drivers ignore this",
+        description=(
+            "the time that CPU work takes in virtual time: free: almost none; server: as on a real server. Other "
+            "drivers ignore this"
+        ),
     )
     side_by_side: bool | None = Field(
         None,
-        description="in virtual time, run the machines in parallel on several host CPUs, with interrupts up to 1 ms late; default: on with twelve or more machines",
+        description=(
+            "in virtual time, run the machines in parallel on several host CPUs, with interrupts up to 1 ms late; "
+            "default: on with twelve or more machines"
+        ),
     )
     boot_deadline: Duration = Field(
         120.0, description="time within which a machine must answer once its guest executes (x 5 under emulation)"

@@ -74,7 +74,8 @@ class Totem:
         return max(0, math.floor((self.token - self.hold - margin_s) / self.retransmit))
 
     def split_probability(self, loss_rate: float, seconds: float) -> float:
-        """Return the probability of a split within ``seconds``, if each packet is lost with probability ``loss_rate``."""
+        """Return the probability of a split within ``seconds``, if each packet is lost with probability
+        ``loss_rate``."""
         return 1 - math.exp(-self.expected_splits(loss_rate, seconds))
 
     def expected_splits(self, loss_rate: float, seconds: float) -> float:

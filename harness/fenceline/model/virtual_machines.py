@@ -35,12 +35,14 @@ def virtual_machine_problems(topology: TopologyView) -> list[str]:
         path = f"services.{name}.group"
         if [resource.kind for resource in service.group] not in (["vip", "daemon"], ["daemon", "vip"]):
             problems.append(
-                f"{path}: a virtual machine needs exactly one vip, which is its address, and one daemon, which runs in it"
+                f"{path}: a virtual machine needs exactly one vip, which is its address, and one daemon, which runs "
+                "in it"
             )
         daemon = service.daemon
         if not daemon.daemon_kind.runs_bare or not daemon.document_root:
             problems.append(
-                f"{path}: a virtual machine can only run the daemon ledger; set document_root to the folder of its disk image, on a file system that all nodes mount"
+                f"{path}: a virtual machine can only run the daemon ledger; set document_root to the folder of its "
+                "disk image, on a file system that all nodes mount"
             )
         if not topology.stack.manages_resources:
             problems.append(f"{path}: {AGENT} is for a stack that manages resources")

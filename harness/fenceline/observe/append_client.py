@@ -15,9 +15,9 @@ from fenceline.machines.network.protocols import Sockets
 from fenceline.model.topology import Topology
 from fenceline.observe.appends import AppendRecorder
 from fenceline.observe.http_writer import HttpWriter
-from fenceline.observe.sql_writer import SqlWriter
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
+from fenceline.observe.sql_writer import SqlWriter
 from fenceline.observe.targets import Target, all_targets, target_fields
 
 

@@ -21,9 +21,9 @@ from typing import Any
 from fenceline.core.clock import HOST_CLOCK, Clock
 from fenceline.core.errors import HostError
 from fenceline.core.wait import poll_until
+from fenceline.host.process import signal_child
 from fenceline.judge.timeline.history import build_history
 from fenceline.judge.timeline.outages import outages
-from fenceline.host.process import signal_child
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Outage

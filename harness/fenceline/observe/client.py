@@ -17,11 +17,11 @@ from fenceline.core.errors import HostError, Timeout
 from fenceline.machines.network.protocols import HostNetworks, Sockets
 from fenceline.model.event import Event
 from fenceline.model.topology import Topology
-from fenceline.observe.probers import PROBERS
 from fenceline.observe.command import CommandDialogue
 from fenceline.observe.dialogue import Answer, Dialogue
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import READ, WRITE, ObserverLoop
+from fenceline.observe.probers import PROBERS
 from fenceline.observe.targets import Target, all_targets, target_fields
 from fenceline.observe.timed import TimedObserver
 

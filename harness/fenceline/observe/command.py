@@ -7,9 +7,9 @@ import socket
 import subprocess
 
 from fenceline.core.trust import ALLOW_PATH
+from fenceline.host.process import signal_group
 from fenceline.host.sandbox import Sandbox
 from fenceline.machines.network.protocols import HostNetworks
-from fenceline.host.process import signal_group
 from fenceline.observe.dialogue import Answer
 
 _MAX_BYTES = 1 << 16  # of the command's output

@@ -15,15 +15,15 @@ import socket
 import struct
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
 from functools import partial
+from typing import Any
 
 from fenceline.machines.network.measurement import BROADCAST
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.network.sockets import ArpFrames
 from fenceline.model.addressing import harness_address, node_of_mac
-from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Topology
+from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.observe.log import EventLog
 from fenceline.observe.loop import ObserverLoop
 from fenceline.observe.timed import TimedObserver

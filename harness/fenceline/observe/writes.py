@@ -11,7 +11,7 @@ from typing import Any
 
 from fenceline.machines.network.protocols import Networks
 from fenceline.machines.network.sockets import TcpTo
-from fenceline.machines.network.tcp_stream import StreamParser, Segment, dissect
+from fenceline.machines.network.tcp_stream import Segment, StreamParser, dissect
 from fenceline.model.addressing import address
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology

@@ -65,7 +65,7 @@ resynchronised is ineligible until DRBD reports the replica as up to date.
   counts as cut.
 
 ## Impact of each fault
-"""
+"""  # noqa: E501
 
 _REQUIRED = "required"
 _RESULT_INDENT, _TOPOLOGY_INDENT = " " * 4, " " * 8

@@ -24,7 +24,8 @@ _INTRODUCTION = """\
 This page lists every step that a scenario can use, by topic. Words in capitals are [placeholders](#placeholders).
 [Faults](faults.md) describes what each fault does, and [Extend Fenceline](../how-to/extend.md) shows how to add a step.
 
-- **Deadlines** ("within N seconds") count from the last fault or heal before the step. A step that waits prints how long
+- **Deadlines** ("within N seconds") count from the last fault or heal before the step. A step that waits prints how
+  long
   it took.
 - **Negative assertions**, such as `nobody is fenced` and `was not interrupted`, cover the time since the start of the
   preceding group of `When` steps, even if faults were healed meanwhile.

@@ -32,7 +32,10 @@ class TraceComparison:
         line = event.to_json()
         self.events.append(event)
         if self.is_comparing and not self.divergence and line != self._saved[self.count]:
-            self.divergence = f"event {self.count + 1} differs from the saved run:\n  saved: {self._saved[self.count]}\n  now:   {line}"
+            self.divergence = (
+                f"event {self.count + 1} differs from the saved run:\n  saved: {self._saved[self.count]}\n  now:   "
+                f"{line}"
+            )
         self.count += 1
         self._digest.update(line.encode() + b"\n")
 

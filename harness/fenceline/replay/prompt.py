@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from fenceline.core.errors import FencelineError
-from fenceline.replay.debugger import Debugger, BreakpointError, QuitReplay, Breakpoint, parse_breakpoint
+from fenceline.replay.debugger import Breakpoint, BreakpointError, Debugger, QuitReplay, parse_breakpoint
 
 HELP = """\
 where                    show the time, and whether the replay equals the saved run

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from fenceline.chaos.schedule import SCHEDULE, check_topology_path, load_schedule
 from fenceline.chaos.local_runner import episode_runner
+from fenceline.chaos.schedule import SCHEDULE, check_topology_path, load_schedule
 from fenceline.core.errors import FencelineError
 from fenceline.core.places import shipped
 from fenceline.core.project import Project, ini_paths
@@ -57,15 +57,18 @@ def load_saved(folder: Path) -> SavedRun:
     saved = SavedRun(folder, facts, lines)
     if saved.driver not in DRIVERS or not is_repeatable(saved.driver):
         raise NotReplayableError(
-            f"{folder}: it used the driver {saved.driver}, but only a run in virtual time (--driver={repeatable_driver()}) can be replayed"
+            f"{folder}: it used the driver {saved.driver}, but only a run in virtual time "
+            f"(--driver={repeatable_driver()}) can be replayed"
         )
     if facts.get("reused"):
         raise NotReplayableError(
-            f"{folder}: it reused the cluster of other scenarios (--fenceline-reuse): run the scenario again without that option"
+            f"{folder}: it reused the cluster of other scenarios (--fenceline-reuse): run the scenario again without "
+            "that option"
         )
     if "code" not in facts:
         raise NotReplayableError(
-            f"{folder}: it comes from an older version of Fenceline, which did not record its code: run the scenario again"
+            f"{folder}: it comes from an older version of Fenceline, which did not record its code: run the scenario "
+            "again"
         )
     return saved
 

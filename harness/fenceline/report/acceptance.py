@@ -135,7 +135,10 @@ def summary_sentence(name: str, rows: Sequence[Row], planned: int, mistakes: int
     times = [row.outage for row in rows if row.outage is not None and not row.expected]
     worst = f"the longest outage was {max(times):.1f} s of {budget:g} s" if times else "no client saw an outage"
     if mistakes:
-        return f"{name} survived all {len(rows)} scenarios, {worst}; but {lint_summary}, which these scenarios did not reveal."
+        return (
+            f"{name} survived all {len(rows)} scenarios, {worst}; but {lint_summary}, which these scenarios did not "
+            "reveal."
+        )
     return f"{name} survives what it must: all {len(rows)} scenarios were survived, {worst}, and {lint_summary}."
 
 

@@ -8,7 +8,7 @@ events and the ends of the logs, and a link to the run folder, which has everyth
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator, Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import allure
@@ -17,7 +17,7 @@ from allure_commons.types import AttachmentType
 
 from fenceline.model.event import Event
 from fenceline.model.verdict import Judgement, Verdict
-from fenceline.report.pages import results_html, phases_html
+from fenceline.report.pages import phases_html, results_html
 
 LOGGER = logging.getLogger("fenceline.allure")
 #: The total size of one run's attachments. Base64 adds a third in the page, so 240 runs take less than 50 MB.
@@ -139,7 +139,10 @@ def _attach_events(run: _RunAttachments) -> None:
         if size > min(MAX_EVENTS_BYTES, run.left):
             break
         tail.append(line)
-    note = f"(the last {len(tail)} of {len(significant)} significant events, of {count}: ticks and repeated replies are left out; full log: {path})\n"
+    note = (
+        f"(the last {len(tail)} of {len(significant)} significant events, of {count}: ticks and repeated replies are "
+        f"left out; full log: {path})\n"
+    )
     run.attach(note.encode() + b"".join(reversed(tail)), "events", AttachmentType.TEXT)
 
 

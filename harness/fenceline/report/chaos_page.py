@@ -72,7 +72,10 @@ def _distribution_text(seconds: Sequence[float]) -> str:
     if not seconds:
         return "none"
     stats = distribution(list(seconds))
-    return f"n={stats.n}, median {stats.median:.2f} s ({stats.low:.2f} to {stats.high:.2f}), p95 {stats.p95:.2f} s, max {stats.most:.2f} s"
+    return (
+        f"n={stats.n}, median {stats.median:.2f} s ({stats.low:.2f} to {stats.high:.2f}), p95 {stats.p95:.2f} s, max "
+        f"{stats.most:.2f} s"
+    )
 
 
 def picture_of(folder: Path, number: int) -> str:

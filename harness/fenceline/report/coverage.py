@@ -36,7 +36,8 @@ def coverage_text(hits: Counter[Triple], states: Sequence[str], faults: Sequence
                 roles[role] += count
         role_counts = ", ".join(f"{role} {count}" for role, count in roles.most_common())
         lines.append(
-            f"{state:<16}{by_state[state]:>7}{sum(hit_state == state for hit_state, _ in pairs):>8}  {role_counts or '-'}"
+            f"{state:<16}{by_state[state]:>7}{sum(hit_state == state for hit_state, _ in pairs):>8}  "
+            f"{role_counts or '-'}"
         )
     never = [fault for fault in faults if fault not in {fault for _, fault in pairs}]
     lines += ["", f"never hit, of {len(faults)} faults that can be generated: {len(never)}"]

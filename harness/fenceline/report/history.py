@@ -241,7 +241,21 @@ def runs(db: sqlite3.Connection) -> list[Figures]:
             json.loads(versions),
             is_over.get(identity, True),
         )
-        for identity, topology, scenario, origin, driver, begun, folder, verdict, reason, outage, plus_minus, host, versions in db.execute(
+        for (
+            identity,
+            topology,
+            scenario,
+            origin,
+            driver,
+            begun,
+            folder,
+            verdict,
+            reason,
+            outage,
+            plus_minus,
+            host,
+            versions,
+        ) in db.execute(
             "SELECT id, topology, scenario, origin, driver, begun, folder, verdict, reason, "
             "outage, plus_minus, host, versions FROM run ORDER BY begun, folder"
         )

@@ -14,7 +14,7 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from fenceline.model.verdict import Judgement, Outage, Phase, Verdict
 from fenceline.report.drawing import palette
-from fenceline.report.tables import outage_text, gap_text, headline, routed_texts, shown_seconds
+from fenceline.report.tables import gap_text, headline, outage_text, routed_texts, shown_seconds
 
 
 def render(template: str, **values: Any) -> str:

@@ -15,7 +15,8 @@ TEXT_WIDTH = 110  # columns of the terminal's table
 
 
 def phases_gap(outage: Outage) -> float:
-    """Return by how many seconds the sum of the phases differs from the outage, or 0.0 if it matches or has no phases."""
+    """Return by how many seconds the sum of the phases differs from the outage, or 0.0 if it matches or has no
+    phases."""
     if not outage.phases:
         return 0.0
     gap = math.fsum(phase.seconds for phase in outage.phases) - outage.seconds
@@ -54,13 +55,15 @@ def routed_texts(judgement: Judgement) -> list[str]:
     router".
     """
     return [
-        f"{routed['service']} {'was down for' if routed['is_over'] else 'is down, for at least'} {routed['seconds']:.2f} s ± {routed['plus_minus']:.2f} s for clients behind a router"
+        f"{routed['service']} {'was down for' if routed['is_over'] else 'is down, for at least'} "
+        f"{routed['seconds']:.2f} s ± {routed['plus_minus']:.2f} s for clients behind a router"
         for routed in judgement.figures.get("routed_outages", ())
     ]
 
 
 def worst_failover(judgement: Judgement) -> Outage | None:
-    """Return the longest outage outside the final healing, or None. An outage that never ended counts as the longest."""
+    """Return the longest outage outside the final healing, or None. An outage that never ended counts as the
+    longest."""
     return max(judgement.failovers, key=lambda outage: (outage.end_ns is None, outage.seconds), default=None)
 
 

@@ -19,7 +19,7 @@ from fenceline.report.drawing.client_lanes import draw_client
 from fenceline.report.drawing.frame import LEFT, PLOT_WIDTH, RIGHT_EDGE, WIDTH, Frame
 from fenceline.report.drawing.node_lanes import draw_node
 from fenceline.report.drawing.svg import FONT, clean, fit, text_width, wrap
-from fenceline.report.tables import outage_text, gap_text, headline, shown_seconds
+from fenceline.report.tables import gap_text, headline, outage_text, shown_seconds
 
 MAX_FAULT_ROWS = 12
 MAX_OUTAGE_SUMS = 4

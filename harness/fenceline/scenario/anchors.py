@@ -44,7 +44,7 @@ ANCHOR_EVENTS: dict[str, Callable[[str | None], Predicate]] = {
     "NODE loses quorum": _event_of_kind("quorum", quorate=False),
     "NODE boots": _event_of_kind("agent.start"),
     "NODE is promoted": _event_of_kind("drbd.role", role="Primary"),
-    "the replica is N blocks behind": lambda count: replica_behind(int(count)),
+    "the replica is N blocks behind": lambda count: replica_behind(int(count or 0)),
 }
 
 

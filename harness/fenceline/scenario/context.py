@@ -12,19 +12,19 @@ from fenceline.core.clock import Clock
 from fenceline.core.errors import ClusterError, ClusterSilent, FaultError, FencelineError, Timeout, Undecided
 from fenceline.judge.invariants.membership import status_timeout_s
 from fenceline.model.event import Event
-from fenceline.model.load import stable_name, load_with_overrides
+from fenceline.model.load import load_with_overrides, stable_name
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Judgement
 from fenceline.scenario.anchors import Anchors
-from fenceline.scenario.ending import heal_and_recover, wait_for_fault_effects, settle, reason_to_skip_recovery
-from fenceline.scenario.timed_assertions import TimedAssertions
+from fenceline.scenario.ending import heal_and_recover, reason_to_skip_recovery, settle, wait_for_fault_effects
 from fenceline.scenario.faults import ScenarioFaults
 from fenceline.scenario.interim_judge import InterimJudge
-from fenceline.scenario.reference_times import ReferenceTimes
 from fenceline.scenario.pool import ClusterPool
-from fenceline.scenario.roles import THE_DC, resolve_node, assign_roles
+from fenceline.scenario.reference_times import ReferenceTimes
+from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
 from fenceline.scenario.run import Run
 from fenceline.scenario.sweep_step import SweepRange
+from fenceline.scenario.timed_assertions import TimedAssertions
 from fenceline.stacks.state import ClusterState
 
 #: Seconds within which the clients must have probed a healthy cluster, and the routed client must have had a reply.
@@ -160,7 +160,8 @@ class ScenarioContext:
         judgement = self.run.end()
         if self.run.bursts:
             self.progress(
-                f"{self.run.bursts} long computation(s) in a guest were charged by host time, so this run may not be reproducible from its seed"
+                f"{self.run.bursts} long computation(s) in a guest were charged by host time, so this run may not be "
+                "reproducible from its seed"
             )
         return judgement
 

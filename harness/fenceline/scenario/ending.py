@@ -17,13 +17,13 @@ from fenceline.cluster.waits import try_cleanup
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import ClusterError, FencelineError, Timeout
 from fenceline.faults.admin.cluster_software import configuration_digests
+from fenceline.judge.pending import PendingItem, may_change_pending, pending_effects, pending_items
+from fenceline.judge.registry import all_invariants
+from fenceline.judge.timeline.cluster_status import FAILED_ACTION
 from fenceline.judge.timeline.history import History, build_history, slowdown
 from fenceline.judge.timeline.outages import outages
-from fenceline.judge.registry import all_invariants
 from fenceline.judge.timeline.requests import SLOW_NS
 from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
-from fenceline.judge.pending import PendingItem, pending_items, may_change_pending, pending_effects
-from fenceline.judge.timeline.cluster_status import FAILED_ACTION
 from fenceline.judge.verdict import judge
 from fenceline.machines.protocol import Power
 from fenceline.model.event import Event

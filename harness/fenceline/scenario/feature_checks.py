@@ -17,10 +17,10 @@ from pytest_bdd.gherkin_parser import get_gherkin_document
 from pytest_bdd.parser import Feature
 from pytest_bdd.steps import step_function_context_registry
 
-from fenceline.core.registry import modules
 from fenceline.core.places import documentation
-from fenceline.scenario.names import REPEAT, REPEAT_TAG, CONTEXT_FIXTURE, slug
-from fenceline.scenario.step_requirements import capability_problems, step_texts, matches
+from fenceline.core.registry import modules
+from fenceline.scenario.names import CONTEXT_FIXTURE, REPEAT, REPEAT_TAG, slug
+from fenceline.scenario.step_requirements import capability_problems, matches, step_texts
 from fenceline.scenario.step_synonyms import equivalent_steps
 
 _MIN_SIMILARITY = 0.6  # the similarity from which a step is suggested

@@ -7,8 +7,8 @@ from typing import Any
 
 from fenceline.core.errors import FencelineError
 from fenceline.judge.expectations import check
-from fenceline.judge.timeline.history import build_history
 from fenceline.judge.registry import INVARIANTS
+from fenceline.judge.timeline.history import build_history
 from fenceline.judge.verdict import judge
 from fenceline.model.verdict import CheckResult, Outage, Verdict
 from fenceline.scenario.timed_assertions import DeadlineMissed

@@ -70,7 +70,9 @@ _OPTIONS: dict[str, dict[str, Any]] = {
     "rebuild": {"action": "store_true", "help": "build a new cluster for every scenario"},
     "reuse": {
         "action": "store_true",
-        "help": "also reuse clusters in virtual time: twice as fast, but the runs cannot be reproduced from their seeds",
+        "help": (
+            "also reuse clusters in virtual time: twice as fast, but the runs cannot be reproduced from their seeds"
+        ),
     },
 }
 _HAVE_NO_SHORT_NAME = ("seed", "point", "certificates")  # other plugins are likely to use these
@@ -85,7 +87,8 @@ def add_options(parser: pytest.Parser) -> None:
     parser.addini(TOPOLOGIES_INI, f"folders of the project's own topologies (default: {TOPOLOGIES})", type="paths")
     parser.addini(
         FEATURES_INI,
-        "folders in which every feature file is a Fenceline feature; elsewhere a file needs at least one Fenceline step (default: none)",
+        "folders in which every feature file is a Fenceline feature; elsewhere a file needs at least one Fenceline "
+        "step (default: none)",
         type="paths",
     )
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable
-from pathlib import Path
 from functools import partial
+from pathlib import Path
 
 from fenceline.cluster.cluster import Cluster, ClusterOptions
 from fenceline.core.errors import FencelineError

@@ -21,7 +21,8 @@ class ReferenceTimes:
         self._kind, self._step_ns = kind, now if kind == "when" else 0
 
     def mark_awaited(self) -> None:
-        """Note that the scenario waited for what has happened so far. A Then step that forbids it applies from now on."""
+        """Note that the scenario waited for what has happened so far. A Then step that forbids it applies from now
+        on."""
         self._when_steps_start_ns = self._log.clock.now_ns()
 
     def mark_fault(self) -> None:

@@ -8,9 +8,9 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterable
 from pathlib import Path
+from typing import TYPE_CHECKING, cast
 
 import pytest
-from typing import TYPE_CHECKING, cast
 
 from fenceline.model.verdict import Judgement, Verdict
 from fenceline.scenario.names import example_row
@@ -61,7 +61,7 @@ def report_result(item: pytest.Function, context: ScenarioContext, judgement: Ju
     """Report the result of a scenario. If it ``failed``, show every check result and collect the guests' logs."""
     from fenceline.report.allure_bridge import attach_run
     from fenceline.report.run_page import write_run_page
-    from fenceline.report.tables import closing_text, results_table_text, outages_text
+    from fenceline.report.tables import closing_text, outages_text, results_table_text
 
     verdict = results_table_text(judgement) if failed else f"verdict {judgement.verdict}: {judgement.reason}"
     text = "\n".join([verdict, outages_text(judgement), closing_text(judgement), f"run folder: {context.run.folder}"])

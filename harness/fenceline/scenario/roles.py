@@ -66,5 +66,6 @@ def resolve_node(
     if match and match[1] in topology.nodes:
         return match[1]
     raise ClusterError(
-        f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, the node that serves now, or node NAME with one of {', '.join(topology.nodes)}"
+        f"{text!r} is not a node of this topology; use {', '.join(node_by_role)}, the node that serves now, or node "
+        f"NAME with one of {', '.join(topology.nodes)}"
     )

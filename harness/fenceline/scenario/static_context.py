@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from fenceline.model.topology import Topology
-from fenceline.scenario.roles import THE_DC, resolve_node, assign_roles
+from fenceline.scenario.roles import THE_DC, assign_roles, resolve_node
 
 
 @dataclass(frozen=True)

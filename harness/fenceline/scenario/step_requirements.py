@@ -16,8 +16,8 @@ from fenceline.core.errors import FencelineError
 from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError, load_with_overrides
 from fenceline.model.topology import Topology
-from fenceline.scenario.static_context import StaticContext, static_contexts
 from fenceline.scenario.roles import THE_DC
+from fenceline.scenario.static_context import StaticContext, static_contexts
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
 _GIVEN = re.compile(r'the topology "([^"]+)" is up and "([^"]+)" is answering(, with)?$')

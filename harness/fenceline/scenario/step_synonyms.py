@@ -14,7 +14,8 @@ _PARAPHRASES = tuple(
         ),
         (r"X (crashes|dies|fails|is killed)", "the process of X is killed"),
         (
-            r"the power of X is (restored|back|switched on)|X (comes back|returns|is (powered|turned) on|is started|boots)",
+            r"the power of X is (restored|back|switched on)|X (comes back|returns|is (powered|turned) on|is "
+            r"started|boots)",
             "X is switched on",
         ),
         (r"X (reboots|restarts|is restarted)", "X is rebooted"),

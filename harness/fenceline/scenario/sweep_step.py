@@ -69,7 +69,8 @@ def arm_sweep(context: Any, first: str, last: str, max_points: int, action: Call
     """
     if not context.clock.is_repeatable:
         raise ClusterError(
-            "at every moment: this step needs deterministic runs, which only machines in virtual time have: choose another --driver, and tag the scenario for it"
+            "at every moment: this step needs deterministic runs, which only machines in virtual time have: choose "
+            "another --driver, and tag the scenario for it"
         )
     if context.span is not None:
         raise ClusterError("a scenario can have only one step that runs at every moment")

@@ -217,7 +217,8 @@ class TimedAssertions:
         elapsed_s = self._elapsed_s()
         if first_check_s > within:
             raise Undecided(
-                f"{what}: true {elapsed_s:.1f} s after the fault, but it is unknown whether it was true within {within:g} s, because the earlier steps took longer than that: move this step up"
+                f"{what}: true {elapsed_s:.1f} s after the fault, but it is unknown whether it was true within "
+                f"{within:g} s, because the earlier steps took longer than that: move this step up"
             )
         if elapsed_s > within:
             raise self._lateness_error(

@@ -33,9 +33,9 @@ from collections.abc import Iterable
 
 from fenceline.model.daemon import DAEMON_KINDS
 from fenceline.model.fencing import IPMI, SBD
-from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Service, Topology
+from fenceline.model.virtual_machines import is_virtual_machine
 
 
 def stack_daemons(topology: Topology) -> dict[str, str]:

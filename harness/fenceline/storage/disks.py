@@ -12,8 +12,8 @@ from types import MappingProxyType
 from fenceline.core.errors import HostError
 from fenceline.core.paths import confined, create_file
 from fenceline.daemons import tables
-from fenceline.model.strict import guest_path
 from fenceline.model.filesystems import EXPORT_DIRECTORY
+from fenceline.model.strict import guest_path
 from fenceline.model.topology import Topology
 
 _FIXED_TIMESTAMP = 1_700_000_000  # Unix time given to all files, so that images are reproducible

@@ -17,8 +17,8 @@ from fenceline.judge.exemptions.expected_outages import is_expected
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import History, Interval, Key, resource_key
 from fenceline.model.addressing import mac
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Service, Topology
 
 #: The events that repeat while nothing happens, and the interval that is enough for the judge.

@@ -1,4 +1,5 @@
-"""Real kernels in virtual time. These tests need the guest image and the compiled kernel (``fenceline kernel build``)."""
+"""Real kernels in virtual time. These tests need the guest image and the compiled kernel (``fenceline kernel
+build``)."""
 
 from __future__ import annotations
 
@@ -13,15 +14,15 @@ import pytest
 
 from fenceline.guest.seed import Seed
 from fenceline.machines.image.guest_image import find_image
-from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.clock import EPOCH, STRETCH
 from fenceline.machines.virtual.devices.console import Console
 from fenceline.machines.virtual.devices.disk import Disk, Medium
+from fenceline.machines.virtual.kernel_build import find_kernel
 from fenceline.machines.virtual.kernel_process import KernelProcess
 from fenceline.machines.virtual.network.nic import NetworkCard
-from fenceline.machines.virtual.seeded_random import kernel_seed, seeded_library
 from fenceline.machines.virtual.network.switch import LATENCY, Switch
+from fenceline.machines.virtual.seeded_random import kernel_seed, seeded_library
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 
 pytestmark = [

@@ -21,14 +21,14 @@ from fenceline.machines.drivers import make_driver
 from fenceline.machines.network.measurement import Watch
 from fenceline.machines.network.sockets import ArpFrames, TcpTo
 from fenceline.machines.virtual import console_session, seeded_random, shell
-from fenceline.machines.virtual.network.capture import PcapFile
+from fenceline.machines.virtual.agent_stream import LineStream
 from fenceline.machines.virtual.clock import VirtualClock
+from fenceline.machines.virtual.console_session import CommandChannel, ConsoleSession
+from fenceline.machines.virtual.network.capture import PcapFile
 from fenceline.machines.virtual.network.fabric import VirtualFabric
 from fenceline.machines.virtual.network.frames import Frame
 from fenceline.machines.virtual.network.host import Host
-from fenceline.machines.virtual.console_session import CommandChannel, ConsoleSession
 from fenceline.machines.virtual.network.sockets import VirtualPoller
-from fenceline.machines.virtual.agent_stream import LineStream
 from fenceline.machines.virtual.network.switch import Port
 from fenceline.model.addressing import address, bmc_address
 from fenceline.model.load import load_topology

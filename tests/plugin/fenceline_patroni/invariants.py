@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import OFF, History, Interval
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import OFF, History, Interval
 from fenceline.model.verdict import CheckResult, Verdict
 
 

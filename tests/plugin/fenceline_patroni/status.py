@@ -8,8 +8,8 @@ from dataclasses import dataclass
 
 from fenceline.core.errors import UnreadableOutput
 from fenceline.model.topology import Topology
-from fenceline.stacks.status_sections import ADDRESSES_COMMAND, parse_addresses
 from fenceline.stacks.state import ClusterState, MemberState, ResourceState
+from fenceline.stacks.status_sections import ADDRESSES_COMMAND, parse_addresses
 from fenceline_patroni.config import API_PORT, ETCD_CLIENT_PORT
 from fenceline_patroni.membership import RUNNING
 

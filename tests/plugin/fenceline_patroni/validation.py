@@ -19,7 +19,8 @@ def problems(topology: Topology) -> list[str]:
         messages.append(f"nodes: etcd needs three members to lose one, there are {len(topology.cluster_nodes)}")
     if len(topology.services) != 1:
         messages.append(
-            f"services: a Patroni cluster has one leader and one address, but there are {len(topology.services)} services"
+            f"services: a Patroni cluster has one leader and one address, but there are {len(topology.services)} "
+            "services"
         )
     for name, service in topology.services.items():
         if [resource.kind for resource in service.group] != ["vip", "resource"]:
@@ -39,7 +40,8 @@ def problems(topology: Topology) -> list[str]:
         messages.append(
             Mistake(
                 "no-watchdog",
-                "stack.watchdog: off: a hung leader keeps its address after another member takes the lease; set it to required",
+                "stack.watchdog: off: a hung leader keeps its address after another member takes the lease; set it "
+                "to required",
             )
         )
     if stack.safety_margin >= stack.ttl:

@@ -9,9 +9,10 @@ from dataclasses import dataclass, replace
 from importlib.metadata import version
 from typing import Any
 
-from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.generation.moments import DELAYS_S, Moment, failover_moments
+from fenceline.chaos.generation.survivability import Footprint, Survivability
 from fenceline.chaos.profile import Profile, family
+from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import (
     ACTIVE_NODE_NOW,
     Action,
@@ -21,16 +22,15 @@ from fenceline.chaos.schedule import (
     service_of,
     topology_key,
 )
-from fenceline.chaos.step_writer import StepWriter
 from fenceline.chaos.states import State
-from fenceline.chaos.generation.survivability import Survivability, Footprint
+from fenceline.chaos.step_writer import StepWriter
 from fenceline.core.distribution import DISTRIBUTION
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults import FAULTS, duration_of, make_fault
 from fenceline.faults.base import affected_part_of
 from fenceline.faults.claims import claims_of
 from fenceline.faults.compatibility import incompatibility
-from fenceline.faults.parameters import NODE, Count, Number, NameList, types_of
+from fenceline.faults.parameters import NODE, Count, NameList, Number, types_of
 from fenceline.faults.samples import RoleMap, chaos_samples, fault_from_sample
 from fenceline.model import common_impacts
 from fenceline.model.topology import Topology
@@ -127,7 +127,8 @@ class ScheduleGenerator:
         self.names, self._weights = list(weights), list(weights.values())
 
     def generate(self, seed: int, length_s: float, driver: str = "auto", prefer: HitWeight | None = None) -> Schedule:
-        """Return a schedule of ``length_s`` seconds. With ``prefer``, the choice of actions is guided by its weights."""
+        """Return a schedule of ``length_s`` seconds. With ``prefer``, the choice of actions is guided by its
+        weights."""
         stream = RandomStream(seed, self._key, self.profile.key, "schedule")
         return self._schedule(seed, length_s, driver, self._fill(stream, [], 0.0, length_s, prefer))
 
@@ -304,7 +305,8 @@ class ScheduleGenerator:
         return self._step_writer.injection_step(Action.model_construct(fault=name, parameters=parameters)) is not None
 
     def _parameters(self, fault: Any) -> dict[str, Any]:
-        """Return the parameters of ``fault`` for a schedule: without defaults, and with nodes in the topology's order."""
+        """Return the parameters of ``fault`` for a schedule: without defaults, and with nodes in the topology's
+        order."""
         parameters, nodes = {}, list(self.topology.nodes)
         for parameter in dataclasses.fields(fault):
             value = getattr(fault, parameter.name)

@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from statistics import fmean
 
-from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
+from fenceline.chaos.random_stream import RandomStream
 from fenceline.chaos.schedule import Schedule
 from fenceline.chaos.states import State, sequence_key
 

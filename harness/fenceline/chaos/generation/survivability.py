@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from fenceline.judge.exemptions.survivability import legitimate_victims, exemption_reason
+from fenceline.judge.exemptions.survivability import exemption_reason, legitimate_victims
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology

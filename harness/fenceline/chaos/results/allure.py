@@ -16,7 +16,7 @@ from allure_commons.types import AttachmentType, LabelType
 from allure_commons.utils import uuid4
 
 from fenceline.chaos.campaign_store import Episode
-from fenceline.chaos.results.summary import Finding, CampaignSummary
+from fenceline.chaos.results.summary import CampaignSummary, Finding
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
 from fenceline.report.allure_html import RESULTS
@@ -80,7 +80,10 @@ def _result(
         known=state == "known",
         message=f"verdict {outcome.verdict}: {outcome.reason}",
         trace=finding
-        and f"{state}: {finding.kind}\n{finding.count} times in this campaign, seen in {finding.campaign_count} campaigns, first in {finding.first}"
+        and (
+            f"{state}: {finding.kind}\n{finding.count} times in this campaign, seen in {finding.campaign_count} "
+            f"campaigns, first in {finding.first}"
+        )
         + (f"\nreproduced on {finding.confirmation}" if finding.confirmation else ""),
     )
     if state is not None:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from fenceline.chaos.campaign_store import Episode
 from fenceline.chaos.history import ChaosHistory
-from fenceline.chaos.results.summary import Finding, CampaignSummary, topology_of_episode
+from fenceline.chaos.results.summary import CampaignSummary, Finding, topology_of_episode
 from fenceline.chaos.states import State
 from fenceline.model.documents import parse_yaml
 from fenceline.report.chaos_page import EpisodeRow, FindingRow, chaos_page, picture_of

@@ -8,8 +8,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from types import MappingProxyType
 
-from fenceline.chaos.confirmation import FindingKey
 from fenceline.chaos.campaign_store import Episode
+from fenceline.chaos.confirmation import FindingKey
 from fenceline.chaos.history import ChaosHistory
 from fenceline.model.documents import parse_yaml
 from fenceline.model.verdict import Verdict
@@ -85,8 +85,8 @@ class CampaignSummary:
             f"{count} {verdict}" for verdict, count in counts.items() if verdict not in (Verdict.PASS, Verdict.FAIL)
         )
         return (
-            f"{decided} of {len(self.episodes)} episodes passed or failed; the plan requires at least {self.required_episodes}"
-            + (f" ({undecided})" if undecided else "")
+            f"{decided} of {len(self.episodes)} episodes passed or failed; the plan requires at least "
+            f"{self.required_episodes}" + (f" ({undecided})" if undecided else "")
         )
 
     @property

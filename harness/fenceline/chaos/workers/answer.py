@@ -7,7 +7,7 @@ import re
 from pathlib import Path
 
 from fenceline.chaos.workers.archive import BadArchiveError, unpack
-from fenceline.chaos.workers.pool import WorkerMessage, Job
+from fenceline.chaos.workers.pool import Job, WorkerMessage
 from fenceline.core.disk_space import reporting_full_disk
 from fenceline.core.paths import replace_file
 from fenceline.report.untrusted import printable, safe_svg

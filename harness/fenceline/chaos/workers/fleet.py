@@ -17,10 +17,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from fenceline.chaos.workers.archive import packed, unpack
-from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, WorkerPool, WorkerMessage, Job
-from fenceline.chaos.workers.tls import endpoint
 from fenceline.chaos.workers.answer import failure, receive
+from fenceline.chaos.workers.archive import packed
+from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, Job, WorkerMessage, WorkerPool
+from fenceline.chaos.workers.tls import endpoint
 from fenceline.cluster.builder import open_journal, run_folder
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError
@@ -28,7 +28,6 @@ from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.wait import Deadline
 from fenceline.report.untrusted import printable
-
 
 #: The dask resource of which each job takes one.
 CLUSTER = "fenceline-cluster"
@@ -330,7 +329,8 @@ class Fleet:
             )
         if HOST_CLOCK.now() - self._without_workers_since_s > _NO_WORKER_TIMEOUT_S:
             raise HostError(
-                f"no eligible worker connected to {self.scheduler} within {_NO_WORKER_TIMEOUT_S:g} s; finished episodes are kept; start a worker (fenceline worker {self.scheduler}) and run the command again"
+                f"no eligible worker connected to {self.scheduler} within {_NO_WORKER_TIMEOUT_S:g} s; finished "
+                f"episodes are kept; start a worker (fenceline worker {self.scheduler}) and run the command again"
             )
 
     def close(self) -> list[WorkerMessage]:

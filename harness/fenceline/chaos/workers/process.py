@@ -23,7 +23,7 @@ from fenceline.core.errors import FencelineError, HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.paths import replace_file
 from fenceline.core.progress import Progress
-from fenceline.machines.drivers import needs_network, ensure_driver_kernel
+from fenceline.machines.drivers import ensure_driver_kernel, needs_network
 from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError
 from fenceline.model.verdict import Verdict

@@ -22,10 +22,10 @@ from typing import Annotated, Any, Literal, cast
 import pytest
 from pydantic import AfterValidator, BaseModel, Field, ValidationError
 
-from fenceline.chaos.workers.archive import BadArchiveError, packed, unpack
-from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, WorkerMessage, Job
-from fenceline.chaos.workers.fleet import is_cancelled, running_job
 from fenceline.chaos.workers.answer import PYTEST_ORIGIN, redraw_page
+from fenceline.chaos.workers.archive import BadArchiveError, packed, unpack
+from fenceline.chaos.workers.fleet import is_cancelled, running_job
+from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, Job, WorkerMessage
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import DiskFullError, reporting_full_disk, require_space
 from fenceline.core.errors import FencelineError

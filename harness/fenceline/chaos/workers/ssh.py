@@ -19,11 +19,11 @@ from collections.abc import Callable
 from typing import Any, TextIO
 from urllib.parse import parse_qs, urlsplit
 
-from fenceline.chaos.workers.archive import MAX_TEXT_BYTES
-from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, WorkerMessage, Job
-from fenceline.chaos.workers.fleet import identity_mismatch
-from fenceline.chaos.workers.remote_scenarios import run_scenario_job
 from fenceline.chaos.workers.answer import failure, receive
+from fenceline.chaos.workers.archive import MAX_TEXT_BYTES
+from fenceline.chaos.workers.fleet import identity_mismatch
+from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, Job, WorkerMessage
+from fenceline.chaos.workers.remote_scenarios import run_scenario_job
 from fenceline.core.errors import HostError
 from fenceline.core.interrupts import uninterrupted
 from fenceline.core.trust import PERMISSIONS
@@ -157,7 +157,8 @@ class SshWorker:
         if remote_identity is None:
             self._readers[1].join(5)
             raise HostError(
-                f"{self._host} cannot run scenarios: {self._last_output or 'the connection ended'}. It needs SSH login by key, this version of Fenceline, and the guest image (fenceline image build)"
+                f"{self._host} cannot run scenarios: {self._last_output or 'the connection ended'}. It needs SSH "
+                "login by key, this version of Fenceline, and the guest image (fenceline image build)"
             )
         mismatch = identity_mismatch(identity, remote_identity)
         if mismatch:

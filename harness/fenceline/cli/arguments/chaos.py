@@ -106,7 +106,10 @@ def _add_run(chaos: Commands) -> None:
         "--profile",
         metavar="PROFILE",
         default="everything",
-        help="which faults to generate: a YAML file, or network, power, storage, fencing, load, time, admin, everything (default)",
+        help=(
+            "which faults to generate: a YAML file, or network, power, storage, fencing, load, time, admin, "
+            "everything (default)"
+        ),
     )
     run.add_argument("--service", metavar="NAME", help="the service that clients probe (default: the first)")
     run.add_argument("--seed", type=natural, metavar="N", help="the seed (default: a random one, which is printed)")
@@ -273,7 +276,9 @@ def _add_worker(commands: Commands) -> None:
     worker.add_argument(
         "scheduler",
         metavar="SCHEDULER",
-        help="the scheduler's address, such as tls://host:8786; - reads jobs from standard input (used for qemu+ssh://)",
+        help=(
+            "the scheduler's address, such as tls://host:8786; - reads jobs from standard input (used for qemu+ssh://)"
+        ),
     )
     worker.add_argument(
         "--clusters", type=positive, default=1, metavar="N", help="how many clusters to run in parallel (default: 1)"

@@ -94,7 +94,8 @@ def add_tools(commands: Commands) -> None:
         lazy("tools", "run_inside"),
         "run a host program inside the cluster's network",
         "Machine names resolve to their management addresses, and ssh and scp need no options. The environment has\n"
-        "FENCELINE_NODES, _MACHINES, _CLUSTER, _TOPOLOGY, _RUN, _SSH_CONFIG and _SSH_KEY. Returns the exit status of COMMAND.\n"
+        "FENCELINE_NODES, _MACHINES, _CLUSTER, _TOPOLOGY, _RUN, _SSH_CONFIG and _SSH_KEY. Returns the exit status of "
+        "COMMAND.\n"
         "example: fenceline exec -- sh -c 'for n in $FENCELINE_NODES; do ssh $n crm_mon -1; done'",
     )
     add_cluster_option(run)

@@ -70,7 +70,10 @@ def add_history(commands: Commands) -> None:
     report.add_argument(
         "--allure",
         metavar="DIR",
-        help="also write allure.html from these results of pytest --alluredir (default: allure-results, if Node.js is installed)",
+        help=(
+            "also write allure.html from these results of pytest --alluredir (default: allure-results, if Node.js is "
+            "installed)"
+        ),
     )
     add_runs_dir(report)
     compare = commands.add(

@@ -16,10 +16,10 @@ def adopt(args: argparse.Namespace) -> int:
     Raises:
         FencelineError: If the configuration is incomplete, or a file already exists. Nothing is written in that case.
     """
-    from fenceline.config.source.input_files import read_input_files, unread_messages
     from fenceline.config.adopt.project_builder import make_project
-    from fenceline.config.source.tools import find_tools
     from fenceline.config.formats.limits import resource_limits
+    from fenceline.config.source.input_files import read_input_files, unread_messages
+    from fenceline.config.source.tools import find_tools
     from fenceline.core.masking import mask, masked_errors, one_line
 
     tools = find_tools()
@@ -38,7 +38,8 @@ def adopt(args: argparse.Namespace) -> int:
     problems = sum(not diagnostic.is_note for diagnostic in project.diagnostics)
     replaced, left_out = (len(project.dispositions.all(kind)) for kind in ("stood in", "left out"))
     lines += [
-        f"{problems or 'no'} problem{'s' * (problems != 1)}; {replaced} replaced, {left_out} left out, {len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
+        f"{problems or 'no'} problem{'s' * (problems != 1)}; {replaced} replaced, {left_out} left out, "
+        f"{len(project.questions)} question{'s' * (len(project.questions) != 1)}: {folder / 'adoption.md'}",
         f"failover budget: {project.budget.explanation()}",
     ]
     print(mask("\n".join(map(one_line, lines))))

@@ -82,11 +82,11 @@ def run(args: argparse.Namespace) -> int:
     """Generate and run episodes on one topology until the time is up."""
     import random
 
-    from fenceline.chaos.random_stream import RandomStream
     from fenceline.chaos.generation.generator import ScheduleGenerator
     from fenceline.chaos.generation.guide import Guide
     from fenceline.chaos.history import open_chaos_history
     from fenceline.chaos.profile import load_profile
+    from fenceline.chaos.random_stream import RandomStream
     from fenceline.chaos.schedule import dump_schedule
     from fenceline.chaos.soak import Soak
     from fenceline.model.load import load_topology, name_for_schedules
@@ -176,7 +176,8 @@ def _exit_status(of_verdicts: int, of_stop: int) -> int:
 
 
 def sample_soak(soak: Soak, pool: ClusterPool, outcome: Outcome) -> bool:
-    """Sample the pool's cluster after an episode. Return False if the cluster was lost or rebuilt, which ends the soak."""
+    """Sample the pool's cluster after an episode. Return False if the cluster was lost or rebuilt, which ends the
+    soak."""
     hours = soak.hours(pool.log.clock.now())
     if pool.cluster is None or pool.built > 1:
         log_progress(
@@ -326,7 +327,8 @@ def shrink(args: argparse.Namespace) -> int:
     except OSError as error:
         raise HostError(f"{error.filename}: {error.strerror}; name another place with --output or --feature") from error
     print(
-        f"{result.invariant} is violated in {result.before} runs with {len(schedule.actions)} actions, and in {result.after} with {len(result.schedule.actions)}:"
+        f"{result.invariant} is violated in {result.before} runs with {len(schedule.actions)} actions, and in "
+        f"{result.after} with {len(result.schedule.actions)}:"
     )
     print("\n".join(f"  {action}" for action in result.schedule.actions))
     if result.last_failure is not None:

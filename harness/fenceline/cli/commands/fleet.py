@@ -57,11 +57,11 @@ def scheduler(args: argparse.Namespace) -> int:
 
 def worker(args: argparse.Namespace) -> int:
     """Run a scheduler's jobs until Ctrl-C. If the jobs arrive on standard input, run until that is closed."""
-    from fenceline.chaos.workers.fleet import CLUSTER, stop_worker, distributed, start_worker, unreachable
-    from fenceline.chaos.workers.ssh import STDIN
+    from fenceline.chaos.workers.fleet import CLUSTER, distributed, start_worker, stop_worker, unreachable
     from fenceline.chaos.workers.identity import identity
-    from fenceline.chaos.workers.tls import endpoint
     from fenceline.chaos.workers.process import worker_command
+    from fenceline.chaos.workers.ssh import STDIN
+    from fenceline.chaos.workers.tls import endpoint
     from fenceline.report.history import NAME
 
     if args.scheduler == STDIN:
@@ -103,8 +103,8 @@ def worker(args: argparse.Namespace) -> int:
 
 
 def _serve_pipe() -> int:
-    from fenceline.chaos.workers.ssh import serve
     from fenceline.chaos.workers.identity import identity
+    from fenceline.chaos.workers.ssh import serve
 
     answers = os.fdopen(os.dup(1), "w")
     os.dup2(2, 1)  # other output must not mix with the answers

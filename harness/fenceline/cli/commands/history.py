@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from fenceline.cli.commands.cluster import runs_dir, log_progress
+from fenceline.cli.commands.cluster import log_progress, runs_dir
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
 

@@ -13,8 +13,8 @@ from fenceline.lab import control
 
 def doctor(args: argparse.Namespace) -> int:
     """Print what this host supports and what is missing."""
-    from fenceline.machines.doctor.report import examine, format_report
     from fenceline.machines.doctor.host_info import HostInfo
+    from fenceline.machines.doctor.report import examine, format_report
 
     diagnosis = examine(HostInfo())
     print(format_report(diagnosis))
@@ -44,8 +44,8 @@ def image_build(args: argparse.Namespace) -> int:
 def image_prune(args: argparse.Namespace) -> int:
     """Remove the cached images that no known topology needs."""
     from fenceline.machines.image.guest_image import recipe_key
-    from fenceline.machines.image.store import prune, list_images
     from fenceline.machines.image.rootfs import ImageError
+    from fenceline.machines.image.store import list_images, prune
     from fenceline.model.load import TopologyError, known_topologies, load_topology
 
     wanted = {recipe_key()}

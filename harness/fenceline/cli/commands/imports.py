@@ -20,10 +20,10 @@ def import_files(args: argparse.Namespace) -> int:
     Raises:
         FencelineError: If a file cannot be read, or the cluster cannot be converted.
     """
-    from fenceline.config.source.archives import read_sources
-    from fenceline.config.convert.validation import validate_topology
     from fenceline.config.convert.combine import import_sources
     from fenceline.config.convert.inputs.secret_search import without_secrets
+    from fenceline.config.convert.validation import validate_topology
+    from fenceline.config.source.archives import read_sources
 
     with masked_errors(), resource_limits(", ".join(args.files)):
         sources = without_secrets(read_sources(args.files))
@@ -47,10 +47,10 @@ def _select_sources(sources: Sequence[Source], paths: Sequence[str]) -> tuple[li
     Returns:
         The cluster's files, from the first node if several nodes have one; and (name, reason) for each other file.
     """
-    from fenceline.config.source.archives import NoText
-    from fenceline.config.source.input_files import NO_TEXT, classify_unpacked
-    from fenceline.config.source.file_selection import select_files
     from fenceline.config.convert.file_kinds import IMPORTERS
+    from fenceline.config.source.archives import NoText
+    from fenceline.config.source.file_selection import select_files
+    from fenceline.config.source.input_files import NO_TEXT, classify_unpacked
 
     files, superseded = select_files(classify_unpacked(sources, paths))
     skipped = [

@@ -8,15 +8,15 @@ import sys
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
-from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, failover_budget
+from fenceline.config.convert.inputs.secret_search import without_secrets
+from fenceline.config.formats.ha_cf import runs_pacemaker
 from fenceline.config.formats.limits import resource_limits
 from fenceline.config.lint.diagnostic import RULES, Diagnostic, run_rules
 from fenceline.config.lint.output import FORMATTERS
+from fenceline.config.source.archives import read_sources
+from fenceline.config.source.failover_budget import DEFAULT_BUDGET_S, failover_budget
 from fenceline.config.source.input_files import InputFile, classify_unpacked, unread_messages
 from fenceline.config.source.source_config import IncompleteConfigError, SourceConfig, read_source_config
-from fenceline.config.convert.inputs.secret_search import without_secrets
-from fenceline.config.source.archives import read_sources
-from fenceline.config.formats.ha_cf import runs_pacemaker
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import mask, masked_errors, one_line
 

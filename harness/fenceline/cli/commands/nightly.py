@@ -19,21 +19,21 @@ from fenceline.core.paths import confined, replace_file
 from fenceline.core.project import Project, current_project
 
 if TYPE_CHECKING:
+    from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.confirmation import FindingKey
-    from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.generation.generator import ScheduleGenerator
     from fenceline.chaos.generation.guide import Guide
-    from fenceline.chaos.campaign_store import CampaignStore
-    from fenceline.chaos.results.summary import CampaignSummary
     from fenceline.chaos.plan import Plan
+    from fenceline.chaos.results.summary import CampaignSummary
+    from fenceline.chaos.workers.pool import WorkerPool
 
 
 def nightly(args: argparse.Namespace) -> int:
     """Start or resume the campaign of a plan, and write its report."""
     from fenceline.chaos.campaign import Campaign
-    from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.plan import load_plan
+    from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.workers.process import worker_command
     from fenceline.report.history import NAME
 
@@ -139,14 +139,14 @@ def confirm(
     confirmations: dict[FindingKey, str],
 ) -> None:
     """Run each finding ``times`` times on ``driver``, and add how often it recurred to ``confirmations``."""
+    from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.confirmation import (
         Confirmation,
         ConfirmPlan,
-        first_episode_per_finding,
         confirmation_schedules,
         confirmation_summaries,
+        first_episode_per_finding,
     )
-    from fenceline.chaos.campaign_store import CampaignStore
 
     findings = first_episode_per_finding(store.episodes())
     if not findings:
@@ -190,9 +190,9 @@ def write_reports(
         HostError: If the history or a report cannot be written. The summary is printed all the same.
     """
     from fenceline.chaos.history import open_chaos_history
-    from fenceline.chaos.results.summary import CampaignSummary, junit, summarize
     from fenceline.chaos.results.allure import write_allure
     from fenceline.chaos.results.page import campaign_page
+    from fenceline.chaos.results.summary import CampaignSummary, junit, summarize
 
     episodes = list(store.episodes())
     summary = CampaignSummary(folder.name, tuple(episodes), (), (), required_episodes)

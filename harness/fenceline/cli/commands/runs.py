@@ -6,7 +6,7 @@ import argparse
 import json
 from pathlib import Path
 
-from fenceline.cli.commands.cluster import runs_dir, log_progress
+from fenceline.cli.commands.cluster import log_progress, runs_dir
 from fenceline.cli.commands.formatting import judgement_text
 from fenceline.core.errors import FencelineError
 from fenceline.core.project import current_project

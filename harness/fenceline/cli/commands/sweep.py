@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, Any
 
 from fenceline.chaos.schedule import ScheduleError
 from fenceline.cli.commands.chaos import (
+    INCONCLUSIVE,
     INTERRUPTED,
     VIOLATED,
-    INCONCLUSIVE,
+    load_schedule_or_run,
     output_folder,
     reap_dead,
-    load_schedule_or_run,
 )
 from fenceline.cli.commands.cluster import interrupt_on_termination, log_progress
 from fenceline.cli.commands.faults import fault_class, parameters_of
@@ -33,9 +33,9 @@ if TYPE_CHECKING:
 
 def sweep(args: argparse.Namespace) -> int:
     """Run the base schedule, then once more for each point with the second fault, and report the violations."""
-    from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.campaign_store import CampaignStore
     from fenceline.chaos.sweep import Sweep, cases_of
+    from fenceline.chaos.workers.pool import WorkerPool
     from fenceline.chaos.workers.process import worker_command
     from fenceline.model.verdict import Verdict
     from fenceline.report.history import NAME
@@ -73,7 +73,8 @@ def sweep(args: argparse.Namespace) -> int:
             log_progress(f"{base_outcome.broken[0]} is violated even without a second fault: {base_outcome.folder}")
         all_points, cases = cases_of(plan, base_outcome, topology)
         log_progress(
-            f"{len(all_points)} points between {all_points[0].at_s:.3f} s and {all_points[-1].at_s:.3f} s, {len(cases)} runs"
+            f"{len(all_points)} points between {all_points[0].at_s:.3f} s and {all_points[-1].at_s:.3f} s, "
+            f"{len(cases)} runs"
         )
         remaining = campaign(episodes=1 + len(cases))
         remaining.cases = cases

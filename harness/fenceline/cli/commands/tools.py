@@ -42,7 +42,8 @@ def reachable_cluster(name: str | None, node: str | None = None) -> tuple[contro
         raise HostError(f"{info.folder} belongs to another user: run this as the user who ran `fenceline up`")
     if not (Path(info.folder) / ENTER).exists():
         raise ClusterError(
-            f"{info.name} has no network on this host, because it uses the driver {info.driver}; `fenceline ssh NODE COMMAND` works with every driver"
+            f"{info.name} has no network on this host, because it uses the driver {info.driver}; `fenceline ssh NODE "
+            "COMMAND` works with every driver"
         )
     for program, package in (("ip", "iproute2"), ("ssh", "openssh-client")):
         if shutil.which(program, path=search_path()) is None:

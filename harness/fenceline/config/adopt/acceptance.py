@@ -51,7 +51,8 @@ def read_adoption(project: Path) -> dict[str, Any]:
         adoption = json.loads(path.read_text(encoding="utf-8"))
     except FileNotFoundError:
         raise FencelineError(
-            f"there is no {ADOPTION_JSON} in {project}: create a project with `fenceline adopt FILES...`, and run `accept` in its folder"
+            f"there is no {ADOPTION_JSON} in {project}: create a project with `fenceline adopt FILES...`, and run "
+            "`accept` in its folder"
         ) from None
     except (OSError, ValueError, RecursionError) as error:
         raise FencelineError(f"{path}: {error}: adopt the cluster again") from error

@@ -1,4 +1,5 @@
-"""Generation of acceptance.feature: a scenario for each failure that the topology supports. Users may edit the result."""
+"""Generation of acceptance.feature: a scenario for each failure that the topology supports. Users may edit the
+result."""
 
 from __future__ import annotations
 
@@ -6,8 +7,8 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
-from fenceline.config.source.failover_budget import Budget
 from fenceline.config.lint.diagnostic import Diagnostic
+from fenceline.config.source.failover_budget import Budget
 from fenceline.core.masking import one_line
 from fenceline.judge.timeline.fault_records import serves_clients
 from fenceline.model.fencing import SBD
@@ -494,7 +495,8 @@ def _cluster_wide_faults(
             "rolling",
             "The cluster software is restarted on one node at a time",
             (
-                f"When the cluster software is restarted on one node after the other, recovering within {recovery_s} seconds "
+                f"When the cluster software is restarted on one node after the other, recovering within {recovery_s} "
+                "seconds "
                 "each time",
             ),
         )

@@ -8,9 +8,9 @@ import signal
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from fenceline.config.source.failover_budget import Budget
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.lint.diagnostic import Diagnostic
+from fenceline.config.source.failover_budget import Budget
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined, create_file
@@ -51,7 +51,8 @@ class Project:
         taken = sorted(name for name in (CONFIG_FOLDER, *files) if os.path.lexists(confined(folder, name)))
         if taken:
             raise FencelineError(
-                f"these files already exist in {folder}: {', '.join(taken[:5])}; nothing was written. Choose another folder with --into DIR"
+                f"these files already exist in {folder}: {', '.join(taken[:5])}; nothing was written. Choose another "
+                "folder with --into DIR"
             )
         # Writing takes milliseconds, so a signal can wait until the project is complete.
         blocked = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT, signal.SIGTERM, signal.SIGHUP})

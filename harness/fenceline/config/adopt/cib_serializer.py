@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from xml.etree import ElementTree as ET
 
-from fenceline.config.source.cib_view import Cib
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.cib_view import Cib
 from fenceline.core.errors import FencelineError
 from fenceline.model.pacemaker_options import cib_header
 
@@ -79,7 +79,8 @@ def _schema(cib: Cib, dispositions: Dispositions) -> str:
         dispositions.record(
             cib.source.at(line),
             "stood in",
-            f"schema {match[1]}.{match[2]} is too new for the guest's Pacemaker 2.1.5: read as {_SCHEMA[0]}.{_SCHEMA[1]}",
+            f"schema {match[1]}.{match[2]} is too new for the guest's Pacemaker 2.1.5: read as "
+            f"{_SCHEMA[0]}.{_SCHEMA[1]}",
         )
     return f"pacemaker-{_SCHEMA[0]}.{_SCHEMA[1]}"
 

@@ -9,23 +9,23 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from fenceline.config.source.agent_catalog import BOOT_TIME_S, CLUSTER_FILESYSTEMS, GUEST_AGENTS, STUB_START_TIMES_S
-from fenceline.config.adopt.applications import runs_unchanged, assign_ports, real_applications
-from fenceline.config.source.failover_budget import Budget
-from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.config.adopt.applications import assign_ports, real_applications, runs_unchanged
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.fencing import Fencing, uses_sbd
 from fenceline.config.adopt.network_layout import Layout
-from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.adopt.pdus import Pdus
-from fenceline.config.adopt.service_placement import configured_down, failover_domain, service_relations
-from fenceline.config.source.placement import colocated_services
 from fenceline.config.adopt.project_paths import is_guest_path
+from fenceline.config.adopt.service_placement import configured_down, failover_domain, service_relations
 from fenceline.config.adopt.stubs import Stub
 from fenceline.config.adopt.volumes import NFS_DEVICE, NFS_HOST, STORAGE_HOST, Volumes, monitor_setting
+from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.names import identifier
-from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
+from fenceline.config.source.agent_catalog import BOOT_TIME_S, CLUSTER_FILESYSTEMS, GUEST_AGENTS, STUB_START_TIMES_S
+from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.config.source.failover_budget import Budget
+from fenceline.config.source.placement import colocated_services
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.core.errors import FencelineError
 from fenceline.model.placement_rules import find_cycle
 from fenceline.model.units import format_duration
@@ -85,7 +85,8 @@ class CibTopology:
         services = self._services(budget)
         if not services:
             raise FencelineError(
-                f"{self.cib.source.name} has no service that can be observed: it needs a group, a resource that runs on one node at a time, or a clone with an address"
+                f"{self.cib.source.name} has no service that can be observed: it needs a group, a resource that runs "
+                "on one node at a time, or a clone with an address"
             )
         self.fencing = Fencing(config, self.layout, self.pdus, dispositions, self.volumes.disks())
         self.volumes.links |= self.fencing.links
@@ -356,7 +357,8 @@ class CibTopology:
         self.dispositions.record(
             resource.location,
             "stood in",
-            f"{resource.id} ({resource.agent}): replaced by a stub with the same id, operations and meta attributes; {listens}{writes}starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s",
+            f"{resource.id} ({resource.agent}): replaced by a stub with the same id, operations and meta attributes; "
+            f"{listens}{writes}starts in {stub.start_s:g} s, stops in {stub.stop_s:g} s",
         )
         if port:
             self._add_question(

@@ -8,20 +8,10 @@ from typing import Any
 
 from fenceline.config.adopt.bmc_login import USER_PARAMETERS, use_virtual_bmc_login
 from fenceline.config.adopt.cib_serializer import serialize_cib
-from fenceline.config.source.cib_view import Primitive, deep_copy
+from fenceline.config.adopt.cib_topology import CibTopology
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.source.fence_devices import (
-    ADDRESS_PARAMETERS,
-    NON_ISOLATING_AGENTS,
-    RESERVATION_AGENTS,
-    IPMI_AGENTS,
-    minimum_fencing_s,
-    fence_targets,
-    is_sbd,
-)
 from fenceline.config.adopt.pdus import PDU_AGENT
 from fenceline.config.adopt.project_paths import is_executed_on_host, is_guest_path
-from fenceline.config.adopt.cib_topology import CibTopology
 from fenceline.config.adopt.stubs import AGENT as STUB_AGENT
 from fenceline.config.adopt.stubs import (
     SERVER_PATH,
@@ -35,6 +25,16 @@ from fenceline.config.adopt.stubs import (
 from fenceline.config.formats.cib.builder import add_pairs
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.cib_view import Primitive, deep_copy
+from fenceline.config.source.fence_devices import (
+    ADDRESS_PARAMETERS,
+    IPMI_AGENTS,
+    NON_ISOLATING_AGENTS,
+    RESERVATION_AGENTS,
+    fence_targets,
+    is_sbd,
+    minimum_fencing_s,
+)
 from fenceline.core.errors import FencelineError
 from fenceline.core.masking import is_secret
 from fenceline.model.load import parse_topology
@@ -225,7 +225,8 @@ class CibWriter:
         self._dispositions.record(
             device.location,
             "kept",
-            f"{device.id}: {device.type} {how}: it revokes a lost node's access to {', '.join(reserved)}, but leaves its power and its addresses",
+            f"{device.id}: {device.type} {how}: it revokes a lost node's access to {', '.join(reserved)}, but leaves "
+            "its power and its addresses",
         )
 
     def _use_virtual_bmc(self, element: Element, device: Primitive, machine: str) -> None:
@@ -272,7 +273,8 @@ class CibWriter:
         self._dispositions.record(
             device.location,
             "kept" if kept else "stood in",
-            f"{device.id}: {'' if kept else f'{device.type} becomes {PDU_AGENT}: '}the same outlets on the virtual PDU {pdu}; a node is off when all its outlets are off",
+            f"{device.id}: {'' if kept else f'{device.type} becomes {PDU_AGENT}: '}the same outlets on the virtual "
+            f"PDU {pdu}; a node is off when all its outlets are off",
         )
 
     def _add_fence_stub(self, element: Element, device: Primitive, targets: list[tuple[str, str]]) -> None:
@@ -294,7 +296,9 @@ class CibWriter:
         self._dispositions.record(
             device.location,
             "stood in",
-            f"{device.id}: {device.type} is replaced by a stub of the same name that uses the virtual BMCs; id, host list, delays, levels and operations are unchanged, and a reboot takes {2 * (wait + 1.0):g} s longer than the power cycle",
+            f"{device.id}: {device.type} is replaced by a stub of the same name that uses the virtual BMCs; id, host "
+            f"list, delays, levels and operations are unchanged, and a reboot takes {2 * (wait + 1.0):g} s longer "
+            "than the power cycle",
         )
 
     def _adapt_addresses(self, root: Element) -> None:
@@ -318,7 +322,8 @@ class CibWriter:
                         self._dispositions.record(
                             resource.parameters["nic"][1],
                             "stood in",
-                            f"{resource.id}: the interface {resource.value('nic')} does not exist here: the agent finds the interface by the address's network",
+                            f"{resource.id}: the interface {resource.value('nic')} does not exist here: the agent "
+                            "finds the interface by the address's network",
                         )
 
     def _adapt_filesystems(self, root: Element) -> None:

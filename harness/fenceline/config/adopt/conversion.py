@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from typing import Any
 
-from fenceline.config.source.agent_catalog import BOOT_TIME_S
-from fenceline.config.source.failover_budget import Budget
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.source.input_files import SERVICE_FILE
-from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.combine import import_sources
+from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, priority_of
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
-from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, priority_of
 from fenceline.config.lint.keepalived.vrrp_instances import proxy_weight
+from fenceline.config.source.agent_catalog import BOOT_TIME_S
+from fenceline.config.source.failover_budget import Budget
+from fenceline.config.source.input_files import SERVICE_FILE
+from fenceline.config.source.source_config import SourceConfig
 from fenceline.model.units import format_duration
 
 

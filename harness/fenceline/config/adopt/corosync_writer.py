@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.adopt.network_layout import Layout
-from fenceline.config.source.source_config import BlockFile
-from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.source.source_config import BlockFile
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.adopt.dispositions import Dispositions
-from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.drbd import import_drbd
 from fenceline.config.formats.names import identifier
+from fenceline.config.source.cib_view import Primitive
+from fenceline.config.source.source_config import SourceConfig
 
 
 class DrbdResources:
@@ -46,8 +46,8 @@ class DrbdResources:
                 dispositions.record(
                     primitive.location,
                     "stood in",
-                    f"{primitive.id}: only two-node DRBD is supported: replaced by a stub that is promoted and demoted in the same way"
-                    + ("" if is_pair else "; the disk is a LUN"),
+                    f"{primitive.id}: only two-node DRBD is supported: replaced by a stub that is promoted and "
+                    "demoted in the same way" + ("" if is_pair else "; the disk is a LUN"),
                 )
         self.names = {
             primitive.id: self._draft.drbd_resource(primitive.value("drbd_resource", "r0"), primitive.location)
@@ -77,7 +77,8 @@ class DrbdResources:
                 dispositions.record(location, "left out" if "not expressed" in text else "stood in", text)
 
     def resource_under(self, filesystem: Primitive) -> dict[str, Any] | None:
-        """Return the DRBD resource under ``filesystem``: by its device name, by a colocation, or the only one there is."""
+        """Return the DRBD resource under ``filesystem``: by its device name, by a colocation, or the only one there
+        is."""
         device = filesystem.value("device")
         named = re.match(r"/dev/drbd/by-res/([^/]+)", device)
         name = self._draft.drbd_devices.get(device) or (identifier(named[1], "r") if named else None)

@@ -5,9 +5,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
+from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.adopt.network_layout import Layout
+from fenceline.config.adopt.pdus import Pdus
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.source.agent_catalog import POWER_OFF_DELAY_S
 from fenceline.config.source.cib_view import Cib
-from fenceline.config.adopt.dispositions import Dispositions
 from fenceline.config.source.fence_devices import (
     NON_ISOLATING_AGENTS,
     RESERVATION_AGENTS,
@@ -15,10 +18,7 @@ from fenceline.config.source.fence_devices import (
     is_sbd,
     msgwait_s,
 )
-from fenceline.config.adopt.network_layout import Layout
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.adopt.pdus import Pdus
-from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
@@ -99,7 +99,9 @@ class Fencing:
             if self._config.is_two_node:
                 setting = self._cib.properties.get("have-watchdog") or self._cib.properties["stonith-watchdog-timeout"]
                 raise FencelineError(
-                    f"{setting[1]}: diskless SBD cannot fence safely in a two-node cluster without a quorum device, because neither node knows that it must reset after a split: add an SBD disk, a quorum device, or another fence device"
+                    f"{setting[1]}: diskless SBD cannot fence safely in a two-node cluster without a quorum device, "
+                    "because neither node knows that it must reset after a split: add an SBD disk, a quorum device, "
+                    "or another fence device"
                 )
             return {"watchdog_timeout": format_duration(min(60.0, watchdog))}
         if len(disks) == 2:

@@ -1,4 +1,5 @@
-"""Machine names, networks and addresses of an adopted cluster. They stay as in the input wherever the test cluster allows."""
+"""Machine names, networks and addresses of an adopted cluster. They stay as in the input wherever the test cluster
+allows."""
 
 from __future__ import annotations
 
@@ -9,14 +10,14 @@ import re
 from collections.abc import Collection
 from typing import Any
 
-from fenceline.config.source.cib_view import Primitive
 from fenceline.config.adopt.dispositions import Dispositions
+from fenceline.config.convert.draft_resources import FALLBACK_NETWORK
+from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.names import identifier
+from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.fence_devices import ADDRESS_PARAMETERS, IPMI_AGENTS, fence_targets
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
-from fenceline.config.formats.blocks import Directive
-from fenceline.config.convert.draft_resources import FALLBACK_NETWORK
-from fenceline.config.formats.names import identifier
-from fenceline.config.convert.pacemaker.votequorum import QUORUM_HOST
 from fenceline.model.units import format_duration
 
 #: The dummy interface for IPv6 addresses. The test cluster's networks are IPv4 only.
@@ -34,7 +35,8 @@ class Layout:
         service: The clients' network, once a floating address has chosen it.
         device: The name of the members' interface in the clients' network, if the input sets one.
         moved: The new address of each IPaddr2 resource whose address had to change, by resource id.
-        rings: (network, address by member) for each Corosync link. The network is None if the test cluster cannot have it.
+        rings: (network, address by member) for each Corosync link. The network is None if the test cluster cannot
+        have it.
     """
 
     def __init__(self, config: SourceConfig, dispositions: Dispositions) -> None:
@@ -103,7 +105,8 @@ class Layout:
         return next((name for name, element in cib.nodes.items() if element.get("id") == number), "") if cib else ""
 
     def _rings(self) -> list[tuple[ipaddress.IPv4Network | None, dict[str, ipaddress.IPv4Address]]]:
-        """Return the network and the members' addresses of each link. The network is None if the test cluster cannot have it."""
+        """Return the network and the members' addresses of each link. The network is None if the test cluster
+        cannot have it."""
         if not self._nodes and (interface_rings := self._interface_rings()):
             return interface_rings
         count = max(
@@ -160,7 +163,8 @@ class Layout:
             self._dispositions.record(
                 location,
                 "left out",
-                f"{resource.id}: {text or 'no address'}: not observed, because clients use only IPv4; it runs on the unconnected interface {self.interfaces[resource.id]}",
+                f"{resource.id}: {text or 'no address'}: not observed, because clients use only IPv4; it runs on the "
+                f"unconnected interface {self.interfaces[resource.id]}",
             )
             return None
         network = _network(address)
@@ -238,7 +242,8 @@ class Layout:
             )
 
     def addresses(self, member: str) -> dict[str, str]:
-        """Return the member's addresses that differ from the test cluster's defaults, by network. See also ``management``."""
+        """Return the member's addresses that differ from the test cluster's defaults, by network. See also
+        ``management``."""
         addresses = {
             self._link_name(index): str(by_member[member])
             for index, (network, by_member) in enumerate(self._effective_rings())
@@ -255,7 +260,8 @@ class Layout:
 
     @functools.cached_property
     def bmcs(self) -> dict[str, ipaddress.IPv4Address]:
-        """The configured BMC address of each machine. Empty unless all of them are in one private network of their own."""
+        """The configured BMC address of each machine. Empty unless all of them are in one private network of their
+        own."""
         addresses = {
             machine: address
             for device in self._config.require_cib.devices

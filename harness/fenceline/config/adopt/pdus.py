@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.source.fence_devices import PDU_AGENTS, fence_targets, is_sbd
 from fenceline.config.adopt.network_layout import Layout
 from fenceline.config.formats.cib.fencing import level_devices
 from fenceline.config.formats.names import identifier
+from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.config.source.fence_devices import PDU_AGENTS, fence_targets, is_sbd
 from fenceline.model.fencing import IPMI, SBD
 
 #: The only agent that the virtual PDUs support.

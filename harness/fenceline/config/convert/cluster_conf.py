@@ -10,17 +10,17 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from fenceline.config.formats import booleans
-from fenceline.config.convert.pacemaker.cib import import_cib
 from fenceline.config.convert.cluster_conf_cib import KNOWN_ATTRIBUTES, CibTranslation, TranslatedService, status_action
 from fenceline.config.convert.cman import note_cman_settings, note_unknown_attributes
 from fenceline.config.convert.draft import Draft
-from fenceline.config.formats.cib.fencing import CONNECTION_PARAMETERS
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
+from fenceline.config.convert.pacemaker.cib import import_cib
+from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.builder import add_pairs, remove_pairs, set_pairs
+from fenceline.config.formats.cib.fencing import CONNECTION_PARAMETERS
 from fenceline.config.formats.cluster_conf import (
-    cman_as_corosync_conf,
     by_name,
+    cman_as_corosync_conf,
     is_flag_set,
     section_items,
     service_resources,
@@ -134,7 +134,8 @@ def _note_service(draft: Draft, source: Source, rm: Element, service: Element) -
     if service.get("depend") and service.get("depend_mode", "hard") != "hard":
         draft.note(
             location,
-            f"{name}: depend_mode={service.get('depend_mode')}: not expressed: it is stopped when {service.get('depend').rpartition(':')[2]} stops",
+            f"{name}: depend_mode={service.get('depend_mode')}: not expressed: it is stopped when "
+            f"{service.get('depend').rpartition(':')[2]} stops",
         )
     for element in service.walk():
         if element.get("ref") and (element.tag, element.get("ref")) not in shared:
@@ -195,7 +196,8 @@ def _normalise_domains(draft: Draft, source: Source, root: Element, rm: Element)
         if is_flag_set(domain, "ordered") and len({entry.get("priority") for entry in domain.children}) < len(entries):
             draft.note(
                 source.at(domain.line),
-                f"the failover domain {name} has nodes with the same priority: in an ordered topology domain, the first of them is preferred",
+                f"the failover domain {name} has nodes with the same priority: in an ordered topology domain, the "
+                "first of them is preferred",
             )
 
 
@@ -205,13 +207,15 @@ def _priority(draft: Draft, source: Source, entry: Element) -> str:
     if text != priority and priority == "0":
         draft.note(
             source.at(entry.line),
-            f"{entry.get('name')}: priority {text} is not between 1 and {_LOWEST_PRIORITY}: rgmanager uses 0, which ranks before 1",
+            f"{entry.get('name')}: priority {text} is not between 1 and {_LOWEST_PRIORITY}: rgmanager uses 0, which "
+            "ranks before 1",
         )
     return priority
 
 
 def _remove_runtime_defaults(translation: CibTranslation) -> None:
-    """Remove the settings that the translation adds for Pacemaker's sake. They would get notes that match no input line."""
+    """Remove the settings that the translation adds for Pacemaker's sake. They would get notes that match no input
+    line."""
     for element in translation.configuration.walk():
         if element.tag == "crm_config":
             remove_pairs(element, "cluster_property_set", ["stonith-timeout"])
@@ -246,7 +250,8 @@ def _set_fencing(draft: Draft, source: Source, root: Element, configuration: Ele
             if action != common_action:
                 draft.note(
                     source.at(node.line),
-                    f"{name} is fenced by {action} and another node by {common_action}: the topology uses {common_action} for all",
+                    f"{name} is fenced by {action} and another node by {common_action}: the topology uses "
+                    f"{common_action} for all",
                 )
     for name, device in devices.items():
         if name not in used:

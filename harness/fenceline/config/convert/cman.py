@@ -38,7 +38,8 @@ def below_pacemaker(draft: Draft, source: Source) -> Directive:
         if device.get("agent") != "fence_pcmk":  # That agent only delegates to Pacemaker.
             draft.note(
                 source.at(device.line),
-                f"fencedevice {device.get('name')} ({device.get('agent')}): not expressed: only Pacemaker's fence devices are used",
+                f"fencedevice {device.get('name')} ({device.get('agent')}): not expressed: only Pacemaker's fence "
+                "devices are used",
             )
     return cman_as_corosync_conf(root)
 
@@ -71,7 +72,8 @@ def _note_quorum_disk(draft: Draft, source: Source, quorumd: Element, votes: int
         dead_s = draft.parse_number(interval, location) * draft.parse_number(tko, location)
         draft.note(
             location,
-            f"quorumd interval={interval} tko={tko}: a node counts as dead after {dead_s} s: not expressed: the topology has only the token timeout",
+            f"quorumd interval={interval} tko={tko}: a node counts as dead after {dead_s} s: not expressed: the "
+            "topology has only the token timeout",
         )
     known = {"label", "device", "interval", "tko"} | ({"votes"} if quorumd.get("votes") == str(votes) else set())
     note_unknown_attributes(draft, source, quorumd, known, "quorumd")
@@ -81,7 +83,8 @@ def _note_quorum_disk(draft: Draft, source: Source, quorumd: Element, votes: int
         )
         draft.note(
             source.at(heuristic.line),
-            f"heuristic {heuristic.get('program')}{details}: not expressed: the quorum device decides only by which nodes reach it",
+            f"heuristic {heuristic.get('program')}{details}: not expressed: the quorum device decides only by which "
+            "nodes reach it",
         )
 
 

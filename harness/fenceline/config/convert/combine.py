@@ -9,15 +9,15 @@ from fenceline.config.convert.file_kinds import (
     FileKind,
     Files,
     UnrecognisedError,
+    detect_kind,
     file_kinds,
     is_cluster_file,
-    detect_kind,
 )
 from fenceline.config.convert.inputs.documents import extract_code_blocks
-from fenceline.config.convert.inputs.unknown_values import resolve_unknown_values
-from fenceline.config.formats.source import DocumentExcerpt, Source, SplicedSource, join_sources
 from fenceline.config.convert.inputs.sourced_files import inline_sourced_files
+from fenceline.config.convert.inputs.unknown_values import resolve_unknown_values
 from fenceline.config.convert.inputs.written_files import add_written_files
+from fenceline.config.formats.source import DocumentExcerpt, Source, SplicedSource, join_sources
 from fenceline.core.errors import FencelineError
 
 
@@ -38,7 +38,8 @@ def import_sources(sources: Sequence[Source], name: str) -> Draft:
 
 
 def _sort_by_kind(sources: Sequence[Source]) -> tuple[dict[str, list[Source]], dict[str, UnrecognisedError]]:
-    """Return {kind name: cluster files} and {file name: error} for the other files. Raise if there is no cluster file."""
+    """Return {kind name: cluster files} and {file name: error} for the other files. Raise if there is no cluster
+    file."""
     files: dict[str, list[Source]] = {}
     unrecognised: dict[str, UnrecognisedError] = {}
     detected: list[tuple[Source, FileKind]] = []

@@ -10,7 +10,7 @@ import ipaddress
 from typing import Any
 
 from fenceline.config.convert import nfs
-from fenceline.config.convert.draft_resources import FALLBACK_NETWORK, CLUSTER_FILESYSTEMS, DraftResources
+from fenceline.config.convert.draft_resources import CLUSTER_FILESYSTEMS, FALLBACK_NETWORK, DraftResources
 from fenceline.config.formats.names import identifier, is_address
 from fenceline.model.addressing import CLIENT_NAME, longest_prefix
 from fenceline.model.units import format_duration, parse_duration
@@ -157,7 +157,8 @@ class Draft(DraftResources):
                 resource["port"] = port
                 self.note(
                     location,
-                    f"{service}: clients use port {port}, because port 80 is taken on a node where both services may run",
+                    f"{service}: clients use port {port}, because port 80 is taken on a node where both services may "
+                    "run",
                 )
         if "agent" in resource and any(
             other["name"] == resource["name"] and "agent" in other for other in applications
@@ -165,7 +166,8 @@ class Draft(DraftResources):
             del resource["agent"]
             self.note(
                 location,
-                f"{service}: started by an OCF agent, because a script or unit can start only one {resource['name']} on a node",
+                f"{service}: started by an OCF agent, because a script or unit can start only one {resource['name']} "
+                "on a node",
             )
 
     def finish(self, heartbeat_networks: int = 1) -> Draft:
@@ -213,7 +215,8 @@ class Draft(DraftResources):
         if heartbeat_networks > 1 and self.has_cluster_filesystem():
             self.note(
                 self._origin,
-                f"{heartbeat_networks} links: only one is kept, because the lock manager of a cluster file system supports only one",
+                f"{heartbeat_networks} links: only one is kept, because the lock manager of a cluster file system "
+                "supports only one",
             )
             heartbeat_networks = 1
         for index in range(heartbeat_networks):
@@ -251,13 +254,15 @@ class Draft(DraftResources):
             )
             self.note(
                 self.drbd_locations[mirror["name"]],
-                f"{mirror['name']}: a topology supports DRBD only on two nodes, and there are {len(self.cluster_nodes)}: replaced by the iSCSI LUN {name}",
+                f"{mirror['name']}: a topology supports DRBD only on two nodes, and there are "
+                f"{len(self.cluster_nodes)}: replaced by the iSCSI LUN {name}",
             )
             used.add(mirror["name"])
         for name in mirrors.keys() - used:
             self.note(
                 self.drbd_locations[name],
-                f"the resource {name} is mounted by no service: it is left out, because a topology supports DRBD only on two nodes, and there are {len(self.cluster_nodes)}",
+                f"the resource {name} is mounted by no service: it is left out, because a topology supports DRBD "
+                f"only on two nodes, and there are {len(self.cluster_nodes)}",
             )
 
     @staticmethod

@@ -9,7 +9,7 @@ from pathlib import PurePosixPath
 from typing import Any
 
 from fenceline.config.convert.mount_options import ext4_options, is_bind, nfs_options
-from fenceline.config.formats.names import placeholder_hint, identifier, drbd_resource_name
+from fenceline.config.formats.names import drbd_resource_name, identifier, placeholder_hint
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.core.errors import FencelineError
 from fenceline.model.addressing import VIP_FIRST

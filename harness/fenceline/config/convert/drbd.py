@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from fenceline.config.formats.drbd import device_paths, section_device_paths
-from fenceline.config.formats import booleans
-from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
+from fenceline.config.formats import booleans
+from fenceline.config.formats.blocks import Directive, parse_blocks
+from fenceline.config.formats.drbd import device_paths, section_device_paths
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source, find_included
 from fenceline.core.errors import FencelineError
@@ -89,7 +89,8 @@ class DrbdFiles:
                 resource["fencing"] = "dont-care"
                 draft.note(
                     location,
-                    f"fencing {wanted}: dont-care, because {raw['stack']['kind']} cannot keep an outdated replica from being promoted",
+                    f"fencing {wanted}: dont-care, because {raw['stack']['kind']} cannot keep an outdated replica "
+                    "from being promoted",
                 )
             elif wanted == "resource-and-stonith" and raw["fencing"]["method"] == "none":
                 resource["fencing"] = "resource-only"
@@ -123,7 +124,8 @@ def import_drbd(draft: Draft, sources: Sequence[Source]) -> DrbdFiles:
         if lower := directive.last("stacked-on-top-of"):
             draft.note(
                 source.at(directive.line),
-                f"{directive.value} is stacked on {lower.value}, to replicate to a third site: the topology has no third site, and uses {lower.value} directly",
+                f"{directive.value} is stacked on {lower.value}, to replicate to a third site: the topology has no "
+                f"third site, and uses {lower.value} directly",
             )
         else:
             _import_resource(draft, source, directive, commons, drbd)
@@ -202,7 +204,8 @@ def _import_resource(
     }
     if existing - set(names.values()):
         raise FencelineError(
-            f"{source.at(block.line)}: the resource {resource_name} is defined twice, with different volumes: give only one definition"
+            f"{source.at(block.line)}: the resource {resource_name} is defined twice, with different volumes: give "
+            "only one definition"
         )
     for number, name in names.items():
         sections = [block, *hosts, *(directive for directive in volume_blocks if directive.words[1:] == (number,))]

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from fenceline.config.convert.draft import Draft
-from fenceline.config.formats.source import UnusableDocument, DocumentExcerpt, Source
+from fenceline.config.formats.source import DocumentExcerpt, Source, UnusableDocument
 from fenceline.config.formats.xml_tree import parse_xml
 from fenceline.core.errors import FencelineError
 from fenceline.core.registry import Registry
@@ -249,7 +249,8 @@ def _detect_xml_kind(source: Source) -> FileKind:
         )
     if root in ("crm_mon", "pacemaker-result"):
         raise FencelineError(
-            f"{source.name} is the output of crm_mon, not a configuration: give the CIB (cibadmin --query > cib.xml on one node)"
+            f"{source.name} is the output of crm_mon, not a configuration: give the CIB (cibadmin --query > cib.xml "
+            "on one node)"
         )
     raise UnrecognisedError(
         source.name,

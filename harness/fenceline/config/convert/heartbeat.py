@@ -5,13 +5,12 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from fenceline.config.formats.ha_cf import TIMES
-from fenceline.config.formats import booleans
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pacemaker.fence_devices import stronger_fencing_remark
-from fenceline.config.formats.cib.fencing import DUMMY_AGENTS
-from fenceline.config.formats.ha_cf import MEDIA, IRRELEVANT_DIRECTIVES, HaCfLine, parse_ha_cf, runs_pacemaker
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
+from fenceline.config.convert.pacemaker.fence_devices import stronger_fencing_remark
+from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.fencing import DUMMY_AGENTS
+from fenceline.config.formats.ha_cf import IRRELEVANT_DIRECTIVES, MEDIA, TIMES, HaCfLine, parse_ha_cf, runs_pacemaker
 from fenceline.config.formats.names import identifier, is_address
 from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
@@ -92,7 +91,8 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
                 if len(promoted) > 1:
                     draft.note(
                         location,
-                        f"it is not known which DRBD resource {arguments[0]} is, of {', '.join(promoted)}: they are matched in order (give drbd.conf as well)",
+                        f"it is not known which DRBD resource {arguments[0]} is, of {', '.join(promoted)}: they are "
+                        "matched in order (give drbd.conf as well)",
                     )
                 draft.drbd_devices[arguments[0]] = promoted[0]
             mounted = draft.drbd_devices.get(arguments[0]) if script == "Filesystem" and arguments else None
@@ -171,7 +171,8 @@ def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLi
     if draft.parse_seconds(stack["keepalive"], source.name) < _MIN_KEEPALIVE_S:
         draft.note(
             settings["keepalive"][-1].location,
-            f"keepalive {settings['keepalive'][-1].text}: the minimum in a topology is {format_duration(_MIN_KEEPALIVE_S)}",
+            f"keepalive {settings['keepalive'][-1].text}: the minimum in a topology is "
+            f"{format_duration(_MIN_KEEPALIVE_S)}",
         )
         stack["keepalive"] = format_duration(_MIN_KEEPALIVE_S)
     if "udpport" in settings:
@@ -183,7 +184,8 @@ def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLi
         if not booleans.HEARTBEAT.is_false(line.text):
             draft.note(
                 line.location,
-                f"crm {line.text}: with a resource manager, heartbeat ignores haresources; imported without the resource manager",
+                f"crm {line.text}: with a resource manager, heartbeat ignores haresources; imported without the "
+                "resource manager",
             )
     for line in settings.get("autojoin", ()):
         if line.text.lower() != "none":
@@ -303,7 +305,8 @@ def _import_fencing(draft: Draft, settings: dict[str, list[HaCfLine]]) -> None:
         if set(kinds) <= set(DUMMY_AGENTS):
             draft.note(
                 line.location,
-                f"{directive}: {kind} reports a node as off without switching it off: the topology has no fencing either",
+                f"{directive}: {kind} reports a node as off without switching it off: the topology has no fencing "
+                "either",
             )
             continue
         draft.raw["fencing"] = {"method": "ipmi"}
@@ -324,7 +327,8 @@ def _convert_resource(draft: Draft, entry: str, location: str, group: list[dict[
     if script == "drbddisk":
         draft.note(
             location,
-            "drbddisk without a name promotes every DRBD resource: the topology promotes each where its file system is mounted",
+            "drbddisk without a name promotes every DRBD resource: the topology promotes each where its file system "
+            "is mounted",
         )
         return None
     if re.fullmatch(r"\d+\.\d+\.\d+\.\d+(/.*)?", script):

@@ -32,7 +32,8 @@ def convert_export(
     if disk is not disks[0]:
         note(
             location,
-            f"{disk['mountpoint']} is mounted before {disks[0]['mountpoint']} in the topology, which exports the first file system",
+            f"{disk['mountpoint']} is mounted before {disks[0]['mountpoint']} in the topology, which exports the "
+            "first file system",
         )
         group.insert(group.index(disks[0]), group.pop(group.index(disk)))
     if directory.rstrip("/") != disk["mountpoint"]:
@@ -68,7 +69,8 @@ def complete_nfs_group(note: Note, source_name: str, location: str, group: Group
         if missing:
             note(
                 location,
-                f"{source_name}: an NFS server needs an nfsserver, an exportfs and an address in one service: there is no {' and no '.join(missing)}; the rest is left out",
+                f"{source_name}: an NFS server needs an nfsserver, an exportfs and an address in one service: there "
+                f"is no {' and no '.join(missing)}; the rest is left out",
             )
             return _without_nfs(group)
     elif "export" not in kinds:
@@ -81,7 +83,8 @@ def complete_nfs_group(note: Note, source_name: str, location: str, group: Group
     elif "nfs-server" not in kinds:
         note(
             location,
-            f"{source_name}: the NFS server runs on every node in the source: in the topology it starts with its export, and has Fenceline's default monitoring",
+            f"{source_name}: the NFS server runs on every node in the source: in the topology it starts with its "
+            "export, and has Fenceline's default monitoring",
         )
         group.insert(kinds.index("export"), {"kind": "daemon", "name": "nfs-server"})
     return group

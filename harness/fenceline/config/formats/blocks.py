@@ -152,7 +152,8 @@ def _check_complete(source: Source, last_line: int, words: list[str], stack: lis
         raise FencelineError(f"{source.at(last_line)}: the file ends within `{' '.join(words)}`")
     if len(stack) > 1:
         raise FencelineError(
-            f"{source.at(stack[-1].line)}: the block `{' '.join(stack[-1].words)}` is not closed: the file is incomplete"
+            f"{source.at(stack[-1].line)}: the block `{' '.join(stack[-1].words)}` is not closed: the file is "
+            "incomplete"
         )
 
 
@@ -161,7 +162,8 @@ def _missing_semicolon(source: Source, line: int, words: list[str]) -> Fenceline
 
 
 def _tokens(source: Source, number: int, text: str, comments: str) -> Iterator[str]:
-    """Yield the tokens of a line. A quoted word keeps its opening quote, so that it cannot be mistaken for punctuation."""
+    """Yield the tokens of a line. A quoted word keeps its opening quote, so that it cannot be mistaken for
+    punctuation."""
     position = 0
     while match := _TOKEN.search(text, position):
         position = match.end()

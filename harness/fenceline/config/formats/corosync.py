@@ -7,8 +7,8 @@ import re
 from collections.abc import Collection, Sequence
 from itertools import combinations
 
-from fenceline.config.formats.names import is_address
 from fenceline.config.formats.blocks import Directive, parse_blocks
+from fenceline.config.formats.names import is_address
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 
@@ -118,7 +118,8 @@ def count_links(notes: NoteCollector, source: Source, root: Directive, nodes: Se
         if addresses and (missing := sorted(links - addresses.keys())) and not by_interfaces:
             notes.note(
                 source.at(node.line),
-                f"{' '.join(addresses.values())} has no {' and no '.join(missing)}: Corosync refuses to start: in the topology, each node is on every link",
+                f"{' '.join(addresses.values())} has no {' and no '.join(missing)}: Corosync refuses to start: in "
+                "the topology, each node is on every link",
             )
     if one_network := shared_link_network(nodes)[0]:
         notes.note(

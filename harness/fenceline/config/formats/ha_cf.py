@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats import booleans
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 

@@ -214,5 +214,6 @@ def _reject_invalid_bytes(path: str, text: str) -> None:
         if not in_comment:
             line = before.count("\n") + 1
             raise FencelineError(
-                f"{path}:{line}: byte {len(before.encode(errors='surrogateescape'))} is not valid UTF-8, which is allowed only in comments: convert the file (iconv -f latin1 -t utf-8)"
+                f"{path}:{line}: byte {len(before.encode(errors='surrogateescape'))} is not valid UTF-8, which is "
+                "allowed only in comments: convert the file (iconv -f latin1 -t utf-8)"
             )

@@ -75,7 +75,8 @@ def parse_xml(source: XmlSource) -> Element:
 
     def doctype(*_: object) -> None:
         raise FencelineError(
-            f"{source.at(parser.CurrentLineNumber + skipped_lines)}: a document type is not allowed in a configuration file"
+            f"{source.at(parser.CurrentLineNumber + skipped_lines)}: a document type is not allowed in a "
+            "configuration file"
         )
 
     parser.StartElementHandler = start
@@ -85,6 +86,7 @@ def parse_xml(source: XmlSource) -> Element:
         parser.Parse(text.rstrip().encode(), True)
     except expat.ExpatError as error:
         raise FencelineError(
-            f"{source.at(error.lineno + skipped_lines)}: {expat.ErrorString(error.code)}: the file is incomplete, or is not XML"
+            f"{source.at(error.lineno + skipped_lines)}: {expat.ErrorString(error.code)}: the file is incomplete, or "
+            "is not XML"
         ) from error
     return root[0]

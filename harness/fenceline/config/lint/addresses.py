@@ -5,8 +5,8 @@ from __future__ import annotations
 import ipaddress
 import re
 
-from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
+from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 

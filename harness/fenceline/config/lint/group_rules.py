@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import Diagnostic, RULES
+from fenceline.config.lint.diagnostic import RULES, Diagnostic
 from fenceline.config.source.source_config import SourceConfig
 
 #: Pacemaker rules that compare a group with its applications' files. They apply to rgmanager and Heartbeat services.

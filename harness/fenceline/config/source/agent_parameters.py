@@ -86,7 +86,9 @@ PARAMETERS = {
         stop_escalate user watch_suffix""",
         "postfix": "binary config_dir parameters",
         "dovecot": "binary config_file parameters pid_file",
-        "docker": "allow_pull force_kill image monitor_cmd mount_points name query_docker_health reuse run_cmd run_opts",
+        "docker": (
+            "allow_pull force_kill image monitor_cmd mount_points name query_docker_health reuse run_cmd run_opts"
+        ),
         "podman": "allow_pull drop_in_dependency force_kill image monitor_cmd mount_points name reuse run_cmd run_opts",
         "MailTo": "email subject",
         "db2": """

@@ -11,21 +11,21 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
-from fenceline.config.source.typos import intended_name
-from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import (
-    canonical_property,
-    merged_section,
     Settings,
+    canonical_property,
     is_true,
-    resolve_references,
+    merged_section,
     parse_seconds,
     read_settings,
+    resolve_references,
 )
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.cib_upgrade import upgrade_to_pacemaker_2
+from fenceline.config.source.typos import intended_name
 
 _CLONES = ("clone", "master")
 #: Pacemaker's timeout for an operation that sets none.

@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 
 from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.agent_defaults import advised_timeout_s
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.formats.cib.agent_defaults import advised_timeout_s
-from fenceline.config.formats.cib.values import parse_seconds
 
 _OCF = re.compile(r"resource\.d/([\w.-]+)/([\w.-]+)")
 _TAG = re.compile(r"<(parameter|action)\s([^>]*)>")

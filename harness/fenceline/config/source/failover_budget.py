@@ -6,11 +6,11 @@ import math
 import re
 from dataclasses import dataclass
 
+from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.source.agent_catalog import STORAGE_AGENTS, typical_start_s
 from fenceline.config.source.fence_devices import fencing_delays_s, typical_fencing_s
 from fenceline.config.source.source_config import CibConfig, SourceConfig, has_cib, nodes_of
-from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import parse_duration
 

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import re
 
+from fenceline.config.formats.cib.fencing import IPMI_AGENTS as IPMI
+from fenceline.config.formats.cib.fencing import parse_targets
+from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.names import identifier
 from fenceline.config.source.cib_view import Primitive, short_name
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.formats.cib.fencing import IPMI_AGENTS as IPMI, parse_targets
-from fenceline.config.formats.names import identifier
 
 #: Agents that log in to a remote manager before each command, and how long the login takes.
 _LOGIN_TIMES_S = {

@@ -6,13 +6,13 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from fenceline.config.source.input_files import SERVICE_FILE, InputFile
-from fenceline.config.formats.keepalived.preprocessor import expand_includes
 from fenceline.config.convert.file_kinds import is_script
-from fenceline.config.formats.source import join_sources
 from fenceline.config.convert.inputs.sourced_files import inline_sourced_files
 from fenceline.config.convert.inputs.written_files import CIB_KINDS
+from fenceline.config.formats.keepalived.preprocessor import expand_includes
+from fenceline.config.formats.source import join_sources
 from fenceline.config.formats.xml_tree import parse_xml
+from fenceline.config.source.input_files import SERVICE_FILE, InputFile
 
 
 def select_files(inputs: Sequence[InputFile]) -> tuple[list[InputFile], list[tuple[str, str]]]:

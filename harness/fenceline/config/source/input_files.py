@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
-from fenceline.config.source.archives import NoText, read_sources
-from fenceline.config.convert.file_kinds import UnrecognisedError, file_kinds, is_cluster_file, detect_kind
+from fenceline.config.convert.file_kinds import UnrecognisedError, detect_kind, file_kinds, is_cluster_file
 from fenceline.config.convert.inputs.documents import extract_code_blocks
-from fenceline.config.formats.source import Source, SplicedSource
 from fenceline.config.convert.inputs.written_files import CIB_KINDS, add_written_files
+from fenceline.config.formats.source import Source, SplicedSource
+from fenceline.config.source.archives import NoText, read_sources
 from fenceline.core.errors import FencelineError
 
 _SBD_DUMP = re.compile(r"^==\s*Dumping header on disk ", re.MULTILINE)
@@ -21,7 +21,10 @@ _PATH_ON_NODE = re.compile(r"(/(?:etc|usr|var|srv|opt|lib)/[\w./@-]+)")
 _SOSREPORT = re.compile(r"sosreport-([A-Za-z][\w-]*?)(?:-\d.*)?$")
 
 #: For error messages: how to obtain a Pacemaker configuration.
-HOW_TO_GET_CIB = "the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml from a stopped node), or crm configure show > crm.txt, or the pcs commands (pcs cluster cib cib.xml)"
+HOW_TO_GET_CIB = (
+    "the CIB (cibadmin --query > cib.xml on one node, or /var/lib/pacemaker/cib/cib.xml from a stopped node), or crm "
+    "configure show > crm.txt, or the pcs commands (pcs cluster cib cib.xml)"
+)
 SBD_DUMP, SBD_SETTINGS, SERVICE_FILE = "sbd dump", "sbd settings", "service's own"
 NO_TEXT = "no text"
 
@@ -85,7 +88,10 @@ def classify_unpacked(sources: Sequence[Source], paths: Sequence[str]) -> list[I
 def missing_services_message(names: Sequence[str]) -> str:
     """Return the error message for input files that do not define the cluster's services."""
     listed = ", ".join(names[:5]) + (f" and {len(names) - 5} more" if len(names) > 5 else "")
-    return f"the input has only {listed}: the definition of the cluster's services is missing. Give {HOW_TO_GET_CIB}; or ha.cf and haresources; or each director's keepalived.conf; or cluster.conf"
+    return (
+        f"the input has only {listed}: the definition of the cluster's services is missing. Give {HOW_TO_GET_CIB}; "
+        "or ha.cf and haresources; or each director's keepalived.conf; or cluster.conf"
+    )
 
 
 def unread_messages(sources: Iterable[Source]) -> list[str]:

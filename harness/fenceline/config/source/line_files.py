@@ -6,9 +6,9 @@ import functools
 import re
 from dataclasses import dataclass, field
 
-from fenceline.config.source.input_files import InputFile
 from fenceline.config.formats.cib.builder import logical_lines
 from fenceline.config.formats.source import Source
+from fenceline.config.source.input_files import InputFile
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +72,8 @@ def read_sysconfig(file: InputFile) -> LineFile:
 
 
 def sbd_settings_from_pcs(source: Source) -> LineFile | None:
-    """Return the SBD settings that ``pcs stonith sbd enable`` in ``source`` writes, or None if it has no such command."""
+    """Return the SBD settings that ``pcs stonith sbd enable`` in ``source`` writes, or None if it has no such
+    command."""
     assignments = []
     for first_line, text in logical_lines(source):
         if command := re.search(r"\bpcs\s.*\bsbd\s+enable\b([^;&|#]*)", text):

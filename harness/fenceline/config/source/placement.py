@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 
 def colocated_services(cib: Cib) -> dict[str, list[Primitive]]:

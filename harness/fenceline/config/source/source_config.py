@@ -7,9 +7,27 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import TypeGuard
 
-from fenceline.config.source.archives import NoText
+from fenceline.config.convert.file_kinds import tool_that_printed
+from fenceline.config.convert.inputs.written_files import CIB_KINDS
+from fenceline.config.convert.pacemaker.cib import infer_members
+from fenceline.config.formats.blocks import Directive, parse_blocks
+from fenceline.config.formats.cib.upgrade import upgrade_cib
+from fenceline.config.formats.cluster_conf import cman_as_corosync_conf, has_services
+from fenceline.config.formats.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
+from fenceline.config.formats.crm.parser import parse_crm
+from fenceline.config.formats.crm.statements import extract_statements
+from fenceline.config.formats.crm.truncation import is_truncated
+from fenceline.config.formats.ha_cf import as_corosync_conf, runs_pacemaker
+from fenceline.config.formats.keepalived.preprocessor import INCLUDES, split_by_director
+from fenceline.config.formats.notes import NoteCollector
+from fenceline.config.formats.pcs.config_output import parse_pcs_config
+from fenceline.config.formats.pcs.script import parse_pcs, pcs_calls
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.config.source.allow_lists import check_names
+from fenceline.config.source.archives import NoText
 from fenceline.config.source.cib_view import Cib
+from fenceline.config.source.file_selection import select_files
 from fenceline.config.source.input_files import (
     HOW_TO_GET_CIB,
     NO_TEXT,
@@ -19,36 +37,18 @@ from fenceline.config.source.input_files import (
     InputFile,
     missing_services_message,
 )
-from fenceline.config.source.file_selection import select_files
-from fenceline.config.source.tool_readers import read_with_crmsh, read_with_pcs
 from fenceline.config.source.line_files import (
     LineFile,
     LocatedValue,
-    sbd_settings_from_pcs,
-    sbd_headers_from_dump,
     read_line_file,
     read_sysconfig,
     sbd_headers_from_commands,
+    sbd_headers_from_dump,
+    sbd_settings_from_pcs,
 )
 from fenceline.config.source.misspelled_node import correct_misspelled_node
+from fenceline.config.source.tool_readers import read_with_crmsh, read_with_pcs
 from fenceline.config.source.tools import Tools, ToolsError
-from fenceline.config.formats.blocks import Directive, parse_blocks
-from fenceline.config.convert.pacemaker.cib import infer_members
-from fenceline.config.formats.cluster_conf import cman_as_corosync_conf, has_services
-from fenceline.config.formats.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
-from fenceline.config.formats.crm.truncation import is_truncated
-from fenceline.config.formats.crm.statements import extract_statements
-from fenceline.config.formats.crm.parser import parse_crm
-from fenceline.config.formats.notes import NoteCollector
-from fenceline.config.formats.ha_cf import as_corosync_conf, runs_pacemaker
-from fenceline.config.formats.keepalived.preprocessor import INCLUDES, split_by_director
-from fenceline.config.convert.file_kinds import tool_that_printed
-from fenceline.config.formats.cib.upgrade import upgrade_cib
-from fenceline.config.formats.pcs.script import pcs_calls, parse_pcs
-from fenceline.config.formats.pcs.config_output import parse_pcs_config
-from fenceline.config.formats.source import Source
-from fenceline.config.convert.inputs.written_files import CIB_KINDS
-from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
 
@@ -231,7 +231,8 @@ def read_source_config(files: Sequence[InputFile], tools: Tools | None = None) -
     if len(clusters) > 1:
         names = [next(file.name for file in files if file.kind == kind) for kind in clusters]
         raise FencelineError(
-            f"{' and '.join(names)} belong to two different clusters ({' and '.join(clusters)}): give the files of one cluster"
+            f"{' and '.join(names)} belong to two different clusters ({' and '.join(clusters)}): give the files of "
+            "one cluster"
         )
     # Read the CIB last: unless a pcs script sets the cluster up, the nodes come from corosync.conf.
     for file in sorted(files, key=lambda file: file.kind in CIB_KINDS):
@@ -417,20 +418,23 @@ def _check_complete(config: SourceConfig) -> None:
             )
         if not has_services(root):
             raise FencelineError(
-                f"{source.name} has no service (<rm>): it defines only the members and their fencing. If Pacemaker runs the services, give {HOW_TO_GET_CIB}, together with {source.name}"
+                f"{source.name} has no service (<rm>): it defines only the members and their fencing. If Pacemaker "
+                f"runs the services, give {HOW_TO_GET_CIB}, together with {source.name}"
             )
         return
     if config.keepalived:
         if not config.members:
             included = [f"{include.value}" for file in config.keepalived for include in file.root.all(*INCLUDES)]
             raise FencelineError(
-                f"{config.keepalived[0].source.name} has no vrrp_instance, so no address can fail over. Give each director's file that has one"
+                f"{config.keepalived[0].source.name} has no vrrp_instance, so no address can fail over. Give each "
+                "director's file that has one"
                 + (f", and the files that it includes: {', '.join(included)}" if included else "")
             )
         return
     if config.ha_cf and runs_pacemaker(config.ha_cf[0].source):
         raise FencelineError(
-            f"{config.ha_cf[0].source.name} leaves the resources to Pacemaker (crm), so they are in the CIB and haresources is not read. Give {HOW_TO_GET_CIB}, together with ha.cf"
+            f"{config.ha_cf[0].source.name} leaves the resources to Pacemaker (crm), so they are in the CIB and "
+            f"haresources is not read. Give {HOW_TO_GET_CIB}, together with ha.cf"
         )
     if config.ha_cf and config.haresources:
         return
@@ -465,7 +469,10 @@ def _check_cib_complete(config: SourceConfig, cib: Cib) -> None:
         if names:
             cib.set_nodes(names)
     if not config.members:
-        message = f"{cib.source.name} names no node, and neither does any other file: add a corosync.conf with a nodelist, or give the CIB of a running cluster"
+        message = (
+            f"{cib.source.name} names no node, and neither does any other file: add a corosync.conf with a nodelist, "
+            "or give the CIB of a running cluster"
+        )
         raise FencelineError("\n  - ".join((message, *config.unread)))
 
 
@@ -504,4 +511,8 @@ def _describe_corosync_only(config: SourceConfig, corosync: BlockFile) -> str:
         if (nodes and len(links) <= 1)
         else ""
     )
-    return f"{corosync.source.name} defines the members and their links, but no services. Understood: {', '.join(facts)}. Missing: resources, constraints and fencing. Get {HOW_TO_GET_CIB}, and give both files: fenceline adopt cib.xml {corosync.source.name}{single_link_warning}{_describe_tool_output(config)}"
+    return (
+        f"{corosync.source.name} defines the members and their links, but no services. Understood: "
+        f"{', '.join(facts)}. Missing: resources, constraints and fencing. Get {HOW_TO_GET_CIB}, and give both "
+        f"files: fenceline adopt cib.xml {corosync.source.name}{single_link_warning}{_describe_tool_output(config)}"
+    )

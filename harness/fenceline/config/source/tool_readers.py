@@ -10,12 +10,12 @@ import re
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
-from fenceline.config.source.allow_lists import crm_objection, pcs_objection
-from fenceline.config.source.tools import Tools, ToolsError
-from fenceline.config.formats.crm.statements import merge_statements, extract_statements, add_node_statements
+from fenceline.config.formats.crm.statements import add_node_statements, extract_statements, merge_statements
 from fenceline.config.formats.pcs.script import PcsCall
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
+from fenceline.config.source.allow_lists import crm_objection, pcs_objection
+from fenceline.config.source.tools import Tools, ToolsError
 from fenceline.core.errors import FencelineError
 
 _ERROR_PREFIX = re.compile(r"^ERROR: (\d+: )?")

@@ -15,8 +15,8 @@ from fenceline.core.qemu import QEMU_CONF
 from fenceline.daemons.virtual_machine import watch
 from fenceline.daemons.virtual_machine.program import program
 from fenceline.guest.seed import Seed
-from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.topology import Service
+from fenceline.model.virtual_machines import is_virtual_machine
 
 _CONFIG_DIR = "/etc/fenceline/machines"
 # a one-sector disk with the node's name, so that the machine can report its host
@@ -43,7 +43,7 @@ new=$image.$(hostname)
 done=$?
 rm -f $new
 exit $done
-"""
+"""  # noqa: E501
 #: libvirt requires the libvirt-qemu user even if it is unused, and we do not install the package that creates it. The
 #: sync matters: libvirtd does not start with a file that a power cut left half written, and a node that cannot stop its
 #: machines is fenced each time it returns.

@@ -11,10 +11,10 @@ from functools import partial, reduce
 from operator import or_
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
-from fenceline.core.errors import ClusterError, FaultError, MachineError, CommandIgnored
+from fenceline.core.errors import ClusterError, CommandIgnored, FaultError, MachineError
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import prepare_for_heal, start_component, switch_on, lost_power_since
+from fenceline.faults.node import lost_power_since, prepare_for_heal, start_component, switch_on
 from fenceline.faults.parameters import Choice, Count, Nodes, Seconds, Text
 from fenceline.faults.step_text import StepText, all_members, single_node
 from fenceline.model import common_impacts
@@ -90,7 +90,8 @@ def start_software(cluster: ClusterHandle, nodes: Sequence[str]) -> None:
 
 
 def _is_gone(cluster: ClusterHandle, node: str, processes: str, since_ns: int) -> bool:
-    """Return whether no process on a node matches a ``pgrep -x`` pattern, or the node has been off since ``since_ns``."""
+    """Return whether no process on a node matches a ``pgrep -x`` pattern, or the node has been off since
+    ``since_ns``."""
     return lost_power_since(cluster, node, since_ns) or _is_running(cluster, node, processes) is False
 
 
@@ -439,7 +440,8 @@ class NearQuorum(OnCluster, _SoftwareFault):
             or any(cluster.topology.nodes[node].votes != 1 for node in cluster.topology.cluster_nodes)
         ):
             raise FaultError(
-                "near-quorum counts nodes: it needs members with one vote each, without auto_tie_breaker and last_man_standing"
+                "near-quorum counts nodes: it needs members with one vote each, without auto_tie_breaker and "
+                "last_man_standing"
             )
         up = set(cluster.topology.cluster_nodes)
         for chosen in self.plan(cluster.topology.cluster_nodes):

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, OnNode, fault
 from fenceline.faults.claims import Claim, OneShot
-from fenceline.faults.parameters import SERVICE, Node, Service, NameList, Text
-from fenceline.faults.step_text import StepText, StepContext
+from fenceline.faults.parameters import SERVICE, NameList, Node, Service, Text
+from fenceline.faults.step_text import StepContext, StepText
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.stacks.base import MaintainsNodes, require_ability

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, fault
-from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
+from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Count, Pinged
 from fenceline.faults.step_text import StepText
@@ -38,7 +38,8 @@ def parse_expected(text: str) -> int | None:
 
 
 def parse_device_votes(text: str) -> int | None:
-    """Return the votes of the quorum device in the output of ``corosync-quorumtool -s``, or None if there is no device."""
+    """Return the votes of the quorum device in the output of ``corosync-quorumtool -s``, or None if there is no
+    device."""
     match = _DEVICE.search(text)
     return int(match[1]) if match else None
 
@@ -198,7 +199,8 @@ class PingLost(BridgeRule):
         ip = ping_address(topology, self.pinged) if self.pinged in (CLIENT_NAME, *topology.nodes) else None
         if ip is None:
             raise FaultError(
-                f"{self.pinged!r} is in no network that all members share; there are {CLIENT_NAME}, {', '.join(topology.nodes)}"
+                f"{self.pinged!r} is in no network that all members share; there are {CLIENT_NAME}, "
+                f"{', '.join(topology.nodes)}"
             )
         return str(ip)
 

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError
+from fenceline.faults.admin.cluster_software import start_software, wait_joined
 from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import Claim, guest_claim
+from fenceline.faults.machine.restart import Shutdown
 from fenceline.faults.node import wait_for_boot
 from fenceline.faults.parameters import Text
-from fenceline.faults.machine.restart import Shutdown
 from fenceline.faults.step_text import StepText
-from fenceline.faults.admin.cluster_software import start_software, wait_joined
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 

@@ -18,8 +18,8 @@ from fenceline.faults.step_text import StepText
 from fenceline.fencing.bmc import BmcMode
 from fenceline.fencing.client import IpmiResult, query_bmc
 from fenceline.model import common_impacts
-from fenceline.model.impact import Impact
 from fenceline.model.fencing import IPMI
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
@@ -404,6 +404,7 @@ class FenceDeviceWrongNode(_DeviceFault):
         answer, lit_node = _identify(cluster, self.node)
         if lit_node != self.other:
             raise FaultError(
-                f"not confirmed: the BMC of {self.node} lights the lamp of {lit_node or 'no machine'}, not that of {self.other}: {answer.text}"
+                f"not confirmed: the BMC of {self.node} lights the lamp of {lit_node or 'no machine'}, not that of "
+                f"{self.other}: {answer.text}"
             )
         return {"ipmitool": answer.text, "lamp": lit_node}

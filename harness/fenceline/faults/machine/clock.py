@@ -11,7 +11,7 @@ from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
 from fenceline.faults.node import GuestFault, is_up_after_boot
 from fenceline.faults.parameters import Number, Seconds
-from fenceline.faults.step_text import StepText, StepContext
+from fenceline.faults.step_text import StepContext, StepText
 from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
@@ -176,7 +176,8 @@ class ClockDrift(_ClockFault):
                 return drift, drift_error
             if elapsed_s > _DRIFT_TIMEOUT_S:
                 raise FaultError(
-                    f"the drift of the clock of {self.node} is still uncertain after {elapsed_s:.0f} s: {drift:.2f} %, give or take {drift_error:.2f}"
+                    f"the drift of the clock of {self.node} is still uncertain after {elapsed_s:.0f} s: {drift:.2f} "
+                    f"%, give or take {drift_error:.2f}"
                 )
 
     def heal(self, cluster: ClusterHandle) -> None:

@@ -6,12 +6,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.faults.base import fault, is_event, wait_for_event
+from fenceline.faults.node import SILENCE_S, SWITCHED_ON, MachineFault, confirm_silent, switch_on, wait_for_tick
 from fenceline.faults.step_text import StepText
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
-from fenceline.model.impact import Impact
 from fenceline.model.fencing import SBD
-from fenceline.faults.node import SILENCE_S, SWITCHED_ON, MachineFault, confirm_silent, switch_on, wait_for_tick
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import TimeLimited, fault
 from fenceline.faults.claims import Claim
-from fenceline.faults.node import GuestFault, prepare_for_heal, is_up_after_boot, wait_for_tick
+from fenceline.faults.node import GuestFault, is_up_after_boot, prepare_for_heal, wait_for_tick
 from fenceline.faults.parameters import Choice, Count, Percent, Seconds
 from fenceline.faults.step_text import StepText
 from fenceline.model import common_impacts
@@ -308,7 +308,8 @@ class FileExhaustion(GuestFault):
         result = cluster.session(self.node).run(self._PROBE, within=20, check=False)
         if result.ok or not any(message in result.err + result.out for message in self._ENFILE_MESSAGES):
             raise FaultError(
-                f"not confirmed: opening a file as the user nobody on {self.node} exited with {result.status}: {result.err.strip()}"
+                f"not confirmed: opening a file as the user nobody on {self.node} exited with {result.status}: "
+                f"{result.err.strip()}"
             )
         return {"open": "too many open files in system"}
 

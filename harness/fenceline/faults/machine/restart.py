@@ -19,8 +19,8 @@ from fenceline.faults.parameters import Nodes, Seconds
 from fenceline.faults.step_text import StepText, all_members
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 
 if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError, MachineError, Timeout
 from fenceline.core.wait import poll_until
 from fenceline.faults.base import OnCluster, OnNode, fault
-from fenceline.faults.network.bridge_rule import BridgeRule, table_of
 from fenceline.faults.claims import Claim, cable_claim
+from fenceline.faults.network.bridge_rule import BridgeRule, table_of
+from fenceline.faults.network.sampling_error import min_sample_size, tolerance_percent
 from fenceline.faults.parameters import Network, Networks, Nodes, Percent, Seconds
-from fenceline.faults.step_text import StepText, StepContext, all_members
-from fenceline.faults.network.sampling_error import tolerance_percent, min_sample_size
+from fenceline.faults.step_text import StepContext, StepText, all_members
 from fenceline.guest.ping import ping_command
 from fenceline.machines.network.packets import Drop, Packets
 from fenceline.model import common_impacts, packet_impacts

@@ -47,7 +47,8 @@ class DnsGone(GuestFault):
             f"[ ! -e {_BACKUP} ] || exit 3; cat {_RESOLV_CONF} > {_BACKUP} 2>/dev/null || : > {_BACKUP}; "
             f"ip link add fl-nodns type dummy && ip link set fl-nodns arp off up && "
             f"ip route add {_SILENT_SERVER}/32 dev fl-nodns; "
-            f"rm -f {_RESOLV_CONF}; printf 'nameserver {_SILENT_SERVER}\\noptions timeout:{_LOOKUP_TIMEOUT_S:g} attempts:1\\n' > {_RESOLV_CONF}",
+            f"rm -f {_RESOLV_CONF}; printf 'nameserver {_SILENT_SERVER}\\noptions timeout:{_LOOKUP_TIMEOUT_S:g} "
+            f"attempts:1\\n' > {_RESOLV_CONF}",
         )
 
     def _time_lookup(self, cluster: ClusterHandle) -> float:
@@ -72,7 +73,8 @@ class DnsGone(GuestFault):
         # A reboot loses the backup in /run. Removing the file is then correct, because guests have no name server.
         return (
             f"ip link del fl-nodns 2>/dev/null; ! grep -q {_SILENT_SERVER} {_RESOLV_CONF} || {{ "
-            f"if [ -s {_BACKUP} ]; then cat {_BACKUP} > {_RESOLV_CONF}; else rm -f {_RESOLV_CONF}; fi; }}; rm -f {_BACKUP}"
+            f"if [ -s {_BACKUP} ]; then cat {_BACKUP} > {_RESOLV_CONF}; else rm -f {_RESOLV_CONF}; fi; }}; rm -f "
+            f"{_BACKUP}"
         )
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar, cast
 
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import fault
-from fenceline.faults.network.bridge_rule import table_of
 from fenceline.faults.claims import Claim, guest_claim
+from fenceline.faults.network.bridge_rule import table_of
 from fenceline.faults.node import GuestFault
 from fenceline.faults.parameters import Choice, Networks, Nodes, Service
 from fenceline.faults.step_text import StepText
@@ -157,7 +157,8 @@ class Firewall(_FirewallFault):
         blocked = self._blocked_counts(cluster)
         if len(blocked) < len(self.networks) or not all(blocked.values()):
             raise FaultError(
-                f"not confirmed: the firewall of {self.node} has blocked no packets on at least one of {', '.join(self.networks)}"
+                f"not confirmed: the firewall of {self.node} has blocked no packets on at least one of "
+                f"{', '.join(self.networks)}"
             )
         return {"kept_out": sum(blocked.values()), "pings": "no answer"}
 

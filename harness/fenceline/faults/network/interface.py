@@ -57,7 +57,8 @@ class InterfaceDown(NetworkCut):
         management = [network for network in networks if cluster.topology.networks[network].role == "management"]
         if management:
             raise FaultError(
-                f"the interface of {self.node} in {', '.join(management)} can't be taken down: the command that heals it needs the management network"
+                f"the interface of {self.node} in {', '.join(management)} can't be taken down: the command that "
+                "heals it needs the management network"
             )
         for network in networks:
             interface = device(cluster.topology, self.node, network)

@@ -1,7 +1,8 @@
 """Packet faults through netem: delay, duplication, reordering, corruption, burst loss and batching.
 
 If the host kernel has netem, it runs in the fabric (the network between the machines) and affects what a node
-receives. The simulated switch does the same. Otherwise netem runs in the guest kernel and affects what the node sends. The evidence records which was used.
+receives. The simulated switch does the same. Otherwise netem runs in the guest kernel and affects what the node
+sends. The evidence records which was used.
 """
 
 from __future__ import annotations
@@ -11,11 +12,11 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, HostError
 from fenceline.faults.base import fault
+from fenceline.faults.network.sampling_error import SIGMAS, min_sample_size, tolerance_percent
+from fenceline.faults.network.traffic import NodeTraffic
 from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Number, Percent, Seconds
 from fenceline.faults.step_text import StepText
-from fenceline.faults.network.sampling_error import SIGMAS, tolerance_percent, min_sample_size
-from fenceline.faults.network.traffic import NodeTraffic
 from fenceline.guest.ping import Ping, parse_ping, ping_command
 from fenceline.machines.network.packets import Shaping
 from fenceline.model import packet_impacts
@@ -67,7 +68,8 @@ class _Netem(NodeTraffic):
                 raise
         if cluster.topology.networks[self.network].role == "management":
             raise FaultError(
-                f"this host has no netem, and netem inside {self.node} would block the command that heals it: {self.network} is the management network"
+                f"this host has no netem, and netem inside {self.node} would block the command that heals it: "
+                f"{self.network} is the management network"
             )
         interface = device(cluster.topology, self.node, self.network)
         cluster.session(self.node).run(

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.core.wait import Deadline
-from fenceline.faults.network import shapes
 from fenceline.faults.base import OnCluster, fault
+from fenceline.faults.network import shapes
 from fenceline.faults.network.bridge_rule import BridgeRule, table_of
-from fenceline.faults.parameters import NODE, Groups, Networks, Node, Percent
-from fenceline.faults.step_text import StepText, StepContext
 from fenceline.faults.network.sampling_error import tolerance_percent
+from fenceline.faults.parameters import NODE, Groups, Networks, Node, Percent
+from fenceline.faults.step_text import StepContext, StepText
 from fenceline.machines.network.measurement import Watch
 from fenceline.model import common_impacts, packet_impacts
 from fenceline.model.addressing import address

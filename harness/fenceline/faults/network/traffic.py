@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, OnNode, fault
-from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
+from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.network.cables import PacketDrop, running_in
 from fenceline.faults.parameters import Choice, Count, Network, Number, Percent
 from fenceline.faults.step_text import StepText

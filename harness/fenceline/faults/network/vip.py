@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.background import start_worker, stop_worker, worker_of
 from fenceline.faults.base import OnCluster, fault, wait_for_event
-from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim
+from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.parameters import Service
 from fenceline.faults.step_text import StepText
 from fenceline.machines.network.measurement import Watch

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from fenceline.core.errors import FaultError, MachineError
 from fenceline.faults.base import OnNode, fault
 from fenceline.faults.claims import Claim, guest_claim
-from fenceline.faults.node import GuestFault, prepare_for_heal, wait_until_reachable, is_up_after_boot, lost_power_since
+from fenceline.faults.node import GuestFault, is_up_after_boot, lost_power_since, prepare_for_heal, wait_until_reachable
 from fenceline.faults.parameters import Daemon, Service
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.protocol import Power
@@ -175,7 +175,8 @@ class DaemonStop(_ProcessHang):
         out = (
             cluster.session(self.node)
             .run(
-                f"for p in $(pgrep -x {self._process_name(cluster)}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done",
+                f"for p in $(pgrep -x {self._process_name(cluster)}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; "
+                "done",
                 within=15,
                 check=False,
             )

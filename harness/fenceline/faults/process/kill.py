@@ -6,18 +6,18 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import TimeLimited, OnNode, fault, is_event, wait_for_event
+from fenceline.faults.base import OnNode, TimeLimited, fault, is_event, wait_for_event
 from fenceline.faults.claims import Claim, OneShot, guest_claim
 from fenceline.faults.node import (
     MachineFault,
     confirm_silent,
-    prepare_for_heal,
-    wait_until_reachable,
-    wait_for_tick,
     lost_power_since,
+    prepare_for_heal,
+    wait_for_tick,
+    wait_until_reachable,
 )
 from fenceline.faults.parameters import Choice, Daemon, Seconds, Service
-from fenceline.faults.process.hang import process_ages, daemon_process, service_daemon, signal_service
+from fenceline.faults.process.hang import daemon_process, process_ages, service_daemon, signal_service
 from fenceline.faults.step_text import StepText, serving_node
 from fenceline.machines.protocol import Power
 from fenceline.model import common_impacts

@@ -148,7 +148,8 @@ class AgentFails(_AgentFault):
         status, seconds = self._probe(cluster)
         if status != _WRAPPER_STATUS:
             raise FaultError(
-                f"not confirmed: the agent of {self.service} on {self.node} is not replaced (it exited with {status} after {seconds:.2f} s)"
+                f"not confirmed: the agent of {self.service} on {self.node} is not replaced (it exited with {status} "
+                f"after {seconds:.2f} s)"
             )
         return {"agent": f"fails after {seconds:.2f} s"}
 

@@ -107,7 +107,8 @@ class _DiskFault(OnCluster):
         return status == "0", int(elapsed_ns) / 1e9
 
     def _try_write(self, cluster: ClusterHandle) -> bool:
-        """Rewrite the first sector with its current content, and return whether that succeeded. No file system uses it."""
+        """Rewrite the first sector with its current content, and return whether that succeeded. No file system uses
+        it."""
         result = self._run(
             cluster,
             "dd if=$D bs=512 count=1 iflag=direct status=none | "
@@ -283,7 +284,8 @@ class WriteCacheLies(_DiskFault):
         free = int(self._run(cluster, "sed -n 's/^MemAvailable: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo").out)
         if size > free * 0.8:
             raise FaultError(
-                f"{cluster.topology.storage.iscsi.target} has {free // 1024} MiB of memory left, and the cache needs {size // 1024}: give it more memory, or make the LUN smaller"
+                f"{cluster.topology.storage.iscsi.target} has {free // 1024} MiB of memory left, and the cache needs "
+                f"{size // 1024}: give it more memory, or make the LUN smaller"
             )
         # Clear the header: a RAM disk that is built into the kernel may still hold an earlier snapshot.
         self._run(

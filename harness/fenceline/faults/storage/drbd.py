@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
 from fenceline.faults.base import OnCluster, OnNode, fault, wait_for_event
-from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.claims import Claim, OneShot, guest_claim
+from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import DrbdResource
 from fenceline.faults.step_text import StepText

@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar
 
 from fenceline.core.errors import FaultError, FencelineError
-from fenceline.faults.base import TimeLimited, OnCluster, fault
-from fenceline.faults.network.bridge_rule import BridgeRule
+from fenceline.faults.base import OnCluster, TimeLimited, fault
 from fenceline.faults.claims import Claim
+from fenceline.faults.network.bridge_rule import BridgeRule
 from fenceline.faults.node import is_up_after_boot
 from fenceline.faults.parameters import Seconds
 from fenceline.faults.process.hang import process_ages
@@ -180,7 +180,8 @@ class NfsHang(BridgeRule, _ServerFault):
 @fault
 @dataclass(frozen=True)
 class NfsStale(_ServerFault):
-    """Re-exports the NFS server's directories with different fsids, which makes every file handle of its clients stale."""
+    """Re-exports the NFS server's directories with different fsids, which makes every file handle of its clients
+    stale."""
 
     name: ClassVar[str] = "nfs-stale"
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("the file handles of the NFS server's clients are stale"),)

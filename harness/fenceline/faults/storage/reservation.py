@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from fenceline.core.errors import FaultError
 from fenceline.faults.base import OnCluster, fault
 from fenceline.faults.claims import Claim
-from fenceline.faults.storage.disk import lun_number
 from fenceline.faults.parameters import Lun
 from fenceline.faults.step_text import StepText
+from fenceline.faults.storage.disk import lun_number
 from fenceline.model.impact import Impact
 from fenceline.storage.iscsi.target import disk_path
 

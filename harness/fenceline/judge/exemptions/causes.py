@@ -14,18 +14,18 @@ from functools import cached_property, reduce
 from operator import or_
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.exemptions.failure_detection import was_detected
 from fenceline.judge.exemptions.survivability import (
-    partition_victims,
-    has_quorum,
-    surviving_partitions,
-    poorly_connected,
     connected_partitions,
+    has_quorum,
+    partition_victims,
+    poorly_connected,
+    surviving_partitions,
 )
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records, returned_ns
 from fenceline.judge.timeline.history import OFF, History
-from fenceline.judge.exemptions.failure_detection import was_detected
-from fenceline.model.impact import Impact
 from fenceline.model.fencing import SBD
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 
 #: The time that a cluster on busy guests needs to decide after detecting a fault: an election, and resource probes.
@@ -126,7 +126,8 @@ class Causes:
 
     @cached_property
     def faults(self) -> tuple[Cause, ...]:
-        """All faults in the order in which they began. A fault that pauses a machine repeatedly appears once per pause."""
+        """All faults in the order in which they began. A fault that pauses a machine repeatedly appears once per
+        pause."""
         causes = [
             Cause(record, begin_ns, self._reacted_ns(record), number)
             for record in fault_records(self.history)

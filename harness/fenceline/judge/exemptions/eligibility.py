@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.causes import Causes
 from fenceline.judge.exemptions.survivability import coupled_services, exemption_reason
-from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History, slowdown
 from fenceline.judge.timeline.impairment import Impairment
 from fenceline.judge.timeline.ownership import Interruption, LostBy, interruptions, ownership_keys
@@ -82,7 +82,9 @@ def judge_preference(
                 tally.add(
                     Verdict.FAIL,
                     interruption.required_end_ns,
-                    f"{name} left {interruption.old_owner} at {history.at(interruption.begin_ns)} and moved to {interruption.new_owner} at {history.at(interruption.required_end_ns)}, though its failover domain prefers {node}, which was eligible all the time",
+                    f"{name} left {interruption.old_owner} at {history.at(interruption.begin_ns)} and moved to "
+                    f"{interruption.new_owner} at {history.at(interruption.required_end_ns)}, though its failover "
+                    f"domain prefers {node}, which was eligible all the time",
                     *interruption.events,
                 )
                 break

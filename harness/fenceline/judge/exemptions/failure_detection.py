@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import History
-from fenceline.model.impact import Impact
 from fenceline.model.common_impacts import member_timeout_s
+from fenceline.model.impact import Impact
 
 
 def was_detected(history: History, node: str, cut_ns: int, ns: int) -> bool:

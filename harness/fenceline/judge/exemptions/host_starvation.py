@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.history import History
 from fenceline.judge.exemptions.host_load import longest_starvation_s
+from fenceline.judge.timeline.history import History
 from fenceline.model.common_impacts import member_timeout_s
 
 #: A member may be fenced or lose its services this long after it was silent: first a membership forms, then its fence
@@ -29,7 +29,10 @@ def starvation_remark(history: History, at_ns: int) -> str:
         for begin_ns, end_ns in _silences(history, node, at_ns):
             starved_s = longest_starvation_s(history.events_of("host.waited"), begin_ns, end_ns).get(node, 0.0)
             if starved_s > timeout_s and end_ns - begin_ns >= timeout_s * SECOND:
-                return f"; but the host had just kept {node} from running for {starved_s:.1f} s at a time, and a member that is silent for {timeout_s:g} s is considered lost"
+                return (
+                    f"; but the host had just kept {node} from running for {starved_s:.1f} s at a time, and a member "
+                    f"that is silent for {timeout_s:g} s is considered lost"
+                )
     return ""
 
 

@@ -287,7 +287,8 @@ def spans_nodes(topology: Topology, service: str) -> bool:
 
 
 def coupled_services(topology: Topology, service: str) -> frozenset[str]:
-    """Return ``service`` and all services tied to it by ordering, by colocation or by the stack moving them together."""
+    """Return ``service`` and all services tied to it by ordering, by colocation or by the stack moving them
+    together."""
     return _reachable(
         service,
         {

@@ -58,7 +58,8 @@ def is_takeover_from_paused(history: History, earlier: Interval, later: Interval
 
 
 def regained_after_pause(history: History, later: Interval, node: str, ns: int) -> bool:
-    """Return whether ``node``, which had been paused, owns the address at ``ns`` because the later owner yielded to it."""
+    """Return whether ``node``, which had been paused, owns the address at ``ns`` because the later owner yielded to
+    it."""
     resumed = _resumed_edge(history, node, later.start.latest_ns)
     return (
         resumed is not None

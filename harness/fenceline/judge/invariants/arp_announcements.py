@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.causes import manual_change_spans
-from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import CLEAN_GAP_NS, TRUSTED_LATE_NS, Tally
-from fenceline.judge.timeline.history import Edge, Ended, History, Interval, slowdown
+from fenceline.judge.exemptions.causes import manual_change_spans
 from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import Edge, Ended, History, Interval, slowdown
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -29,7 +29,11 @@ WITHIN_NS = 2 * SECOND
     "new owner announces itself",
     order=220,
     step_text="the new owner announced itself",
-    violated_when="A node that took over a virtual IP address sent no gratuitous ARP within 2 s. (VRRP sends it at once, and IPaddr2 within 1 s.) The node's own link is observed, so an announcement that the network drops still counts. The result is UNKNOWN if the link was not observed.",
+    violated_when=(
+        "A node that took over a virtual IP address sent no gratuitous ARP within 2 s. (VRRP sends it at once, and "
+        "IPaddr2 within 1 s.) The node's own link is observed, so an announcement that the network drops still "
+        "counts. The result is UNKNOWN if the link was not observed."
+    ),
 )
 def new_owner_announces_itself(history: History) -> CheckResult:
     """Check that a node that takes over a VIP after the cluster is ready announces it within ``WITHIN_NS``.
@@ -166,7 +170,8 @@ def _announcement(history: History, ip: str, later: Interval) -> Event | None:
 
 
 def _held_until(history: History, interval: Interval) -> int:
-    """Return until when the node certainly had the address and was running. If it still is, that is far in the future."""
+    """Return until when the node certainly had the address and was running. If it still is, that is far in the
+    future."""
     if interval.ended is not Ended.OPEN and interval.end is not None:
         until_ns = interval.end.earliest_ns
     else:

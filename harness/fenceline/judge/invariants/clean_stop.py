@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.causes import Causes, manual_change_spans
-from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History
+from fenceline.judge.exemptions.causes import Causes, manual_change_spans
 from fenceline.judge.exemptions.host_load import judge_overrun
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
+from fenceline.judge.timeline.history import History
 from fenceline.model.impact import Impact
 from fenceline.model.verdict import CheckResult
 
@@ -16,7 +16,10 @@ from fenceline.model.verdict import CheckResult
 @invariant(
     "stops when told",
     order=215,
-    violated_when="An administrator stopped the cluster stack on a member, and 90 s later it was still running, although no other fault was active and the member had not been fenced.",
+    violated_when=(
+        "An administrator stopped the cluster stack on a member, and 90 s later it was still running, although no "
+        "other fault was active and the member had not been fenced."
+    ),
 )
 def stops_when_told(history: History) -> CheckResult:
     """Check that a healthy cluster stops when told to. A member on which a resource cannot stop must be fenced.
@@ -33,7 +36,8 @@ def stops_when_told(history: History) -> CheckResult:
         tally.add(
             verdict,
             begin_ns,
-            f"{record.title}: requested at {history.at(begin_ns)}, the cluster had not done it {seconds:.1f} s later ({record.unconfirmed}){doubt}",
+            f"{record.title}: requested at {history.at(begin_ns)}, the cluster had not done it {seconds:.1f} s later "
+            f"({record.unconfirmed}){doubt}",
             record.begin,
         )
     return tally.result("the cluster carried out every command")

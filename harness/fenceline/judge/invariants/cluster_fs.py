@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import Ended, History
 from fenceline.judge.invariants.durability import without_records
-from fenceline.judge.timeline.node_losses import Loss, member_losses, was_member
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import Ended, History
+from fenceline.judge.timeline.node_losses import Loss, member_losses, was_member
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -36,7 +36,11 @@ def cluster_fs_losses(history: History) -> list[tuple[str, Loss]]:
     "cluster file system freezes",
     order=120,
     safety=True,
-    violated_when="After losing a node that had the cluster file system mounted, a survivor acknowledged a write before that node was fenced. The lost node counts as fenced when it is really off and its fence device or an operator has confirmed that, or when it is powered on again. Writes sent within 1 s of the loss are ignored.",
+    violated_when=(
+        "After losing a node that had the cluster file system mounted, a survivor acknowledged a write before that "
+        "node was fenced. The lost node counts as fenced when it is really off and its fence device or an operator "
+        "has confirmed that, or when it is powered on again. Writes sent within 1 s of the loss are ignored."
+    ),
 )
 def freeze_until_fenced(history: History) -> CheckResult:
     """Check that a survivor acknowledges no record until the lost node is fenced or powered on again.
@@ -61,7 +65,9 @@ def freeze_until_fenced(history: History) -> CheckResult:
             tally.add(
                 Verdict.FAIL,
                 premature[0].t_ns,
-                f"{loss.survivor} acknowledged {len(premature)} records of {name} from {history.at(premature[0].t_ns)} to {history.at(premature[-1].t_ns)}: it had lost {loss.lost} at {history.at(loss.seen.t_ns)}, and kept writing {how}",
+                f"{loss.survivor} acknowledged {len(premature)} records of {name} from "
+                f"{history.at(premature[0].t_ns)} to {history.at(premature[-1].t_ns)}: it had lost {loss.lost} at "
+                f"{history.at(loss.seen.t_ns)}, and kept writing {how}",
                 loss.seen,
                 *premature[:5],
             )
@@ -99,7 +105,10 @@ def _had_mounted(history: History, mountpoint: str, node: str, loss: Event) -> b
     "same on every node",
     order=130,
     safety=True,
-    violated_when="Two nodes returned different contents for the same file on a cluster file system: the later read did not begin with the data of the earlier read.",
+    violated_when=(
+        "Two nodes returned different contents for the same file on a cluster file system: the later read did not "
+        "begin with the data of the earlier read."
+    ),
 )
 def same_on_every_node(history: History) -> CheckResult:
     """Check that all nodes read the same shared ledger: each read is a prefix of the next."""
@@ -124,7 +133,8 @@ def same_on_every_node(history: History) -> CheckResult:
                     Verdict.FAIL,
                     later.t_ns,
                     f"the ledger of {name} differs: read through "
-                    f"{earlier.data.get('from')} at {history.at(earlier.t_ns)}, line {position + 1} is {earlier_records[position]}, and "
+                    f"{earlier.data.get('from')} at {history.at(earlier.t_ns)}, line {position + 1} is "
+                    f"{earlier_records[position]}, and "
                     f"through {later.data.get('from')} at {history.at(later.t_ns)} it is {actual}",
                     without_records(earlier),
                     without_records(later),

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.invariants.exclusive_access import overlap_candidates
 from fenceline.judge.check_results import Tally, check_overlap
-from fenceline.judge.timeline.history import OFF, History
+from fenceline.judge.invariants.exclusive_access import overlap_candidates
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import OFF, History
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -56,7 +56,10 @@ def judge_primaries(history: History, tally: Tally) -> str:
     safety=True,
     step_text="no replica had a history of its own",
     needs=("DRBD",),
-    violated_when="The replicas of a DRBD resource diverged: DRBD called its `split-brain` handlers, or an Inconsistent or Outdated replica was forced to UpToDate without its peer.",
+    violated_when=(
+        "The replicas of a DRBD resource diverged: DRBD called its `split-brain` handlers, or an Inconsistent or "
+        "Outdated replica was forced to UpToDate without its peer."
+    ),
 )
 def no_split_brain(history: History) -> CheckResult:
     """Check that DRBD never reported a split brain, and that no stale replica was forced to UpToDate.
@@ -72,14 +75,17 @@ def no_split_brain(history: History) -> CheckResult:
         tally.add(
             Verdict.FAIL,
             events[0].t_ns,
-            f"the replicas of {name} had diverged when they connected at {history.at(events[0].t_ns)}, as DRBD on {' and '.join(sorted({str(event.node) for event in events}))} reports",
+            f"the replicas of {name} had diverged when they connected at {history.at(events[0].t_ns)}, as DRBD on "
+            f"{' and '.join(sorted({str(event.node) for event in events}))} reports",
             *events,
         )
     for before, forced in _forced_promotions(history):
         tally.add(
             Verdict.FAIL,
             forced.t_ns,
-            f"{forced.node} forced its replica of {forced.data['resource']} to UpToDate at {history.at(forced.t_ns)}, without its peer, though it was {before.data['disk']} since {history.at(before.t_ns)}",
+            f"{forced.node} forced its replica of {forced.data['resource']} to UpToDate at "
+            f"{history.at(forced.t_ns)}, without its peer, though it was {before.data['disk']} since "
+            f"{history.at(before.t_ns)}",
             before,
             forced,
         )
@@ -169,7 +175,8 @@ def _after_power_cut(history: History, drbd: Any, node: str, lost: list[Event], 
     if cut_ns - first_ns > window_ns:
         return Allowance(
             False,
-            f"the first was acknowledged {(cut_ns - first_ns) / SECOND:.1f} s before the power of {node} was cut, which is longer than DRBD's timeout",
+            f"the first was acknowledged {(cut_ns - first_ns) / SECOND:.1f} s before the power of {node} was cut, "
+            "which is longer than DRBD's timeout",
         )
     ids = {event.data["id"] for event in lost}
     kept = [

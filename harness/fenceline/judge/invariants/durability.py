@@ -8,9 +8,9 @@ from typing import Any
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import OFF, History
-from fenceline.judge.registry import invariant
 from fenceline.judge.invariants.drbd_replicas import allowed_loss
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import OFF, History
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -24,7 +24,10 @@ READ_ROUND_NS = 60 * SECOND
     "no lost acknowledgement",
     order=80,
     safety=True,
-    violated_when="A write that the ledger service or the database had acknowledged was missing, duplicated or out of order when the data was read back.",
+    violated_when=(
+        "A write that the ledger service or the database had acknowledged was missing, duplicated or out of order "
+        "when the data was read back."
+    ),
 )
 def no_lost_acknowledgement(history: History) -> CheckResult:
     """Check that every record acknowledged before a read is in the ledger exactly once and in order.
@@ -76,7 +79,10 @@ def no_lost_acknowledgement(history: History) -> CheckResult:
         lost = lost_records(history, service)
         if lost:
             allowance = allowed_loss(history, service, lost, acknowledged)
-            note = f"{service}: {len(lost)} of {checked} acknowledged records were lost ({_id_range(lost)}), which the topology allows: {allowance.reason if allowance else ''}"
+            note = (
+                f"{service}: {len(lost)} of {checked} acknowledged records were lost ({_id_range(lost)}), which the "
+                f"topology allows: {allowance.reason if allowance else ''}"
+            )
         notes.append(note)
     return tally.result("; ".join(notes) or "not judged: no client wrote to a ledger")
 
@@ -139,7 +145,9 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
         tally.add(
             Verdict.FAIL,
             lost[0].t_ns,
-            f"{len(lost)} acknowledged records of {service} were lost ({_id_range(lost)}), acknowledged by {nodes} from {history.at(lost[0].t_ns)} to {history.at(lost[-1].t_ns)}, missing at {at}{'; ' + allowance.reason if allowance else ''}",
+            f"{len(lost)} acknowledged records of {service} were lost ({_id_range(lost)}), acknowledged by {nodes} "
+            f"from {history.at(lost[0].t_ns)} to {history.at(lost[-1].t_ns)}, missing at "
+            f"{at}{'; ' + allowance.reason if allowance else ''}",
             *lost[:5],
             without_records(read),
         )
@@ -183,7 +191,9 @@ def _judge_thinned(history: History, tally: Tally, service: str, known: set[int]
             tally.add(
                 Verdict.FAIL,
                 quiet.t_ns,
-                f"{len(lost)} acknowledged records of {service} were lost ({lost[0]}{f' to {lost[-1]}' if len(lost) > 1 else ''}), acknowledged before {history.at(quiet.t_ns)}, missing at {history.at(read.t_ns)}",
+                f"{len(lost)} acknowledged records of {service} were lost "
+                f"({lost[0]}{f' to {lost[-1]}' if len(lost) > 1 else ''}), acknowledged before "
+                f"{history.at(quiet.t_ns)}, missing at {history.at(read.t_ns)}",
                 quiet,
                 without_records(read),
             )
@@ -202,7 +212,8 @@ def _judge_order(
             tally.add(
                 Verdict.FAIL,
                 read.t_ns,
-                f"record {append.data['id']} of {service} comes after record {newest.data['id']}, read at {history.at(read.t_ns)}",
+                f"record {append.data['id']} of {service} comes after record {newest.data['id']}, read at "
+                f"{history.at(read.t_ns)}",
                 append,
                 newest,
                 without_records(read),

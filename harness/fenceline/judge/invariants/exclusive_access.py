@@ -6,29 +6,29 @@ from collections.abc import Iterable
 from typing import cast
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.check_results import Tally, is_after, check_overlap
+from fenceline.judge.check_results import Tally, check_overlap, is_after
 from fenceline.judge.exemptions.vrrp_handover import (
+    has_not_heard,
+    is_handover,
+    is_handover_pending,
+    is_takeover_from_paused,
     later_owner_yielded,
     regained_after_pause,
-    has_not_heard,
-    is_handover_pending,
-    is_handover,
-    is_takeover_from_paused,
 )
+from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import (
     OFF,
     ON,
     PAUSED,
+    POWER_CUT_ACTIONS,
     Edge,
     Ended,
     History,
     Interval,
     Key,
     describe_start,
-    POWER_CUT_ACTIONS,
     node_of,
 )
-from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.requests import DIRECT, ROUTED, requests_of
 from fenceline.judge.timeline.scsi_reservations import writable_pieces
 from fenceline.model.event import Event
@@ -46,7 +46,10 @@ _ASSUMED_REQUEST_AGE_NS = 5 * SECOND
     order=10,
     safety=True,
     step_text="the file system was never mounted on two nodes",
-    violated_when="A file system that is not a cluster file system was mounted on two nodes at the same time. A paused node still holds its mounts.",
+    violated_when=(
+        "A file system that is not a cluster file system was mounted on two nodes at the same time. A paused node "
+        "still holds its mounts."
+    ),
 )
 def single_mount(history: History) -> CheckResult:
     """Check that a file system that is not a cluster file system is mounted on at most one node at any instant.
@@ -76,7 +79,12 @@ def single_mount(history: History) -> CheckResult:
     order=40,
     safety=True,
     step_text="the VIP never had two owners",
-    violated_when="Two running nodes had the same virtual IP address (VIP), two MAC addresses alternately answered ARP for it, two nodes alternately answered its clients, or a machine outside the cluster claimed it. With VRRP, two nodes may both have it for one `advert_interval`: during preemption, or when both took it at the same moment and one yields on the other's first advertisement.",
+    violated_when=(
+        "Two running nodes had the same virtual IP address (VIP), two MAC addresses alternately answered ARP for it, "
+        "two nodes alternately answered its clients, or a machine outside the cluster claimed it. With VRRP, two "
+        "nodes may both have it for one `advert_interval`: during preemption, or when both took it at the same "
+        "moment and one yields on the other's first advertisement."
+    ),
 )
 def single_vip_owner(history: History) -> CheckResult:
     """Check that a VIP is configured on at most one running node, and claimed on the wire by one owner at a time."""
@@ -89,7 +97,8 @@ def single_vip_owner(history: History) -> CheckResult:
                 tally.add(
                     verdict,
                     at_ns,
-                    f"{key[1]} {_certainty_verb(verdict)} configured on two running nodes: {history.describe(first)} and {history.describe(second)}",
+                    f"{key[1]} {_certainty_verb(verdict)} configured on two running nodes: {history.describe(first)} "
+                    f"and {history.describe(second)}",
                     *first.events,
                     *second.events,
                 )
@@ -104,7 +113,11 @@ def single_vip_owner(history: History) -> CheckResult:
     order=60,
     safety=True,
     step_text="nothing was taken over before the fencing",
-    violated_when="A node took over a mount, VIP or application from a node that had neither released it nor been fenced. Or fencing did not work: a fence device reported success while the machine kept running, it cut another node's power, or a node's redundant power supplies were never all off at the same time.",
+    violated_when=(
+        "A node took over a mount, VIP or application from a node that had neither released it nor been fenced. Or "
+        "fencing did not work: a fence device reported success while the machine kept running, it cut another node's "
+        "power, or a node's redundant power supplies were never all off at the same time."
+    ),
 )
 def fence_before_takeover(history: History) -> CheckResult:
     """Check that a resource that was not released starts elsewhere only after its node stopped or lost its disk.
@@ -195,7 +208,8 @@ def _later(first: Edge, second: Edge) -> Edge:
 
 
 def _judge_claims(history: History, tally: Tally) -> None:
-    """Check ARP claims: none comes from outside the cluster, and a node that lost the address must reacquire it first."""
+    """Check ARP claims: none comes from outside the cluster, and a node that lost the address must reacquire it
+    first."""
     owned = {key[1]: intervals for key, intervals in history.intervals_by_key("address")}
     current: dict[str, Event] = {}
     lost: dict[tuple[str, tuple[str, str | None]], tuple[Event, Event]] = {}
@@ -221,7 +235,8 @@ def _judge_claims(history: History, tally: Tally) -> None:
                 tally.add(
                     Verdict.FAIL,
                     claim.t_ns,
-                    f"{claim.node} ({mac}) claimed {ip} at {history.at(claim.t_ns)}, though {rival.node} had claimed it at {history.at(rival.t_ns)} and {claim.node} had not reacquired it",
+                    f"{claim.node} ({mac}) claimed {ip} at {history.at(claim.t_ns)}, though {rival.node} had claimed "
+                    f"it at {history.at(rival.t_ns)} and {claim.node} had not reacquired it",
                     previous,
                     rival,
                     claim,
@@ -255,7 +270,9 @@ def _judge_replies(history: History, tally: Tally) -> None:
                     tally.add(
                         Verdict.FAIL,
                         answer.t_ns,
-                        f"{answer.node} answered a client of {name} at {history.at(answer.t_ns)}, though {rival.node} had answered at {history.at(rival.t_ns)} and {answer.node} had not reacquired the address",
+                        f"{answer.node} answered a client of {name} at {history.at(answer.t_ns)}, though "
+                        f"{rival.node} had answered at {history.at(rival.t_ns)} and {answer.node} had not reacquired "
+                        "the address",
                         rival,
                         answer,
                     )
@@ -320,7 +337,8 @@ def _judge_takeover(history: History, tally: Tally, key: Key, earlier: Interval,
     tally.add(
         Verdict.FAIL if came_after is False and not may_settle else Verdict.UNKNOWN,
         at_ns,
-        f"{later.node} {describe_start(key)} at {history.at(at_ns)} while {earlier.node}, which had it since {history.at(earlier.start.latest_ns)}, {power_text}: {end_text}{end_time}{doubt}",
+        f"{later.node} {describe_start(key)} at {history.at(at_ns)} while {earlier.node}, which had it since "
+        f"{history.at(earlier.start.latest_ns)}, {power_text}: {end_text}{end_time}{doubt}",
         *earlier.events,
         *later.events,
     )
@@ -351,7 +369,8 @@ def _judge_device(history: History, tally: Tally, done: Event) -> None:
     tally.add(
         verdict,
         done.t_ns,
-        f'the fence device of {done.node} reported "{done.data["action"]}" as done at {history.at(done.t_ns)}, but the machine kept running',
+        f'the fence device of {done.node} reported "{done.data["action"]}" as done at {history.at(done.t_ns)}, but '
+        "the machine kept running",
         done,
     )
 
@@ -378,7 +397,9 @@ def _judge_target(history: History, tally: Tally, cut: Event) -> None:
             tally.add(
                 Verdict.FAIL,
                 cut.t_ns,
-                f'{cut.node} was fenced at {history.at(cut.t_ns)}, though only the fence device of {request.node} had been asked for "{request.data["action"]}" (at {history.at(request.t_ns)}): it is wired to another node',
+                f"{cut.node} was fenced at {history.at(cut.t_ns)}, though only the fence device of {request.node} "
+                f'had been asked for "{request.data["action"]}" (at {history.at(request.t_ns)}): it is wired to '
+                "another node",
                 request,
                 cut,
             )
@@ -416,7 +437,8 @@ def _judge_supplies(history: History, tally: Tally, node: str) -> None:
             tally.add(
                 Verdict.FAIL,
                 event.t_ns,
-                f"the power supplies of {node} were switched off and on again one after the other ({cuts}), never all at once, and the machine kept running",
+                f"the power supplies of {node} were switched off and on again one after the other ({cuts}), never "
+                "all at once, and the machine kept running",
                 *rebooted.values(),
                 event,
             )

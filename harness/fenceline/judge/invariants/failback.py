@@ -7,17 +7,17 @@ from dataclasses import dataclass
 from itertools import product
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.expected_outages import expected_outages, recovered_ns
-from fenceline.judge.exemptions.causes import manual_change_spans
-from fenceline.judge.exemptions.survivability import spans_nodes
 from fenceline.judge.check_results import Tally
+from fenceline.judge.exemptions.causes import manual_change_spans
 from fenceline.judge.exemptions.eligibility import is_independent
-from fenceline.judge.timeline.history import History, slowdown
+from fenceline.judge.exemptions.expected_outages import expected_outages, recovered_ns
 from fenceline.judge.exemptions.host_load import judge_overrun
-from fenceline.judge.timeline.impairment import impairment_timeline, impairments_during
+from fenceline.judge.exemptions.survivability import spans_nodes
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.cluster_status import status_problems, unmanaged_problems
+from fenceline.judge.timeline.history import History, slowdown
+from fenceline.judge.timeline.impairment import impairment_timeline, impairments_during
 from fenceline.judge.timeline.ownership import interruptions, owner_at
-from fenceline.judge.timeline.cluster_status import unmanaged_problems, status_problems
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult
@@ -46,7 +46,11 @@ class MissingFailback:
     "failback",
     order=185,
     needs_healing=True,
-    violated_when="A service with `failback: true` was not back on its preferred node 30 s (plus `preempt_delay`) after the cluster had recovered, either between two faults or at the end. This does not apply if other services affect its placement.",
+    violated_when=(
+        "A service with `failback: true` was not back on its preferred node 30 s (plus `preempt_delay`) after the "
+        "cluster had recovered, either between two faults or at the end. This does not apply if other services "
+        "affect its placement."
+    ),
 )
 def failback(history: History) -> CheckResult:
     """Check that a service with ``failback: true`` returns to its preferred node once the cluster is healthy again."""
@@ -76,7 +80,8 @@ def failback(history: History) -> CheckResult:
         tally.add(
             verdict,
             missing.due_ns,
-            f"{missing.service} was still on {missing.node} {seconds:.1f} s after the cluster had recovered, though it should fail back to {missing.preferred}{doubt}",
+            f"{missing.service} was still on {missing.node} {seconds:.1f} s after the cluster had recovered, though "
+            f"it should fail back to {missing.preferred}{doubt}",
         )
     return tally.result(f"{', '.join(names)} failed back, or still had time to")
 

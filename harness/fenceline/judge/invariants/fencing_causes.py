@@ -10,15 +10,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.causes import DECISION_S, Cause, Causes, Split, manual_change_spans
-from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS, node_of
-from fenceline.judge.timeline.node_losses import member_losses
-from fenceline.judge.invariants.interruption_causes import was_frozen
+from fenceline.judge.exemptions.causes import DECISION_S, Cause, Causes, Split, manual_change_spans
 from fenceline.judge.exemptions.failure_detection import was_detected
-from fenceline.judge.registry import invariant
 from fenceline.judge.exemptions.host_starvation import starvation_remark
+from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS
+from fenceline.judge.invariants.interruption_causes import was_frozen
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, History, node_of
+from fenceline.judge.timeline.node_losses import member_losses
 from fenceline.model.event import Event, is_self_shutdown
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -106,7 +106,10 @@ def _first_request(history: History, cut: Event) -> Event | None:
 @invariant(
     "fenced only for cause",
     order=150,
-    violated_when="After the first fault, a node was fenced (or its fence device was asked to fence it), or it rebooted or shut down by itself, although no active fault made it a legitimate victim.",
+    violated_when=(
+        "After the first fault, a node was fenced (or its fence device was asked to fence it), or it rebooted or "
+        "shut down by itself, although no active fault made it a legitimate victim."
+    ),
 )
 def fenced_only_for_cause(history: History) -> CheckResult:
     """Check that, from the first fault on, only legitimate victims of an active or just healed fault are fenced.
@@ -160,7 +163,9 @@ def fenced_only_for_cause(history: History) -> CheckResult:
             tally.add(
                 Verdict.UNKNOWN if doubt else Verdict.FAIL,
                 event.t_ns,
-                f'{event.data.get("from", "somebody")} asked the fence device of {event.node} for "{event.data["action"]}" at {history.at(event.t_ns)}{_no_cause_remark(causes, event.node, event.t_ns)}{doubt}',
+                f"{event.data.get('from', 'somebody')} asked the fence device of {event.node} for "
+                f'"{event.data["action"]}" at '
+                f"{history.at(event.t_ns)}{_no_cause_remark(causes, event.node, event.t_ns)}{doubt}",
                 event,
             )
     for event in history.by_kind.get("power.off", ()):
@@ -175,7 +180,8 @@ def fenced_only_for_cause(history: History) -> CheckResult:
             tally.add(
                 Verdict.FAIL,
                 event.t_ns,
-                f"{event.node} {verb} by itself at {history.at(event.t_ns)}{_no_cause_remark(causes, event.node, event.t_ns)}",
+                f"{event.node} {verb} by itself at "
+                f"{history.at(event.t_ns)}{_no_cause_remark(causes, event.node, event.t_ns)}",
                 event,
             )
     return tally.result(f"each had a cause: {', '.join(judged)}" if judged else "nobody was fenced after a fault")
@@ -235,7 +241,10 @@ def _no_cause_remark(causes: Causes, node: str, ns: int) -> str:
 @invariant(
     "one fault, one fencing",
     order=160,
-    violated_when="A node was fenced twice for the same fault, or the survivor of a network partition was fenced too after the other side had been. Or a node that had already been off for a fault rebooted or shut down by itself again.",
+    violated_when=(
+        "A node was fenced twice for the same fault, or the survivor of a network partition was fenced too after the "
+        "other side had been. Or a node that had already been off for a fault rebooted or shut down by itself again."
+    ),
 )
 def one_fault_one_fencing(history: History) -> CheckResult:
     """Check that no node is fenced again without a new fault, and that the survivor of a split is not fenced for it.
@@ -265,7 +274,8 @@ def one_fault_one_fencing(history: History) -> CheckResult:
             tally.add(
                 Verdict.FAIL,
                 fencing.at_ns,
-                f"{fencing.node} was fenced again at {history.at(fencing.at_ns)} for lack of quorum, which it had not regained since it was fenced at {history.at(last.at_ns)}",
+                f"{fencing.node} was fenced again at {history.at(fencing.at_ns)} for lack of quorum, which it had "
+                f"not regained since it was fenced at {history.at(last.at_ns)}",
                 *last.events,
                 *fencing.events,
             )
@@ -282,7 +292,9 @@ def one_fault_one_fencing(history: History) -> CheckResult:
                 tally.add(
                     Verdict.FAIL,
                     fencing.at_ns,
-                    f"{fencing.node} was fenced at {history.at(fencing.at_ns)}, fencing {count} in {(fencing.requested_ns - since_ns) / SECOND:.0f} s of {degrading[0].title}: the loss rate explains at most {explained} in that time",
+                    f"{fencing.node} was fenced at {history.at(fencing.at_ns)}, fencing {count} in "
+                    f"{(fencing.requested_ns - since_ns) / SECOND:.0f} s of {degrading[0].title}: the loss rate "
+                    f"explains at most {explained} in that time",
                     *fencing.events,
                 )
             continue
@@ -295,7 +307,10 @@ def one_fault_one_fencing(history: History) -> CheckResult:
         again = (
             f"{fencing.node} was fenced again at {history.at(fencing.at_ns)}"
             if before.node == fencing.node
-            else f"{fencing.node}, which had survived the fencing of {before.node}, was fenced at {history.at(fencing.at_ns)}"
+            else (
+                f"{fencing.node}, which had survived the fencing of {before.node}, was fenced at "
+                f"{history.at(fencing.at_ns)}"
+            )
         )
         tally.add(
             Verdict.FAIL,
@@ -309,7 +324,8 @@ def one_fault_one_fencing(history: History) -> CheckResult:
         tally.add(
             Verdict.FAIL,
             event.t_ns,
-            f"{event.node} {verb} by itself again at {history.at(event.t_ns)}, though no fault had begun since it went off at {history.at(previous_stop.t_ns)}",
+            f"{event.node} {verb} by itself again at {history.at(event.t_ns)}, though no fault had begun since it "
+            f"went off at {history.at(previous_stop.t_ns)}",
             previous_stop,
             event,
         )

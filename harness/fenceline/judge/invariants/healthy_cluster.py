@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from fenceline.judge.invariants.fencing_causes import fencings
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History, describe_start, POWER_CUT_ACTIONS
-from fenceline.judge.registry import invariant
 from fenceline.judge.exemptions.host_starvation import starvation_remark
+from fenceline.judge.invariants.fencing_causes import fencings
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, History, describe_start
 from fenceline.model.event import Event, is_self_shutdown
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -14,7 +14,11 @@ from fenceline.model.verdict import CheckResult, Verdict
 @invariant(
     "healthy cluster fences nobody",
     order=140,
-    violated_when="Before the first fault, a node was fenced, even while the cluster was forming. Or, between the cluster being ready and the first fault, a node rebooted or shut down by itself, or a service moved. Manual changes to a cluster of `fenceline up` are logged as the fault `by-hand`.",
+    violated_when=(
+        "Before the first fault, a node was fenced, even while the cluster was forming. Or, between the cluster "
+        "being ready and the first fault, a node rebooted or shut down by itself, or a service moved. Manual changes "
+        "to a cluster of `fenceline up` are logged as the fault `by-hand`."
+    ),
 )
 def healthy_cluster_fences_nobody(history: History) -> CheckResult:
     """Check that no node is fenced or reboots, and nothing moves, between readiness and the first fault.
@@ -61,7 +65,8 @@ def healthy_cluster_fences_nobody(history: History) -> CheckResult:
         if event.data.get("action") in POWER_CUT_ACTIONS and is_healthy_period(event.t_ns):
             add(
                 event.t_ns,
-                f'{event.data.get("from", "somebody")} asked the fence device of {event.node} for "{event.data["action"]}" at {history.at(event.t_ns)}, before any fault',
+                f"{event.data.get('from', 'somebody')} asked the fence device of {event.node} for "
+                f'"{event.data["action"]}" at {history.at(event.t_ns)}, before any fault',
                 event,
             )
     for key, intervals in (*history.intervals_by_key("mount"), *history.intervals_by_key("address")):

@@ -8,32 +8,32 @@ from itertools import pairwise
 from typing import cast
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.expected_outages import expected_outages, is_expected
-from fenceline.judge.timeline.resource_actions import action_begin_event
-from fenceline.judge.exemptions.causes import Cause, Causes, Split
-from fenceline.judge.invariants.cluster_fs import cluster_fs_losses
-from fenceline.judge.exemptions.survivability import (
-    coupled_services,
-    has_quorum,
-    affects_service,
-    required_services,
-    exemption_reason,
-)
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import Ended, History, resource_key, POWER_CUT_ACTIONS, Key
-from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
-from fenceline.judge.registry import invariant
+from fenceline.judge.exemptions.causes import Cause, Causes, Split
+from fenceline.judge.exemptions.expected_outages import expected_outages, is_expected
 from fenceline.judge.exemptions.host_starvation import starvation_remark
+from fenceline.judge.exemptions.survivability import (
+    affects_service,
+    coupled_services,
+    exemption_reason,
+    has_quorum,
+    required_services,
+)
+from fenceline.judge.invariants.cluster_fs import cluster_fs_losses
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, Ended, History, Key, resource_key
+from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.timeline.ownership import (
     Interruption,
     LostBy,
     interruptions,
-    ownership_keys,
     interruptions_per_node,
+    ownership_keys,
 )
+from fenceline.judge.timeline.resource_actions import action_begin_event
 from fenceline.model import common_impacts
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -50,7 +50,10 @@ class _UsedCauses:
 @invariant(
     "moved only for cause",
     order=170,
-    violated_when="A service was moved, restarted or stopped although no fault affected it, or was interrupted a second time for the same fault.",
+    violated_when=(
+        "A service was moved, restarted or stopped although no fault affected it, or was interrupted a second time "
+        "for the same fault."
+    ),
 )
 def moved_only_for_cause(history: History) -> CheckResult:
     """Check that, once the cluster is ready, every interruption of a service has a cause of its own.
@@ -161,7 +164,10 @@ def _objection(
     if before is not None:
         return f"though {before.title} had interrupted it already"
     if returned is not None:
-        return f"without a cause: {interruption.new_owner} had returned at {history.at(returned.t_ns)}, and its failover domain has no failback"
+        return (
+            f"without a cause: {interruption.new_owner} had returned at {history.at(returned.t_ns)}, and its "
+            "failover domain has no failback"
+        )
     first_ns = history.first_fault_ns()
     titles = dict.fromkeys(cause.title for cause in causes.active_at(interruption.begin_ns))
     if first_ns is None or interruption.begin_ns < first_ns:

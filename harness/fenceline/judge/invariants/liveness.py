@@ -8,22 +8,22 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
-from fenceline.judge.invariants.unexplained_outages import judge_unexplained_outages, judge_each_node
-from fenceline.judge.exemptions.causes import Causes
-from fenceline.judge.exemptions.survivability import affects_service, legitimate_victims, exemption_reason, spans_nodes
-from fenceline.judge.exemptions.survivability import surviving_partitions as quorate_parts
-from fenceline.judge.timeline.fault_records import fault_records, serves_clients
 from fenceline.judge.check_results import TRUSTED_LATE_NS, Tally
-from fenceline.judge.timeline.history import OFF, ON, History, POWER_CUT_ACTIONS, slowdown, node_of
+from fenceline.judge.exemptions.causes import Causes
+from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
 from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
+from fenceline.judge.exemptions.survivability import affects_service, exemption_reason, legitimate_victims, spans_nodes
+from fenceline.judge.exemptions.survivability import surviving_partitions as quorate_parts
+from fenceline.judge.invariants.partial_outages import judge_partial_outages
+from fenceline.judge.invariants.unexplained_outages import judge_each_node, judge_unexplained_outages
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.fault_records import fault_records, serves_clients
+from fenceline.judge.timeline.history import OFF, ON, POWER_CUT_ACTIONS, History, node_of, slowdown
 from fenceline.judge.timeline.impairment import Impairment, impairment_timeline, impairments_during
 from fenceline.judge.timeline.node_losses import fencing_outcome
 from fenceline.judge.timeline.outages import exceeds_client_outages, outages, write_outages
-from fenceline.judge.invariants.partial_outages import judge_partial_outages
-from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.requests import LONG_GAP_NS, availability_requests
 from fenceline.judge.timeline.ownership import first_owned_ns, interruptions, ownership_keys, was_interrupted
+from fenceline.judge.timeline.requests import LONG_GAP_NS, availability_requests
 from fenceline.model import common_impacts
 from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
@@ -38,7 +38,12 @@ BUDGET_MARGIN_NS = SECOND // 2
 @invariant(
     "liveness at the end",
     order=230,
-    violated_when="A service was down for longer than its `failover_budget` (plus any delay that the active faults declare), although enough of the cluster was left to run it. Outages after the same fault share one budget. Outages that no fault explains may last only 2 s in total. A service also counts as down while it acknowledges no writes, while no node runs all of its resources, and while it keeps failing a share of the requests.",
+    violated_when=(
+        "A service was down for longer than its `failover_budget` (plus any delay that the active faults declare), "
+        "although enough of the cluster was left to run it. Outages after the same fault share one budget. Outages "
+        "that no fault explains may last only 2 s in total. A service also counts as down while it acknowledges no "
+        "writes, while no node runs all of its resources, and while it keeps failing a share of the requests."
+    ),
 )
 def liveness(history: History) -> CheckResult:
     """Check that every outage was within its service's budget, and that every service answered at the end.
@@ -150,7 +155,9 @@ def _judge_unprobed(
         return [f"{name} is exempt: {exemption}" for exemption in dict.fromkeys(exemptions)]
     return (
         [
-            f"{name}, which no client can probe, was on a node again within {max(outage.seconds for outage in required):.3f} s, budget {history.topology.services[name].failover_budget:g} s"
+            f"{name}, which no client can probe, was on a node again within "
+            f"{max(outage.seconds for outage in required):.3f} s, budget "
+            f"{history.topology.services[name].failover_budget:g} s"
         ]
         if required
         else []
@@ -239,7 +246,8 @@ def _judge_span(
         tally.add(
             Verdict.UNKNOWN,
             begin_ns,
-            f"{subject} {until}: {seconds:.3f} s, budget {limit_s:g} s; but machines waited {delay_s:.1f} s for a host CPU",
+            f"{subject} {until}: {seconds:.3f} s, budget {limit_s:g} s; but machines waited {delay_s:.1f} s for a "
+            "host CPU",
         )
     elif is_open:
         tally.add(
@@ -251,7 +259,8 @@ def _judge_span(
         tally.add(
             Verdict.UNKNOWN,
             begin_ns,
-            f"{subject} for {seconds:.3f} s, budget {limit_s:g} s, which is within the error bound of {outage.plus_minus:.3f} s",
+            f"{subject} for {seconds:.3f} s, budget {limit_s:g} s, which is within the error bound of "
+            f"{outage.plus_minus:.3f} s",
         )
 
 
@@ -291,7 +300,9 @@ def _judge_incidents(
         tally.add(
             Verdict.FAIL if seconds - error - delay_s > limit_s else Verdict.UNKNOWN,
             first.start_ns,
-            f"{first.service} was down {len(incident)} times from {history.at(first.start_ns)} to {history.at(last.end_ns or history.end_ns)}, after one fault: {seconds:.3f} s in total (error {error:.3f} s), budget {limit_s:g} s{host}",
+            f"{first.service} was down {len(incident)} times from {history.at(first.start_ns)} to "
+            f"{history.at(last.end_ns or history.end_ns)}, after one fault: {seconds:.3f} s in total (error "
+            f"{error:.3f} s), budget {limit_s:g} s{host}",
         )
 
 
@@ -422,5 +433,6 @@ def _judge_final_state(history: History, tally: Tally, service: str) -> None:
         tally.add(
             Verdict.UNKNOWN,
             last_ns,
-            f"it is unknown whether {service} answered at the end: the last request ended at {history.at(last_ns)}, {(history.end_ns - last_ns) / SECOND:.1f} s earlier",
+            f"it is unknown whether {service} answered at the end: the last request ended at {history.at(last_ns)}, "
+            f"{(history.end_ns - last_ns) / SECOND:.1f} s earlier",
         )

@@ -8,32 +8,32 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.causes import Causes, manual_change_spans
-from fenceline.judge.exemptions.survivability import unfenceable_nodes
-from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import OFF, ON, History, resource_keys, POWER_CUT_ACTIONS, slowdown
+from fenceline.judge.exemptions.causes import Causes, manual_change_spans
 from fenceline.judge.exemptions.host_load import judge_overrun
+from fenceline.judge.exemptions.survivability import unfenceable_nodes
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import OFF, ON, POWER_CUT_ACTIONS, History, resource_keys, slowdown
 from fenceline.judge.timeline.impairment import (
     Impairment,
     fencing_within_s,
+    impairment_spans,
     impairment_timeline,
     impairments_during,
-    impairment_spans,
 )
 from fenceline.judge.timeline.node_losses import (
     CONFIRMATION_TOLERANCE_NS,
     Loss,
+    earliest_confirmation_ns,
     fencing_outcome,
     member_losses,
     remote_losses,
-    earliest_confirmation_ns,
     was_member,
 )
-from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.remote_nodes import CONNECTION_TIMEOUT_S
-from fenceline.model.impact import Impact
 from fenceline.model.fencing import SBD
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult
 
@@ -44,7 +44,12 @@ _MAX_ATTEMPTS, _GIVEN_UP_S = 10, 60.0
 @invariant(
     "lost member is fenced",
     order=145,
-    violated_when="A quorate member lost another node because of a fault, and that node was neither fenced nor back within the time that detection and fencing may take. With Heartbeat, this applies only to a node that ran services. The time starts again when the cluster regains quorum, when its services are managed again, or when a fence device that failed for less than a minute works again.",
+    violated_when=(
+        "A quorate member lost another node because of a fault, and that node was neither fenced nor back within the "
+        "time that detection and fencing may take. With Heartbeat, this applies only to a node that ran services. "
+        "The time starts again when the cluster regains quorum, when its services are managed again, or when a fence "
+        "device that failed for less than a minute works again."
+    ),
 )
 def lost_member_is_fenced(history: History) -> CheckResult:
     """Check that a node that a quorate member has lost is fenced or back within ``fencing_within_s``.
@@ -67,7 +72,8 @@ def lost_member_is_fenced(history: History) -> CheckResult:
         tally.add(
             verdict,
             begin_ns,
-            f"{loss.survivor}, which had quorum, lost {loss.lost} at {history.at(loss.seen.t_ns)}, and nobody fenced it within {allowed_s:.1f} s{since}{refused}{doubt}",
+            f"{loss.survivor}, which had quorum, lost {loss.lost} at {history.at(loss.seen.t_ns)}, and nobody fenced "
+            f"it within {allowed_s:.1f} s{since}{refused}{doubt}",
             loss.seen,
         )
     lost = sorted({loss.lost for loss in _all_losses(history)})

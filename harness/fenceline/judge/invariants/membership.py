@@ -11,17 +11,17 @@ from collections.abc import Iterable
 from itertools import islice, pairwise
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.causes import Causes, manual_change_spans, Cause, Split
-from fenceline.judge.exemptions.survivability import connected_partitions
-from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History, slowdown
+from fenceline.judge.exemptions.causes import Cause, Causes, Split, manual_change_spans
 from fenceline.judge.exemptions.host_load import host_delay_s
-from fenceline.judge.timeline.impairment import impairment_timeline
-from fenceline.judge.registry import invariant
 from fenceline.judge.exemptions.host_starvation import starvation_remark
-from fenceline.model.impact import Impact
+from fenceline.judge.exemptions.survivability import connected_partitions
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import History, slowdown
+from fenceline.judge.timeline.impairment import impairment_timeline
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -41,7 +41,13 @@ _DEFAULT_BUDGET_S = 45.0
     order=200,
     step_text="the membership settled",
     needs=("quorum",),
-    violated_when="The membership kept changing without a cause: three or more memberships formed in a row, or a running node stayed excluded for longer than the settling time. The settling time is five times Corosync's `token` plus `consensus` (Heartbeat: `deadtime` plus `keepalive`), counted from the last fault, healing, or change of a machine, cluster stack or link. Active faults extend it by the delay that they declare. Nothing is required while links are lossy or flapping.",
+    violated_when=(
+        "The membership kept changing without a cause: three or more memberships formed in a row, or a running node "
+        "stayed excluded for longer than the settling time. The settling time is five times Corosync's `token` plus "
+        "`consensus` (Heartbeat: `deadtime` plus `keepalive`), counted from the last fault, healing, or change of a "
+        "machine, cluster stack or link. Active faults extend it by the delay that they declare. Nothing is required "
+        "while links are lossy or flapping."
+    ),
 )
 def membership_settles(history: History) -> CheckResult:
     """Check that the membership is stable within ``_ROUNDS`` membership rounds after each cause.
@@ -124,7 +130,8 @@ def _judge_exclusions(
             tally.add(
                 Verdict.UNKNOWN if doubt else Verdict.FAIL,
                 event.t_ns,
-                f"{node} excluded {gone}, which kept running, from {history.at(event.t_ns)} to {history.at(back.t_ns)}, without a cause{since}{doubt}",
+                f"{node} excluded {gone}, which kept running, from {history.at(event.t_ns)} to "
+                f"{history.at(back.t_ns)}, without a cause{since}{doubt}",
                 event,
             )
 
@@ -251,7 +258,10 @@ def _host_delay_remark(history: History, burst: list[Event]) -> str:
     "cluster answers",
     order=210,
     needs_status=True,
-    violated_when="No member answered a status query for longer than the longest `failover_budget`, although a working member was left and reachable over SSH. The result is UNKNOWN if a member was unreachable.",
+    violated_when=(
+        "No member answered a status query for longer than the longest `failover_budget`, although a working member "
+        "was left and reachable over SSH. The result is UNKNOWN if a member was unreachable."
+    ),
 )
 def cluster_answers(history: History) -> CheckResult:
     """Check that status queries are answered within the longest ``failover_budget``, while a working member is left.
@@ -283,7 +293,9 @@ def cluster_answers(history: History) -> CheckResult:
         tally.add(
             Verdict.UNKNOWN if doubt else Verdict.FAIL,
             begin_ns,
-            f"no member reported the cluster's status from {history.at(begin_ns)} to {history.at(silence[-1].t_ns)}, {seconds:.1f} s, budget {allowed_s:g} s: {', '.join(queried)} could be reached and did not answer{doubt}",
+            f"no member reported the cluster's status from {history.at(begin_ns)} to {history.at(silence[-1].t_ns)}, "
+            f"{seconds:.1f} s, budget {allowed_s:g} s: {', '.join(queried)} could be reached and did not "
+            f"answer{doubt}",
             *silence,
         )
     return tally.result(

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from fenceline.judge.invariants.exclusive_access import exclusive_ports, running_pieces, overlap_candidates
 from fenceline.judge.check_results import Tally, check_overlap
-from fenceline.judge.timeline.history import History
+from fenceline.judge.invariants.exclusive_access import exclusive_ports, overlap_candidates, running_pieces
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.scsi_reservations import writable_pieces
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -15,7 +15,10 @@ from fenceline.model.verdict import CheckResult, Verdict
     order=50,
     safety=True,
     step_text="no daemon ran on two nodes",
-    violated_when="The port of a service's application was open on two running nodes at the same time. This does not apply to a service that is active on all nodes, or to keepalived, which moves only the address.",
+    violated_when=(
+        "The port of a service's application was open on two running nodes at the same time. This does not apply to "
+        "a service that is active on all nodes, or to keepalived, which moves only the address."
+    ),
 )
 def one_instance(history: History) -> CheckResult:
     """Check that the port of a service's application is open on at most one running cluster node.

@@ -10,13 +10,13 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.survivability import affects_service, legitimate_victims
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History
 from fenceline.judge.exemptions.host_load import judge_overrun
+from fenceline.judge.exemptions.survivability import affects_service, legitimate_victims
+from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.impairment import Impairment, impairments_during
-from fenceline.judge.timeline.requests import SLOW_NS, Request, availability_requests
 from fenceline.judge.timeline.ownership import owner_at
+from fenceline.judge.timeline.requests import SLOW_NS, Request, availability_requests
 
 #: A service has recovered when no request has failed for this long.
 _RECOVERED_AFTER_NS = 2 * SECOND
@@ -45,7 +45,8 @@ def judge_partial_outages(
         tally.add(
             verdict,
             begin_ns,
-            f"{name} failed {failed} of {failed + answered} requests from {history.at(begin_ns)} to {history.at(end_ns)}: {seconds:.3f} s, budget {budget_s:g} s{doubt}",
+            f"{name} failed {failed} of {failed + answered} requests from {history.at(begin_ns)} to "
+            f"{history.at(end_ns)}: {seconds:.3f} s, budget {budget_s:g} s{doubt}",
         )
 
 

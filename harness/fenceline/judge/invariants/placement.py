@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.check_results import Tally, check_overlap, is_after
 from fenceline.judge.exemptions.causes import Causes, manual_change_spans
-from fenceline.judge.check_results import Tally, is_after, check_overlap
 from fenceline.judge.exemptions.eligibility import is_placed_by_domain, judge_preference
+from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.history import BASELINE_NS, Ended, History, Interval, describe_start, resource_keys
 from fenceline.judge.timeline.impairment import impairment_timeline
-from fenceline.judge.registry import invariant
 from fenceline.judge.timeline.ownership import ownership_keys
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import CheckResult, Verdict
@@ -23,7 +23,12 @@ MAX_SPLIT_NS = 5 * SECOND
     "placement",
     order=110,
     step_text="every service was where it belongs",
-    violated_when="A service broke a constraint of the topology. It started while a service that it comes `after` was not running, or that service stopped first. Two services that are `apart_from` each other shared a node. Two services that are `colocated_with` each other, or in one VRRP sync group, were on different nodes for 5 s. A service ran outside its `restricted` failover domain, or did not move to the most preferred eligible node.",
+    violated_when=(
+        "A service broke a constraint of the topology. It started while a service that it comes `after` was not "
+        "running, or that service stopped first. Two services that are `apart_from` each other shared a node. Two "
+        "services that are `colocated_with` each other, or in one VRRP sync group, were on different nodes for 5 s. "
+        "A service ran outside its `restricted` failover domain, or did not move to the most preferred eligible node."
+    ),
 )
 def placement(history: History) -> CheckResult:
     """Check the topology's constraints on services.
@@ -59,7 +64,8 @@ def placement(history: History) -> CheckResult:
 
 
 def _sync_group_peers(topology: Topology, name: str) -> Iterator[str]:
-    """Yield the services in the same VRRP sync group as ``name``. Each pair is yielded for only one of its two names."""
+    """Yield the services in the same VRRP sync group as ``name``. Each pair is yielded for only one of its two
+    names."""
     if topology.stack.moves_addresses_only:
         yield from (other for other in topology.stack.moved_with(topology, name) if other > name)
 

@@ -7,16 +7,16 @@ from dataclasses import replace
 from itertools import combinations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.resource_actions import action_begin_event
-from fenceline.judge.exemptions.survivability import has_quorum
-from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally, is_after
-from fenceline.judge.timeline.history import QUORUM, Edge, Ended, History, Interval, Key, describe_start, resource_key
+from fenceline.judge.exemptions.survivability import has_quorum
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import QUORUM, Edge, Ended, History, Interval, Key, describe_start, resource_key
 from fenceline.judge.timeline.remote_quorum import inquorate_remote_intervals
-from fenceline.model.impact import Impact
+from fenceline.judge.timeline.resource_actions import action_begin_event
 from fenceline.model.common_impacts import services_on
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Resource
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -27,7 +27,11 @@ from fenceline.model.verdict import CheckResult, Verdict
     safety=True,
     step_text="no service ran without quorum",
     needs=("quorum",),
-    violated_when="A node without quorum started a resource, or still ran one after `stop_within` seconds. A node that wrongly considers itself quorate counts as without quorum: it is in a minority, it ignored `wait_for_all`, or both halves used the quorum device's vote. So does a remote node whose members have no quorum.",
+    violated_when=(
+        "A node without quorum started a resource, or still ran one after `stop_within` seconds. A node that wrongly "
+        "considers itself quorate counts as without quorum: it is in a minority, it ignored `wait_for_all`, or both "
+        "halves used the quorum device's vote. So does a remote node whose members have no quorum."
+    ),
 )
 def no_service_without_quorum(history: History) -> CheckResult:
     """Check that a node without quorum starts no resource, and stops its resources within ``stack.quorum.stop_within``.
@@ -239,7 +243,8 @@ def _judge_start(history: History, tally: Tally, inquorate: Interval, held: Inte
     tally.add(
         verdict,
         held.start.latest_ns,
-        f"{held.node} {describe_start(held.key)} at {history.at(held.start.latest_ns)}, though it had no quorum since {history.at(inquorate.start.latest_ns)}{doubt}",
+        f"{held.node} {describe_start(held.key)} at {history.at(held.start.latest_ns)}, though it had no quorum "
+        f"since {history.at(inquorate.start.latest_ns)}{doubt}",
         *inquorate.events,
         *held.events,
     )
@@ -257,14 +262,16 @@ def _judge_stop(history: History, tally: Tally, inquorate: Interval, held: Inter
     tally.add(
         Verdict.FAIL,
         due_ns,
-        f"{held.node} lost quorum at {history.at(lost_ns)} and kept a resource {kept} (it {describe_start(held.key)} at {history.at(held.start.latest_ns)}): more than {limit_ns / SECOND:g} s of running time",
+        f"{held.node} lost quorum at {history.at(lost_ns)} and kept a resource {kept} (it {describe_start(held.key)} "
+        f"at {history.at(held.start.latest_ns)}): more than {limit_ns / SECOND:g} s of running time",
         *inquorate.events,
         *held.events,
     )
 
 
 def _managed_from_ns(history: History, held: Interval, lost_ns: int, limit_ns: int) -> int:
-    """Return when a node without quorum since ``lost_ns`` had to begin stopping ``held``: not while it was unmanaged."""
+    """Return when a node without quorum since ``lost_ns`` had to begin stopping ``held``: not while it was
+    unmanaged."""
     services = {name for name, _ in _resources_with(history, held.key)}
     if held.key[0] == "primary":
         services |= services_on(history.topology, str(held.key[1]))

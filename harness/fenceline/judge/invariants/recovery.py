@@ -1,14 +1,15 @@
 """Invariant: the cluster recovers after the faults have been healed."""
 
 from __future__ import annotations
+
 from typing import Any
 
-from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History
-from fenceline.judge.registry import invariant
-from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.judge.exemptions.host_starvation import starvation_remark
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.fault_records import fault_records
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.scsi_reservations import locked_out_nodes
 from fenceline.model.event import Event, is_fencing
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -17,7 +18,13 @@ from fenceline.model.verdict import CheckResult, Verdict
     "whole again",
     order=250,
     needs_healing=True,
-    violated_when="After all faults were healed, the cluster did not recover within the sum of `boot_time`, `boot_deadline` and `form_deadline`, or it lost a node after recovering. It has not recovered while a member is missing, a resource is stopped or unmanaged, maintenance mode is on, an action has failed, a fencing is pending, replicas differ, or the configuration differs between nodes. The result is UNKNOWN if a fault could not be healed or a member was still locked out of its disks.",
+    violated_when=(
+        "After all faults were healed, the cluster did not recover within the sum of `boot_time`, `boot_deadline` "
+        "and `form_deadline`, or it lost a node after recovering. It has not recovered while a member is missing, a "
+        "resource is stopped or unmanaged, maintenance mode is on, an action has failed, a fencing is pending, "
+        "replicas differ, or the configuration differs between nodes. The result is UNKNOWN if a fault could not be "
+        "healed or a member was still locked out of its disks."
+    ),
 )
 def whole_again(history: History) -> CheckResult:
     """Check that the cluster recovered in time after the faults were healed at the end of the scenario.
@@ -45,7 +52,8 @@ def whole_again(history: History) -> CheckResult:
         tally.add(
             Verdict.UNKNOWN,
             healing[0].t_ns,
-            f"the faults were healed from {history.at(healing[0].t_ns)} on; the log does not say whether the cluster recovered",
+            f"the faults were healed from {history.at(healing[0].t_ns)} on; the log does not say whether the cluster "
+            "recovered",
             healing[0],
         )
         return tally.result("")
@@ -55,7 +63,8 @@ def whole_again(history: History) -> CheckResult:
         tally.add(
             Verdict.FAIL,
             event.t_ns,
-            f"not recovered {float(event.data['seconds']):.1f} s after the faults were healed, {float(event.data['within']):g} s are allowed: {'; '.join(problems)}",
+            f"not recovered {float(event.data['seconds']):.1f} s after the faults were healed, "
+            f"{float(event.data['within']):g} s are allowed: {'; '.join(problems)}",
             event,
         )
     barred = sorted(
@@ -68,7 +77,8 @@ def whole_again(history: History) -> CheckResult:
         tally.add(
             Verdict.UNKNOWN,
             event.t_ns,
-            f"the cluster was reported healthy at {history.at(event.t_ns)}, while {', '.join(barred)} could not write to its disks: it was not seen to regain access",
+            f"the cluster was reported healthy at {history.at(event.t_ns)}, while {', '.join(barred)} could not "
+            "write to its disks: it was not seen to regain access",
             event,
         )
     lost = None if problems else _lost_since(history, event)
@@ -77,7 +87,8 @@ def whole_again(history: History) -> CheckResult:
         tally.add(
             Verdict.UNKNOWN if doubt else Verdict.FAIL,
             lost.t_ns,
-            f"the cluster was healthy at {history.at(event.t_ns)}, and lost {lost.node} at {history.at(lost.t_ns)}, with no fault left{doubt}",
+            f"the cluster was healthy at {history.at(event.t_ns)}, and lost {lost.node} at {history.at(lost.t_ns)}, "
+            f"with no fault left{doubt}",
             event,
             lost,
         )

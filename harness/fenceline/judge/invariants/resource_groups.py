@@ -7,10 +7,10 @@ from collections.abc import Iterable, Iterator
 from itertools import combinations
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.causes import manual_change_spans
 from fenceline.judge.check_results import TRUSTED_LATE_NS, Tally
-from fenceline.judge.timeline.history import History, Interval, Key, describe_start, resource_keys
+from fenceline.judge.exemptions.causes import manual_change_spans
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import History, Interval, Key, describe_start, resource_keys
 from fenceline.model.verdict import CheckResult, Verdict
 
 #: If resources of a group are on two nodes for this long, observation delays cannot explain it.
@@ -75,7 +75,8 @@ def _judge_order(
     tally.add(
         Verdict.UNKNOWN if present else Verdict.FAIL,
         begin.latest_ns,
-        f"{started.node} {describe_start(started.key)} at {history.at(begin.latest_ns)} and {describe_start(late_prerequisite.key)} only at "
+        f"{started.node} {describe_start(started.key)} at {history.at(begin.latest_ns)} and "
+        f"{describe_start(late_prerequisite.key)} only at "
         f"{history.at(late_prerequisite.start.latest_ns)}: in the group of {service} it is the other way round{doubt}",
         begin.event,
         late_prerequisite.start.event,
@@ -88,7 +89,8 @@ def _judge_order(
     violated_when="The resources of a group were split over two nodes for one second or more.",
 )
 def group_together(history: History) -> CheckResult:
-    """Check that the resources of a group are never split, with one node holding only one and another only the other."""
+    """Check that the resources of a group are never split, with one node holding only one and another only the
+    other."""
     tally = Tally("group together", manual_change_spans(history))
     judged = []
     for name, keys in _groups(history):
@@ -122,7 +124,8 @@ def _judge_split(history: History, tally: Tally, service: str, first_key: Key, s
                 tally.add(
                     Verdict.FAIL,
                     split[0],
-                    f"{service} was split over two nodes from {history.at(split[0])} to {history.at(split[1])}: {first.node} {describe_start(first_key)}, but {second.node} {describe_start(second_key)}",
+                    f"{service} was split over two nodes from {history.at(split[0])} to {history.at(split[1])}: "
+                    f"{first.node} {describe_start(first_key)}, but {second.node} {describe_start(second_key)}",
                     *first.events,
                     *second.events,
                 )

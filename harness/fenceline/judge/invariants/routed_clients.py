@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History
+from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
 from fenceline.judge.exemptions.host_load import host_delay_s
 from fenceline.judge.invariants.liveness import BUDGET_MARGIN_NS
-from fenceline.judge.timeline.outages import outages, routed_outages
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import History
+from fenceline.judge.timeline.outages import outages, routed_outages
 from fenceline.judge.timeline.requests import ROUTED, requests_of
 from fenceline.model.verdict import CheckResult, Outage, Verdict
 
@@ -26,7 +26,11 @@ _AFTER_NS = 3 * SECOND
 @invariant(
     "clients behind a router",
     order=240,
-    violated_when="For a client behind a router that caches ARP entries for minutes, an outage exceeded the failover budget and also ended more than 3 s after the other clients were served again. Dropped ARP announcements are no exemption.",
+    violated_when=(
+        "For a client behind a router that caches ARP entries for minutes, an outage exceeded the failover budget "
+        "and also ended more than 3 s after the other clients were served again. Dropped ARP announcements are no "
+        "exemption."
+    ),
 )
 def clients_behind_a_router(history: History) -> CheckResult:
     """Check that each outage of the client behind a router ends within the service's ``failover_budget``.
@@ -113,5 +117,6 @@ def _judge_outage(history: History, tally: Tally, outage: Outage, direct: list[O
         tally.add(
             Verdict.UNKNOWN,
             outage.start_ns,
-            f"{subject} {until}, {outage.seconds:.3f} s, which is within the error bound of {outage.plus_minus:.3f} s{answered}",
+            f"{subject} {until}, {outage.seconds:.3f} s, which is within the error bound of {outage.plus_minus:.3f} "
+            f"s{answered}",
         )

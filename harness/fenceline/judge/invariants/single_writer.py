@@ -11,10 +11,10 @@ from collections import defaultdict
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import OFF, Edge, Ended, History, Interval, POWER_CUT_ACTIONS, node_of
-from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
-from fenceline.judge.registry import invariant
 from fenceline.judge.invariants.drbd_replicas import judge_primaries
+from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import OFF, POWER_CUT_ACTIONS, Edge, Ended, History, Interval, node_of
+from fenceline.judge.timeline.impairment import Impairment, impairment_timeline
 from fenceline.judge.timeline.scsi_reservations import is_refused
 from fenceline.model.event import Event
 from fenceline.model.verdict import CheckResult, Verdict
@@ -35,7 +35,11 @@ MAX_SILENCE_NS = SECOND
     order=20,
     safety=True,
     step_text="the shared disk never had two writers",
-    violated_when="Two nodes wrote alternately to the same LUN or NFS export without a handover, or a node wrote after it was fenced or without having the file system mounted, as observed on the storage network. Or a DRBD resource without `dual_primary` had two primaries at the same time.",
+    violated_when=(
+        "Two nodes wrote alternately to the same LUN or NFS export without a handover, or a node wrote after it was "
+        "fenced or without having the file system mounted, as observed on the storage network. Or a DRBD resource "
+        "without `dual_primary` had two primaries at the same time."
+    ),
 )
 def single_writer(history: History) -> CheckResult:
     """Check that nodes do not write to a disk alternately without a handover, after fencing, or without a mount.
@@ -122,7 +126,8 @@ def _judge_fenced(history: History, tally: Tally, lun: str, events: list[Event])
             tally.add(
                 Verdict.FAIL,
                 event.t_ns,
-                f'{event.node} wrote to {lun} at {history.at(event.t_ns)}, though its fence device had reported "{done.data.get("action")}" as done at {history.at(done.t_ns)}',
+                f"{event.node} wrote to {lun} at {history.at(event.t_ns)}, though its fence device had reported "
+                f'"{done.data.get("action")}" as done at {history.at(done.t_ns)}',
                 done,
                 event,
             )
@@ -152,7 +157,8 @@ def _restarted(history: History, node: str, done: Event, until_ns: int) -> bool:
 def _judge_alternation(
     history: History, tally: Tally, lun: str, events: list[Event], mounts: dict[str, list[Interval]]
 ) -> None:
-    """Check that a node that writes after another one has mounted the file system since that other node's last write."""
+    """Check that a node that writes after another one has mounted the file system since that other node's last
+    write."""
     writes_by_node: dict[str, list[Event]] = defaultdict(list)
     for event in events:
         for other, other_writes in writes_by_node.items():
@@ -182,7 +188,8 @@ def _report_two_writers(
     tally.add(
         Verdict.FAIL,
         event.t_ns,
-        f"{lun} had two writers: {event.node} {before}{other_write.node} wrote at {history.at(other_write.t_ns)} and {event.node} at {history.at(event.t_ns)}, without a handover",
+        f"{lun} had two writers: {event.node} {before}{other_write.node} wrote at {history.at(other_write.t_ns)} and "
+        f"{event.node} at {history.at(event.t_ns)}, without a handover",
         previous,
         other_write,
         event,

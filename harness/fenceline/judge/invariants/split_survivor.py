@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.causes import Causes, Split, manual_change_spans
 from fenceline.judge.invariants.fencing_causes import fencings
-from fenceline.judge.check_results import Tally
-from fenceline.judge.timeline.history import History
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import History
 from fenceline.judge.timeline.ownership import interruptions, owner_at
 from fenceline.model.verdict import CheckResult, Verdict
 
@@ -14,7 +14,10 @@ from fenceline.model.verdict import CheckResult, Verdict
 @invariant(
     "serving side survives",
     order=190,
-    violated_when="In a network partition that either side could survive, the side that ran the services was fenced or had a service interrupted. This applies only to topologies with `survivor: serving`.",
+    violated_when=(
+        "In a network partition that either side could survive, the side that ran the services was fenced or had a "
+        "service interrupted. This applies only to topologies with `survivor: serving`."
+    ),
 )
 def serving_side_survives(history: History) -> CheckResult:
     """Check that the serving side survives a split, if the topology has ``survivor: serving``.
@@ -61,7 +64,8 @@ def _judge_split(history: History, causes: Causes, tally: Tally, split: Split, s
             tally.add(
                 Verdict.FAIL,
                 fencing.at_ns,
-                f"{fencing.node}, which had {services}, was fenced at {history.at(fencing.at_ns)} because of {split.title}, which its side could have survived",
+                f"{fencing.node}, which had {services}, was fenced at {history.at(fencing.at_ns)} because of "
+                f"{split.title}, which its side could have survived",
                 *fencing.events,
             )
             return  # the consequences are not reported separately
@@ -71,7 +75,8 @@ def _judge_split(history: History, causes: Causes, tally: Tally, split: Split, s
                 tally.add(
                     Verdict.FAIL,
                     interruption.begin_ns,
-                    f"{name} was interrupted on {node} at {history.at(interruption.begin_ns)} because of {split.title}, which its side could have survived",
+                    f"{name} was interrupted on {node} at {history.at(interruption.begin_ns)} because of "
+                    f"{split.title}, which its side could have survived",
                     *interruption.events,
                 )
                 return

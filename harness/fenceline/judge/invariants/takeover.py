@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.exemptions.expected_outages import expected_outages, is_expected
-from fenceline.judge.exemptions.causes import Causes, manual_change_spans
 from fenceline.judge.check_results import Tally
+from fenceline.judge.exemptions.causes import Causes, manual_change_spans
 from fenceline.judge.exemptions.eligibility import eligible_nodes, had_failed
-from fenceline.judge.timeline.history import OFF, History, POWER_CUT_ACTIONS
-from fenceline.judge.timeline.impairment import Impairment, impairment_timeline, impairment_spans
-from fenceline.judge.timeline.node_losses import CONFIRMATION_TOLERANCE_NS
+from fenceline.judge.exemptions.expected_outages import expected_outages, is_expected
 from fenceline.judge.registry import invariant
+from fenceline.judge.timeline.history import OFF, POWER_CUT_ACTIONS, History
+from fenceline.judge.timeline.impairment import Impairment, impairment_spans, impairment_timeline
+from fenceline.judge.timeline.node_losses import CONFIRMATION_TOLERANCE_NS
 from fenceline.judge.timeline.ownership import Interruption, LostBy, interruptions, ownership_keys
 from fenceline.model.event import Event
 from fenceline.model.fencing import SBD
@@ -25,7 +25,11 @@ _TAKEOVER_START_NS = 10 * SECOND
 @invariant(
     "standby takes over",
     order=180,
-    violated_when="A service whose node lost power came back only when that node did, although another node was eligible to run it all the time. This applies however short the outage was. Or its node was unable to run it for longer than the cluster needs to detect that and react, and no other node took it over.",
+    violated_when=(
+        "A service whose node lost power came back only when that node did, although another node was eligible to "
+        "run it all the time. This applies however short the outage was. Or its node was unable to run it for longer "
+        "than the cluster needs to detect that and react, and no other node took it over."
+    ),
 )
 def standby_takes_over(history: History) -> CheckResult:
     """Check that a service whose node went off is taken over, if another node was eligible throughout.
@@ -79,7 +83,8 @@ def standby_takes_over(history: History) -> CheckResult:
                 notes.append(f"{interruption.old_owner} was back before any node could have taken {name} over")
                 continue
             doubt = _failback_race_remark(history, interruption, node) or (
-                f"; but {interruption.old_owner} was a member again {since_ns / SECOND:.1f} s after a takeover became possible"
+                f"; but {interruption.old_owner} was a member again {since_ns / SECOND:.1f} s after a takeover "
+                "became possible"
                 if since_ns is not None and since_ns < _TAKEOVER_START_NS
                 else ""
             )
@@ -87,7 +92,9 @@ def standby_takes_over(history: History) -> CheckResult:
             tally.add(
                 Verdict.UNKNOWN if doubt else Verdict.FAIL,
                 interruption.begin_ns,
-                f"{name} was lost with {interruption.old_owner} at {history.at(interruption.begin_ns)} and came back only with it, at {history.at(interruption.required_end_ns)}, though {node} was eligible all the time{detail}{doubt}",
+                f"{name} was lost with {interruption.old_owner} at {history.at(interruption.begin_ns)} and came back "
+                f"only with it, at {history.at(interruption.required_end_ns)}, though {node} was eligible all the "
+                f"time{detail}{doubt}",
                 *interruption.events,
                 detected,
             )
@@ -190,7 +197,10 @@ def _failback_race_remark(history: History, interruption: Interruption, node: st
         for held in history.facts.get(key, ())
     ):
         return ""
-    return f"; but {node} was starting it when the preferred node {interruption.old_owner} was a member again at {history.at(rejoined.t_ns)}"
+    return (
+        f"; but {node} was starting it when the preferred node {interruption.old_owner} was a member again at "
+        f"{history.at(rejoined.t_ns)}"
+    )
 
 
 def _aware_standbys(

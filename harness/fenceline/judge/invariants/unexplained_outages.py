@@ -7,21 +7,21 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from fenceline.core.clock import SECOND
+from fenceline.judge.check_results import Tally
 from fenceline.judge.exemptions.causes import Cause, Causes
+from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s, judge_overrun
 from fenceline.judge.exemptions.survivability import (
-    coupled_services,
     affects_service,
-    legitimate_victims,
+    coupled_services,
     exemption_reason,
+    legitimate_victims,
     spans_nodes,
 )
-from fenceline.judge.check_results import Tally
 from fenceline.judge.timeline.history import History
-from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s, judge_overrun
 from fenceline.judge.timeline.impairment import Impairment, impairments_during
 from fenceline.judge.timeline.outages import outages
-from fenceline.judge.timeline.requests import LONG_GAP_NS, Request, appends_or_probes, outage_gaps
 from fenceline.judge.timeline.ownership import LostBy, interruptions, interruptions_per_node, was_interrupted
+from fenceline.judge.timeline.requests import LONG_GAP_NS, Request, appends_or_probes, outage_gaps
 from fenceline.model.topology import Topology
 from fenceline.model.verdict import Outage, Verdict
 
@@ -63,13 +63,16 @@ def judge_unexplained_outages(
         tally.add(
             Verdict.FAIL if seconds - delay_s > allowed_s else Verdict.UNKNOWN,
             first_ns,
-            f"{short[0][0].service} was down {len(short)} times from {history.at(first_ns)} to {history.at(last_ns)}, {seconds:.3f} s in total, though {_describe_unrelated([cause for _, nearby in short for cause in nearby])}, and none of its resources had stopped"
-            + (f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else ""),
+            f"{short[0][0].service} was down {len(short)} times from {history.at(first_ns)} to "
+            f"{history.at(last_ns)}, {seconds:.3f} s in total, though "
+            f"{_describe_unrelated([cause for _, nearby in short for cause in nearby])}, and none of its resources "
+            "had stopped" + (f"; the host caused {delay_s:.1f} s of delay" if delay_s >= NEGLIGIBLE_S else ""),
         )
 
 
 def _until_stopped(history: History, outage: Outage, allowed_s: float) -> Outage:
-    """Cut ``outage`` off where a resource stopped, if that was well after its start. A later stop does not explain it."""
+    """Cut ``outage`` off where a resource stopped, if that was well after its start. A later stop does not explain
+    it."""
     stopped_ns = next(
         (
             interruption.begin_ns
@@ -168,7 +171,8 @@ def judge_each_node(history: History, tally: Tally, name: str, causes: Causes, s
 def _is_left_behind(
     history: History, name: str, node: str, gap: tuple[int, int], nearby: list[Cause], budget_s: float
 ) -> bool:
-    """Return whether the other nodes had been writing again for longer than the budget, and no fault affects ``node``."""
+    """Return whether the other nodes had been writing again for longer than the budget, and no fault affects
+    ``node``."""
     begin_ns, end_ns = gap
     since_ns = max(
         (
@@ -208,7 +212,8 @@ def _report(
     tally.add(
         verdict,
         begin_ns,
-        f"{subject} from {history.at(begin_ns)} for {(end_ns - begin_ns) / SECOND:.3f} s, though {_describe_unrelated(nearby)}, and none of its resources had stopped{doubt}",
+        f"{subject} from {history.at(begin_ns)} for {(end_ns - begin_ns) / SECOND:.3f} s, though "
+        f"{_describe_unrelated(nearby)}, and none of its resources had stopped{doubt}",
     )
 
 

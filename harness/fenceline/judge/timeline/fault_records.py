@@ -10,12 +10,12 @@ from typing import Any, cast
 from weakref import WeakKeyDictionary
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS
 from fenceline.judge.exemptions.failure_detection import without_undetected_pauses
+from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, History
 from fenceline.judge.timeline.remote_nodes import without_connected_remotes
-from fenceline.model.impact import Impact
 from fenceline.model.common_impacts import sbd_disks_lost
 from fenceline.model.event import Event, is_fencing
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Service
 
 

@@ -8,13 +8,13 @@ from dataclasses import dataclass, field, replace
 from itertools import islice, takewhile
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.replica_states import ReplicaStates
-from fenceline.judge.exemptions.survivability import partition_victims, legitimate_victims
+from fenceline.judge.exemptions.survivability import legitimate_victims, partition_victims
 from fenceline.judge.timeline.fault_records import FaultRecord, fault_records
-from fenceline.judge.timeline.history import History, POWER_CUT_ACTIONS, node_of
+from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, History, node_of
+from fenceline.judge.timeline.replica_states import ReplicaStates
 from fenceline.model import common_impacts
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event, is_fencing
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 
 
@@ -97,7 +97,8 @@ class _ImpairmentTracker:
         return True
 
     def _apply_quorum(self, event: Event) -> bool:
-        """Track a member whose cluster stack a fault has stopped until it is quorate again. Return whether to update."""
+        """Track a member whose cluster stack a fault has stopped until it is quorate again. Return whether to
+        update."""
         node, seen = node_of(event), frozenset(event.data.get("members") or ())
         if event.data["quorate"]:
             return self.restarting.pop(node, None) is not None

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
+from functools import partial
 from itertools import groupby
 from weakref import WeakKeyDictionary
-from functools import partial
 
 from fenceline.judge.invariants.exclusive_access import BMC_TOLERANCE_NS
 from fenceline.judge.timeline.fault_records import fault_records
-from fenceline.judge.timeline.history import OFF, History, POWER_CUT_ACTIONS, node_of
-from fenceline.judge.timeline.impairment import impairment_timeline, impairment_spans, Impairment
+from fenceline.judge.timeline.history import OFF, POWER_CUT_ACTIONS, History, node_of
+from fenceline.judge.timeline.impairment import Impairment, impairment_spans, impairment_timeline
 from fenceline.judge.timeline.remote_nodes import is_fenced_and_not_back
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 
 #: The power may be seen to go off this long before or after the report of it: different threads record the two.
 CONFIRMATION_TOLERANCE_NS = BMC_TOLERANCE_NS
@@ -39,7 +39,8 @@ class Loss:
     back_ns: int | None
 
     def until_ns(self, history: History) -> int:
-        """Return until when the state of the lost node was unknown. If it stays unknown, that is after the log's end."""
+        """Return until when the state of the lost node was unknown. If it stays unknown, that is after the log's
+        end."""
         return min(ns for ns in (self.fenced_ns, self.back_ns, history.log_end_ns + 1) if ns is not None)
 
 

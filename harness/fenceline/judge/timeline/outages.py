@@ -6,11 +6,11 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from weakref import WeakKeyDictionary
 from typing import cast
+from weakref import WeakKeyDictionary
 
 from fenceline.core.clock import SECOND
-from fenceline.judge.timeline.history import Edge, History, Key, POWER_CUT_ACTIONS, node_of
+from fenceline.judge.timeline.history import POWER_CUT_ACTIONS, Edge, History, Key, node_of
 from fenceline.judge.timeline.requests import (
     LONG_GAP_NS,
     PROBE_NS,
@@ -18,9 +18,9 @@ from fenceline.judge.timeline.requests import (
     Gap,
     Request,
     appends_or_probes,
+    availability_requests,
     outage_gaps,
     requests_of,
-    availability_requests,
 )
 from fenceline.model.event import Event
 from fenceline.model.topology import Service

@@ -10,8 +10,8 @@ from dataclasses import replace
 
 from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.history import History, resource_keys
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 
 #: The time that Pacemaker takes to give up a remote connection. It tries to move, stop and start the connection, and
 #: then fences the node (measured: 107 s).

@@ -60,7 +60,8 @@ def inquorate_remote_intervals(history: History, inquorate_intervals: Iterable[I
 
 
 def _all_inquorate_since_ns(history: History, lost: Iterable[Interval], inquorate: Interval) -> int | None:
-    """Return when all members had lost quorum, with ``inquorate`` as the last. Return None if one had not or was down."""
+    """Return when all members had lost quorum, with ``inquorate`` as the last. Return None if one had not or was
+    down."""
     ns = inquorate.start.latest_ns
     for node in history.topology.cluster_nodes:
         if history.power_at(node, ns) != ON or not any(

@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 
 from fenceline.core.clock import SECOND
 from fenceline.model import common_impacts
-from fenceline.model.impact import Impact
 from fenceline.model.event import Event
+from fenceline.model.impact import Impact
 from fenceline.model.topology import Topology
 
 #: A resync has begun and not finished, so the disk holds a mix of old and new data.

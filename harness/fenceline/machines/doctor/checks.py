@@ -14,9 +14,9 @@ from pathlib import Path
 
 from fenceline.core.places import cache_dir
 from fenceline.core.trust import NO_SANDBOX
-from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.host.rootless import missing_capabilities
 from fenceline.journal.journal import state_dir
+from fenceline.machines.doctor.host_info import HostInfo
 from fenceline.machines.image.guest_image import SPACE_NEEDED, recipe_key
 from fenceline.machines.kinds import BootsOwnKernel, kinds_with
 
@@ -277,6 +277,7 @@ def check_rootless(host: HostInfo) -> Check:
         return Check(
             "without root",
             State.NOTE,
-            "clusters can run, but building the guest image and some disks needs subordinate ids: apt-get install uidmap, and add a line for your user to /etc/subuid and /etc/subgid",
+            "clusters can run, but building the guest image and some disks needs subordinate ids: apt-get install "
+            "uidmap, and add a line for your user to /etc/subuid and /etc/subgid",
         )
     return Check("without root", State.OK, "ordinary users can run clusters of UML machines")

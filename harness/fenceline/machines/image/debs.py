@@ -13,8 +13,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from fenceline.core.errors import HostError
-from fenceline.machines.image.apt import MIRROR_VARIABLE, read_host_sources, release_sources
 from fenceline.host.process import signal_child
+from fenceline.machines.image.apt import MIRROR_VARIABLE, read_host_sources, release_sources
 
 SUITE = "unstable"
 PROGRESS_INTERVAL_S = 30.0
@@ -92,7 +92,8 @@ def private_apt(work: Path, log: Path) -> list[str]:
     except ToolError as error:
         if re.search(r"Release file for \S+ is expired", log.read_text(errors="replace")):
             raise ToolError(
-                f"the mirror's release file of Debian {SUITE} has expired: the mirror is no longer updated, or this host's clock is wrong; name another mirror in {MIRROR_VARIABLE}"
+                f"the mirror's release file of Debian {SUITE} has expired: the mirror is no longer updated, or this "
+                f"host's clock is wrong; name another mirror in {MIRROR_VARIABLE}"
             ) from error
         raise
     return options

@@ -29,7 +29,6 @@ from fenceline.core.places import cache_dir, documentation, search_path
 from fenceline.host import rootless
 from fenceline.host.sandbox import require_sandbox
 from fenceline.machines.image.apt import debian_source, read_host_sources
-from fenceline.machines.kinds import BootsOwnKernel, kinds_with
 from fenceline.machines.image.rootfs import (
     OUTPUTS,
     RECIPE,
@@ -39,6 +38,7 @@ from fenceline.machines.image.rootfs import (
     make_rootfs,
     release_files,
 )
+from fenceline.machines.kinds import BootsOwnKernel, kinds_with
 from fenceline.model.guest import Guest
 
 FORMAT = 1  # increase it when the layout of a finished image folder changes
@@ -225,7 +225,8 @@ def _user_supplied_image(guest: Guest) -> GuestImage:
         status = path.stat()
     except OSError as error:
         raise ImageError(
-            f"guest.image: {path}: {error.strerror}; name a bootable qcow2 or raw disk: see {documentation('how-to/own-image.md')}"
+            f"guest.image: {path}: {error.strerror}; name a bootable qcow2 or raw disk: see "
+            f"{documentation('how-to/own-image.md')}"
         ) from error
     disk_format = "qcow2" if header.startswith(_QCOW2_MAGIC) else "raw"
     if disk_format == "qcow2" and _names_other_file(header):
@@ -304,16 +305,20 @@ def _check_host(store: Path) -> None:
     require_sandbox()
     if rootless.has_no_network():
         raise ImageError(
-            "this needs a guest image that is not in the cache; build it first: fenceline image build (add the topology's name if it sets `guest`)"
+            "this needs a guest image that is not in the cache; build it first: fenceline image build (add the "
+            "topology's name if it sets `guest`)"
         )
     free = shutil.disk_usage(store).free
     if free < SPACE_NEEDED:
         raise ImageError(
-            f"can't build the guest image: {free / 2**30:.1f} GiB free in {store}, {SPACE_NEEDED / 2**30:.0f} GiB needed; free some space, or set FENCELINE_CACHE"
+            f"can't build the guest image: {free / 2**30:.1f} GiB free in {store}, {SPACE_NEEDED / 2**30:.0f} GiB "
+            "needed; free some space, or set FENCELINE_CACHE"
         )
     if os.geteuid() != 0 or (rootless.is_inside() and not rootless.has_subordinate_ids()):
         raise ImageError(
-            f"building the guest image needs root, or subordinate user ids (apt-get install uidmap, and add a line for your user to /etc/subuid and /etc/subgid); or build it once as root, with FENCELINE_CACHE={cache_dir()} in the environment"
+            "building the guest image needs root, or subordinate user ids (apt-get install uidmap, and add a line "
+            "for your user to /etc/subuid and /etc/subgid); or build it once as root, with "
+            f"FENCELINE_CACHE={cache_dir()} in the environment"
         )
     try:
         debian_source(read_host_sources())

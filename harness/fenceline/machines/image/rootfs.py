@@ -96,7 +96,8 @@ def packages_for(release: str) -> PackageList:
         name, *replacements = line.split("#")[0].split() or [""]
         if name and (name not in install or not replacements):
             raise ImageError(
-                f"{replacements_file}: {line!r}: expected the name of a package of the recipe, followed by its replacements"
+                f"{replacements_file}: {line!r}: expected the name of a package of the recipe, followed by its "
+                "replacements"
             )
         if name:
             install[install.index(name) : install.index(name) + 1] = replacements
@@ -281,7 +282,8 @@ def _prepare_layer(layer: Path, guest: Guest, packages: PackageList) -> tuple[st
 
 
 def _hook(layer: Path, scratch: Path, kernels: Sequence[ImageKernel], packages: PackageList, install: str) -> str:
-    """Return the script that mmdebstrap runs on the installed packages in $1. It copies the system to ``scratch``/root."""
+    """Return the script that mmdebstrap runs on the installed packages in $1. It copies the system to
+    ``scratch``/root."""
     modules = "\n".join(
         f'cp -r --no-preserve=ownership {shlex.quote(str(kernel.modules))} "$root/usr/lib/modules/{kernel.version}"'
         for kernel in kernels
@@ -392,7 +394,10 @@ def _failure_message(code: int, error: str, log: Path) -> str:
     text = log.read_text(errors="replace")
     tail = error or f"exit status {code}"
     if re.search(r"NO_PUBKEY|EXPKEYSIG|is not signed", text):
-        return f"can't build the guest image: this host's keyring does not know the keys of the guest's release; install or upgrade it: apt-get install debian-archive-keyring; log: {log}"
+        return (
+            "can't build the guest image: this host's keyring does not know the keys of the guest's release; "
+            f"install or upgrade it: apt-get install debian-archive-keyring; log: {log}"
+        )
     if re.search(r"Could not (resolve|connect)|Failed to fetch|Temporary failure resolving", text):
         return (
             "can't build the guest image: the Debian mirror of the host's apt sources did not "

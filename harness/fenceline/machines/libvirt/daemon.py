@@ -21,11 +21,11 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.places import cache_dir, search_path
 from fenceline.core.qemu import QEMU_CONF
-from fenceline.journal.journal import Journal
 from fenceline.host import process
+from fenceline.journal.journal import Journal
 from fenceline.machines.console import last_lines
-from fenceline.machines.network.fabric import Fabric
 from fenceline.machines.libvirt.sandboxed import ensure_wrapper
+from fenceline.machines.network.fabric import Fabric
 
 #: The Debian package of each required program.
 PACKAGES = {"libvirtd": "libvirt-daemon", "qemu-system-x86_64": "qemu-system-x86", "qemu-img": "qemu-utils"}

@@ -17,7 +17,8 @@ _KERNEL_PACKAGE_PREFIX = "linux-image-"
 
 
 class Libvirt(RealTimeKind):
-    """See ``DriverKind`` and ``HasUndoActions``. It is selected automatically only with working KVM or a libvirt URI."""
+    """See ``DriverKind`` and ``HasUndoActions``. It is selected automatically only with working KVM or a libvirt
+    URI."""
 
     name = "libvirt"
     title = "libvirt machines"

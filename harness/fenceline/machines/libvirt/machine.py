@@ -16,13 +16,14 @@ import libvirt
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError, MachineError
 from fenceline.core.wait import Deadline
-from fenceline.host.sandbox import Sandbox, program_pid
 from fenceline.host import process
+from fenceline.host.sandbox import Sandbox, program_pid
 from fenceline.machines.base import MachineBase
 from fenceline.machines.console import FileTail, shutdown_reason
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.libvirt.domain import DomainSettings, domain_xml, interface_xml, is_plugged
 from fenceline.machines.libvirt.kvm import DEVICE
+from fenceline.machines.libvirt.sandboxed import LAUNCHER_VARIABLE, write_launcher
 from fenceline.machines.libvirt.support import (
     STOP_TIMEOUT_S,
     Boot,
@@ -31,7 +32,6 @@ from fenceline.machines.libvirt.support import (
     machine_errors,
     make_overlay,
 )
-from fenceline.machines.libvirt.sandboxed import LAUNCHER_VARIABLE, write_launcher
 from fenceline.machines.protocol import AgentStream, FileStream, MachineSpec, Nic
 
 _PANIC_TIMEOUT_S = 10.0  # multiplied by the driver's slowdown
@@ -86,7 +86,8 @@ class LibvirtMachine(MachineBase):
         return shutil.which("qemu-system-x86_64") or "/usr/bin/qemu-system-x86_64"
 
     def _access(self) -> Sandbox:
-        """Return the sandbox grants: the files that QEMU opens itself. libvirt opens the taps and serial lines for it."""
+        """Return the sandbox grants: the files that QEMU opens itself. libvirt opens the taps and serial lines for
+        it."""
         image = self.image
         system = (
             Sandbox(readable=[image.rootfs])
@@ -168,7 +169,8 @@ class LibvirtMachine(MachineBase):
             threading.Thread(target=self._watch, args=(boot, launcher), name=f"qemu-{self.name}", daemon=True).start()
 
     def _create_when_name_is_free(self, create: Callable[[], libvirt.virDomain]) -> libvirt.virDomain:
-        """Call ``create``, and retry until the domain name is free. libvirt reports a stop before it releases the name."""
+        """Call ``create``, and retry until the domain name is free. libvirt reports a stop before it releases the
+        name."""
         deadline = Deadline(HOST_CLOCK, process.SIGNAL_TIMEOUT_S)
         while True:
             try:

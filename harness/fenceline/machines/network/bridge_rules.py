@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from fenceline.machines.network.external_host import ExternalHost
 from fenceline.machines.network.measurement import Watch, count_frames, flood
 from fenceline.machines.network.packets import Drop, Shaping, parse_nft_counters
-from fenceline.machines.network.external_host import ExternalHost
 
 
 class BridgeRules:
-    """The mixin of ``fenceline.machines.network.fabric.Fabric`` that manages rules. Each named rule set has its own table."""
+    """The mixin of ``fenceline.machines.network.fabric.Fabric`` that manages rules. Each named rule set has its own
+    table."""
 
     def run(self, arguments: Sequence[str], text: str | None = None) -> str:
         """Run a command in the namespace."""
@@ -123,11 +124,13 @@ table bridge {name} {{
     def count_frames(
         self, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None
     ) -> list[int]:
-        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after it."""
+        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after
+        it."""
         return count_frames(self, watches, seconds, provoke)
 
     def flood(self, node: str, network: str, rate: float, seconds: float, size: int) -> tuple[int, int]:
-        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes delivered."""
+        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes
+        delivered."""
         return flood(self, network, self.mac(node, network), self.tap(node, network), rate, seconds, size)
 
     def plug_in(self, name: str, network: str) -> ExternalHost:

@@ -1,4 +1,5 @@
-"""Queries the devices of the fabric (the network between the machines) through netlink, instead of through ip and tc."""
+"""Queries the devices of the fabric (the network between the machines) through netlink, instead of through ip and
+tc."""
 
 from __future__ import annotations
 

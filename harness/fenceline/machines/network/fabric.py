@@ -16,11 +16,11 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.wait import Deadline
 from fenceline.host import rootless
+from fenceline.host.namespace import NETNS_DIR, entered_namespace, remove_namespace, run_command
 from fenceline.host.sandbox import sandbox_user_id
 from fenceline.journal.journal import Journal
-from fenceline.machines.network.devices import HostDevices
-from fenceline.host.namespace import NETNS_DIR, entered_namespace, remove_namespace, run_command
 from fenceline.machines.network.bridge_rules import BridgeRules
+from fenceline.machines.network.devices import HostDevices
 from fenceline.machines.network.sockets import ETH_P_ARP, HostSockets
 from fenceline.machines.network.sticky_router import StickyRouter
 from fenceline.machines.network.tcpdump import Tcpdump
@@ -59,7 +59,8 @@ class Fabric(HostSockets, HostDevices, BridgeRules):
         """Create the namespace, one bridge per network, and one tap per network card."""
         if not rootless.is_root():
             raise HostError(
-                "creating the network namespace needs root: run as root (sudo), or through `fenceline` or pytest, which create a user namespace if the host allows it (fenceline doctor)"
+                "creating the network namespace needs root: run as root (sudo), or through `fenceline` or pytest, "
+                "which create a user namespace if the host allows it (fenceline doctor)"
             )
         self._entry = self._journal.begin("netns", name=self.namespace)
         run_command(["ip", "netns", "add", self.namespace], pass_fds=[self._journal.lock_fd])

@@ -1,6 +1,7 @@
 """Driver-independent descriptions of packet faults: which packets to drop, and how to shape traffic.
 
-They are implemented by nftables and tc on host bridges (``fenceline.machines.network.bridge_rules``), or by the simulated switch.
+They are implemented by nftables and tc on host bridges (``fenceline.machines.network.bridge_rules``), or by the
+simulated switch.
 """
 
 from __future__ import annotations
@@ -98,7 +99,8 @@ def _ip_bytes(text: str) -> bytes:
 
 @dataclass(frozen=True, slots=True)
 class Drop:
-    """The ``packets`` to drop if one of the cards ``senders`` sends them. None means any sender, including the harness."""
+    """The ``packets`` to drop if one of the cards ``senders`` sends them. None means any sender, including the
+    harness."""
 
     packets: Packets
     senders: Sequence[Card] | None = None

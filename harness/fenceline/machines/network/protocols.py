@@ -112,10 +112,12 @@ class Networks(Sockets, Protocol):
     def count_frames(
         self, watches: Sequence[Watch], seconds: float, provoke: Callable[[], None] | None = None
     ) -> list[int]:
-        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after it."""
+        """Return the number of frames that each of ``watches`` matches during ``provoke`` and the ``seconds`` after
+        it."""
 
     def flood(self, node: str, network: str, rate: float, seconds: float, size: int) -> tuple[int, int]:
-        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes delivered."""
+        """Send frames of ``size`` bytes to ``node`` at ``rate`` bytes/s. Return the bytes sent and the bytes
+        delivered."""
 
 
 class HostNetworks(Networks, Protocol):

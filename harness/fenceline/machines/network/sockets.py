@@ -185,7 +185,8 @@ class FrameSocket:
 
     @property
     def mac(self) -> bytes:
-        """The device's MAC address. It is not cached, because a bridge's address changes when it gets its first port."""
+        """The device's MAC address. It is not cached, because a bridge's address changes when it gets its first
+        port."""
         return self._socket.getsockname()[4]
 
     def read(self) -> tuple[bytes, int] | None:

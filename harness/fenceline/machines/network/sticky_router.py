@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from fenceline.host.namespace import entered_namespace, run_command, create_anonymous_namespace
+from fenceline.host.namespace import create_anonymous_namespace, entered_namespace, run_command
 from fenceline.machines.network.sockets import HostSockets
 from fenceline.model.addressing import router_address
 

@@ -14,8 +14,8 @@ from fenceline.core.errors import HostError, MachineError
 from fenceline.core.places import search_path
 from fenceline.guest.base_seed import seed_modprobe_stub
 from fenceline.guest.seed import Seed
-from fenceline.host.sandbox import Sandbox
 from fenceline.host import process
+from fenceline.host.sandbox import Sandbox
 from fenceline.machines.base import MachineBase
 from fenceline.machines.console import FileTail
 from fenceline.machines.image.guest_image import GuestImage

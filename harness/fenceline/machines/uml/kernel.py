@@ -124,7 +124,8 @@ def relocate_kernel(image: GuestImage) -> None:
             (Path(draft) / binary.name).replace(binary)  # atomically: another run may be starting it
     except OSError as error:
         raise HostError(
-            f"the UML kernel in {location} was built for another path, and can't be changed there: {error.strerror}; build your own with FENCELINE_CACHE=FOLDER fenceline image build"
+            f"the UML kernel in {location} was built for another path, and can't be changed there: {error.strerror}; "
+            "build your own with FENCELINE_CACHE=FOLDER fenceline image build"
         ) from error
 
 

@@ -23,8 +23,8 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from pathlib import Path
 
-from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.errors import MachineError
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.machines.virtual.cpu_pool import CpuPool
 from fenceline.machines.virtual.time_travel import (
     FREE_UNTIL_WORD,
@@ -193,7 +193,8 @@ class Calendar:
                     elapsed_s > self.turn_limit_s and cpu_used_s() >= self.turn_limit_s - _POLL_TIMEOUT_S
                 ):
                     raise RunawayError(
-                        f"{description} did not end its turn within {elapsed_s:.0f} s of real time, at {self.now / 1e9:.9f} s of virtual time; its console may show what it is doing"
+                        f"{description} did not end its turn within {elapsed_s:.0f} s of real time, at "
+                        f"{self.now / 1e9:.9f} s of virtual time; its console may show what it is doing"
                     )
             # Poll with a timeout, because the exit of a process makes no socket readable.
             if not self._poll_machine(number):

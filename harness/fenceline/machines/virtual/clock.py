@@ -14,8 +14,8 @@ import threading
 from collections import Counter, deque
 from collections.abc import Callable
 
-from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.errors import MachineError
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.poller import Poller
 from fenceline.host.process import pin_to_one_cpu, spare_cpus
 from fenceline.machines.virtual.calendar import Calendar
@@ -29,7 +29,8 @@ _MAX_EXTRA_CPUS = 3  # a fifth of all work is Python code, which does not run in
 
 
 class _Waiter:
-    """The scheduling state of one thread. It acts as a ``Condition``'s waiter, whose ``release`` is called on notify."""
+    """The scheduling state of one thread. It acts as a ``Condition``'s waiter, whose ``release`` is called on
+    notify."""
 
     def __init__(self, clock: VirtualClock, name: str) -> None:
         self.name = name

@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from dataclasses import replace
 from pathlib import Path
-from typing import cast, TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import FencelineError, MachineError
@@ -15,16 +15,16 @@ from fenceline.machines.base import MachineBase
 from fenceline.machines.console import SOFTDOG_MESSAGE, FileTail
 from fenceline.machines.image.guest_image import GuestImage
 from fenceline.machines.protocol import DriverContext, MachineSpec, Power
-from fenceline.machines.virtual.kernel_build import VirtualKernel
+from fenceline.machines.virtual.agent_stream import LineStream
 from fenceline.machines.virtual.clock import VirtualClock
+from fenceline.machines.virtual.console_session import CommandChannel, ConsoleSession, seed_shell
 from fenceline.machines.virtual.devices.console import Console
 from fenceline.machines.virtual.devices.disk import Disk, Medium
+from fenceline.machines.virtual.kernel_build import VirtualKernel
 from fenceline.machines.virtual.kernel_process import KernelProcess
 from fenceline.machines.virtual.network.nic import NetworkCard
-from fenceline.machines.virtual.time_travel import TimeTravelClient
 from fenceline.machines.virtual.seeded_random import kernel_seed, seeded_library
-from fenceline.machines.virtual.console_session import CommandChannel, ConsoleSession, seed_shell
-from fenceline.machines.virtual.agent_stream import LineStream
+from fenceline.machines.virtual.time_travel import TimeTravelClient
 from fenceline.machines.virtual.work_costs import PROFILES
 
 if TYPE_CHECKING:

@@ -23,7 +23,7 @@ from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.errors import HostError
 from fenceline.core.places import cache_dir
 from fenceline.machines.image.debs import ToolError, private_apt, run_logged
-from fenceline.machines.image.guest_image import find_image, builder_lock
+from fenceline.machines.image.guest_image import builder_lock, find_image
 from fenceline.machines.uml.kernel import kernel_in
 
 RECIPE = Path(__file__).with_name("kernel")
@@ -149,7 +149,8 @@ def _check_host(store: Path) -> None:
     free = shutil.disk_usage(store).free
     if free < SPACE_NEEDED:
         raise KernelBuildError(
-            f"can't build the virtual machines' kernel: {free / 2**30:.1f} GiB free in {store}, {SPACE_NEEDED / 2**30:.0f} GiB needed; free some space, or set FENCELINE_CACHE"
+            f"can't build the virtual machines' kernel: {free / 2**30:.1f} GiB free in {store}, "
+            f"{SPACE_NEEDED / 2**30:.0f} GiB needed; free some space, or set FENCELINE_CACHE"
         )
 
 
@@ -217,7 +218,8 @@ def fetch_source(work: Path, log: Path, progress: Callable[[str], None]) -> tupl
     version = _candidate(options, package)
     if not version:
         raise KernelBuildError(
-            f"can't build the virtual machines' kernel: Debian has no package {package} (any more), the sources of the UML kernel of the guest image; rebuild the image: fenceline image build"
+            f"can't build the virtual machines' kernel: Debian has no package {package} (any more), the sources of "
+            "the UML kernel of the guest image; rebuild the image: fenceline image build"
         )
     progress(f"downloading {package} {version} (some 170 MB)")
     debs = work / "apt/debs"

@@ -9,14 +9,14 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from fenceline.core.errors import HostError, MachineError
-from fenceline.host.sandbox import Sandbox, program_pid
 from fenceline.host import process
+from fenceline.host.sandbox import Sandbox, program_pid
 from fenceline.machines.kernel_process import start_kernel, write_reset_script
 from fenceline.machines.virtual.calendar import Calendar
 from fenceline.machines.virtual.devices.disk import Disk
+from fenceline.machines.virtual.devices.vhost import Device
 from fenceline.machines.virtual.network.nic import NetworkCard
 from fenceline.machines.virtual.time_travel import TimeTravelClient
-from fenceline.machines.virtual.devices.vhost import Device
 from fenceline.machines.virtual.work_costs import PROFILES, WorkCosts
 
 
@@ -152,7 +152,8 @@ class KernelProcess:
             self.client.slow(slowness)
 
     def power_off(self) -> None:
-        """Cut the power: kill the processes, remove the machine from the calendar and unplug its devices. Idempotent."""
+        """Cut the power: kill the processes, remove the machine from the calendar and unplug its devices.
+        Idempotent."""
         child, self._process = self._process, None
         if child is not None:
             process.kill_group(child.pid)

@@ -9,13 +9,13 @@ from fenceline.core.errors import HostError
 from fenceline.machines.kinds import DRIVERS
 
 if TYPE_CHECKING:
-    from fenceline.machines.virtual.clock import VirtualClock
     from fenceline.core.clock import Clock
+    from fenceline.journal.journal import Journal
     from fenceline.machines.doctor.checks import Check
     from fenceline.machines.doctor.host_info import HostInfo
-    from fenceline.journal.journal import Journal
     from fenceline.machines.image.guest_image import GuestImage
     from fenceline.machines.protocol import Driver, DriverContext
+    from fenceline.machines.virtual.clock import VirtualClock
     from fenceline.machines.virtual.kernel_build import VirtualKernel
     from fenceline.model.topology import Topology
 

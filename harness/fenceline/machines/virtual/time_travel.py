@@ -87,7 +87,8 @@ class TimeTravelClient:
         send_message()
 
     def begin_turn(self, when: int, free_until: int, busy_until: int) -> None:
-        """Set the time to ``when``. The machine may run until ``free_until``, or until ``busy_until`` while it is busy."""
+        """Set the time to ``when``. The machine may run until ``free_until``, or until ``busy_until`` while it is
+        busy."""
         words = self.words
         words[NOW_WORD], words[FREE_UNTIL_WORD], words[BUSY_UNTIL_WORD] = when, free_until, busy_until
         self._halves[_RUNNING_HALF] = _KERNEL

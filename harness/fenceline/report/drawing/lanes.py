@@ -310,7 +310,8 @@ def services_of(events: Iterable[Event], topology: Topology | None) -> list[str]
 
 
 def resource_lanes(events: Iterable[Event], topology: Topology | None) -> list[tuple[str, str, object, str]]:
-    """Return (event kind, data key, value, lane name) for each mount, address and port that gets a lane on each node."""
+    """Return (event kind, data key, value, lane name) for each mount, address and port that gets a lane on each
+    node."""
     events = list(events)
     resources: list[tuple[str, str, object]] = []
     for service in topology.services.values() if topology else ():

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from itertools import permutations
 
-from fenceline.stacks.heartbeat.settings import settings_of
 from fenceline.model.addressing import address, bmc_address, device, ping_address, service_subnet
 from fenceline.model.declared_daemons import AgentResource
 from fenceline.model.fencing import BMC_USER, IPMI
 from fenceline.model.topology import Daemon, Filesystem, Resource, Service, Topology, Vip
+from fenceline.stacks.heartbeat.settings import settings_of
 from fenceline.storage.mounting import mount_of
 
 LOG, DEBUG_LOG = "/var/log/ha-log", "/var/log/ha-debug"
@@ -83,7 +83,8 @@ def authkeys(method: str, secret: str) -> str:
 
 
 def haresources(topology: Topology) -> str:
-    """Return the text of haresources: one line per service, starting with its preferred node. Both nodes get the same."""
+    """Return the text of haresources: one line per service, starting with its preferred node. Both nodes get the
+    same."""
     return "".join(
         f"{preferred_node(topology, name)} {' '.join(resource_specs(topology, name, service))}\n"
         for name, service in topology.services.items()

@@ -46,7 +46,10 @@ class HeartbeatSettings(StackModel):
     auth: Literal["crc", "md5", "sha1"] = Field("sha1", description="how heartbeats are signed; crc is only a checksum")
     ping: tuple[Name, ...] = Field(
         (),
-        description="ping nodes, which ipfail counts separately: machines, or 'client' for Fenceline's own address in the client network",
+        description=(
+            "ping nodes, which ipfail counts separately: machines, or 'client' for Fenceline's own address in the "
+            "client network"
+        ),
     )
     ping_group: dict[Name, tuple[Name, ...]] = Field(
         default_factory=dict, description="ping groups: alive while one of their machines answers"

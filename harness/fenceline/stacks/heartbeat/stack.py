@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from fenceline.stacks.heartbeat.settings import settings_of
 from fenceline.core.key_derivation import derive_bytes
 from fenceline.daemons.seeding import agent_parameters, seed_daemon
 from fenceline.guest.seed import Seed
@@ -13,6 +12,7 @@ from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
 from fenceline.stacks.heartbeat import config, status
+from fenceline.stacks.heartbeat.settings import settings_of
 from fenceline.stacks.state import ClusterState
 
 _TOOLS = "/usr/share/heartbeat"

@@ -8,14 +8,14 @@ from dataclasses import dataclass
 from fenceline.core.errors import UnreadableOutput
 from fenceline.model.topology import Resource, Topology
 from fenceline.stacks.heartbeat.config import preferred_node, resource_specs
+from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 from fenceline.stacks.status_sections import (
     ADDRESSES_COMMAND,
     SOCKETS_COMMAND,
-    parse_addresses,
     listening_ports,
+    parse_addresses,
     split_sections,
 )
-from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 #: cl_status reports the nodes and which resources each should hold. The kernel reports what is actually there.
 COMMAND = (

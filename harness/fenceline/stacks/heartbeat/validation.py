@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from fenceline.stacks.heartbeat.settings import HeartbeatSettings, settings_of
 from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.mistakes import Mistake
+from fenceline.stacks.heartbeat.settings import HeartbeatSettings, settings_of
 
 if TYPE_CHECKING:
     from fenceline.model.topology import Topology

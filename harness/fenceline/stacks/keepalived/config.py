@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from fenceline.stacks.keepalived.settings import settings_of
 from fenceline.model.addressing import address, device, service_subnet
 from fenceline.model.topology import Service, Topology, VirtualServer
+from fenceline.stacks.keepalived.settings import settings_of
 
 RUN = "/run/fenceline"
 NOTIFY = "/usr/lib/fenceline/notify-vrrp"

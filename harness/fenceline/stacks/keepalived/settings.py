@@ -24,7 +24,10 @@ class TrackScript(Strict):
         0,
         ge=-253,
         le=253,
-        description="added to the priority: a negative weight on failure, a positive weight on success; 0: a failure puts the instance into FAULT",
+        description=(
+            "added to the priority: a negative weight on failure, a positive weight on success; 0: a failure puts "
+            "the instance into FAULT"
+        ),
     )
     services: tuple[Name, ...] = Field((), description="the services that track the script; empty: all")
 
@@ -74,7 +77,9 @@ class KeepalivedSettings(StackModel):
         0,
         ge=-253,
         le=253,
-        description="weight of the check of such a proxy, as for a track script; 0: a director whose proxy died goes into FAULT",
+        description=(
+            "weight of the check of such a proxy, as for a track script; 0: a director whose proxy died goes into FAULT"
+        ),
     )
     preempt_delay: Duration = Field(
         0.0,
@@ -87,7 +92,9 @@ class KeepalivedSettings(StackModel):
     )
     priorities: dict[Name, int] = Field(
         default_factory=dict,
-        description="VRRP priority of each director, for all services; absent: 200, 190, ... in the order of the domain",
+        description=(
+            "VRRP priority of each director, for all services; absent: 200, 190, ... in the order of the domain"
+        ),
     )
     states: dict[Name, Literal["MASTER", "BACKUP"]] = Field(
         default_factory=dict, description="initial state of each director, for all services; absent: BACKUP"

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from fenceline.stacks.keepalived.settings import settings_of
 from fenceline.core.errors import UnreadableOutput
 from fenceline.model.addressing import address
 from fenceline.model.topology import Topology
 from fenceline.stacks.keepalived.config import LOGS, RUN
+from fenceline.stacks.keepalived.settings import settings_of
+from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 from fenceline.stacks.status_sections import (
     ADDRESSES_COMMAND,
     SOCKETS_COMMAND,
-    parse_addresses,
     listening_ports,
+    parse_addresses,
     split_sections,
 )
-from fenceline.stacks.state import ClusterState, MemberState, ResourceState
 
 COMMAND = (
     "pgrep -x keepalived >/dev/null && echo running || echo stopped; "

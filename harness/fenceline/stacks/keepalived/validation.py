@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from fenceline.stacks.keepalived.settings import settings_of
 from fenceline.model.mistakes import Mistake
+from fenceline.stacks.keepalived.settings import settings_of
 
 if TYPE_CHECKING:
     from fenceline.model.topology import Topology
@@ -32,7 +32,8 @@ def problems(topology: Topology) -> list[str]:
         ]
         if service.domain.restricted and len(service.domain.nodes) < len(topology.cluster_nodes):
             messages.append(
-                f"services.{name}.domain.restricted: is not supported, because every keepalived node can hold every service"
+                f"services.{name}.domain.restricted: is not supported, because every keepalived node can hold every "
+                "service"
             )
     return messages
 
@@ -116,12 +117,14 @@ def _priority_problems(topology: Topology) -> Iterable[str]:
     if len(masters) > 1:
         yield Mistake(
             "two-masters",
-            f"stack.states: {' and '.join(masters)} both start as MASTER and have the VIP until one hears the other; use MASTER at most once",
+            f"stack.states: {' and '.join(masters)} both start as MASTER and have the VIP until one hears the other; "
+            "use MASTER at most once",
         )
     if masters and not all(service.domain.failback for service in topology.services.values()):
         yield Mistake(
             "master-without-preemption",
-            f"stack.states.{masters[0]}: is MASTER, but the domain has no failback: keepalived then ignores nopreempt; use BACKUP for all",
+            f"stack.states.{masters[0]}: is MASTER, but the domain has no failback: keepalived then ignores "
+            "nopreempt; use BACKUP for all",
         )
 
 

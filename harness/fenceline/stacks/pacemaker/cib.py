@@ -8,34 +8,34 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
-from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.daemons import declared
 from fenceline.daemons.seeding import EXPORT_AGENT, agent_parameters, export_parameters
 from fenceline.model.addressing import service_subnet
 from fenceline.model.declared_daemons import AgentResource
-from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.model.managed_resources import Promotable
 from fenceline.model.pacemaker_options import cib_header
 from fenceline.model.stack import StackModel
 from fenceline.model.storage import StorageKind, storage_kinds_in
 from fenceline.model.topology import Daemon, Filesystem, NfsExport, Resource, Service, Topology, Vip
 from fenceline.model.units import format_duration
+from fenceline.model.virtual_machines import is_virtual_machine
 from fenceline.stacks.pacemaker import dlm
 from fenceline.stacks.pacemaker.corosync import node_id
 from fenceline.stacks.pacemaker.elements import (
-    add_clone,
-    add_managed,
     add_attributes,
-    clone_of,
+    add_clone,
     add_location,
+    add_managed,
     add_operation,
+    clone_of,
     override_operations,
     resource_of,
 )
 from fenceline.stacks.pacemaker.fencing import add_devices, add_levels
 from fenceline.stacks.pacemaker.ping import add_ping
-from fenceline.stacks.pacemaker.placement import migration_orders, service_constraints, on_fail, recovery_meta
+from fenceline.stacks.pacemaker.placement import migration_orders, on_fail, recovery_meta, service_constraints
 from fenceline.stacks.pacemaker.remote import add_connections
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.storage.mounting import mount_of
 
 SCHEMA = "pacemaker-3.9"
@@ -270,7 +270,8 @@ def _parameters(topology: Topology, name: str, resource: Resource) -> dict[str, 
     if isinstance(resource, Vip):
         # By default IPaddr2 sends five gratuitous ARPs, 200 ms apart, in the background. That is the desired behavior.
         parameters = {"ip": str(resource.address), "cidr_netmask": str(service_subnet(topology).prefixlen)}
-        # The seeded defect passes -U, an option that send_arp does not know, so no ARP is sent. An arp_count of 0 would be
+        # The seeded defect passes -U, an option that send_arp does not know, so no ARP is sent. An arp_count of 0 would
+        # be
         # rejected.
         is_unannounced = "not-announced" in topology.services[name].mistakes
         return parameters | {"send_arp_opts": "-U"} if is_unannounced else parameters

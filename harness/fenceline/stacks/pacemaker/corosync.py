@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.model.addressing import address, management_address
 from fenceline.model.topology import Topology
+from fenceline.stacks.pacemaker.settings import settings_of
 
 AUTHKEY_BYTES = 256  # the key size of corosync-keygen(8)
 

@@ -13,7 +13,6 @@ import dataclasses
 import re
 from pathlib import Path
 
-from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.core.errors import FencelineError
 from fenceline.core.paths import confined
 from fenceline.guest.seed import Seed
@@ -21,6 +20,7 @@ from fenceline.model.addressing import bmc_address, management_address, pdu_addr
 from fenceline.model.documents import regular_file
 from fenceline.model.fencing import BMC_USER
 from fenceline.model.topology import Topology
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.stacks.state import ClusterState
 
 CIB, COROSYNC, FILES, SETUP = "cib.xml", "corosync.conf", "files", "setup.sh"
@@ -94,7 +94,7 @@ def with_service_names(topology: Topology, state: ClusterState) -> ClusterState:
         resources=tuple(
             dataclasses.replace(
                 resource,
-                group=names.get(resource.group, resource.group),
+                group=None if resource.group is None else names.get(resource.group, resource.group),
                 name=names.get(resource.name, resource.name) if resource.group is None else resource.name,
             )
             for resource in state.resources

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
-from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.guest.seed import Seed
 from fenceline.model.managed_resources import AgentOperation, ManagedResource
 from fenceline.model.storage import storage_kinds_in
 from fenceline.model.topology import Topology
 from fenceline.stacks.pacemaker.elements import add_clone, add_managed, clone_of
+from fenceline.stacks.pacemaker.settings import settings_of
 
 NAME = "dlm"
 #: With the pcmk stack, OCFS2 uses the kernel's DLM. The o2cb stack would add its own heartbeat and membership.

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from xml.etree import ElementTree as ET
 from typing import TypeVar
+from xml.etree import ElementTree as ET
 
 from fenceline.model.managed_resources import ManagedResource
 from fenceline.model.topology import Topology
@@ -30,7 +30,8 @@ def add_operation(
     role: str | None = None,
     on_fail: str | None = None,
 ) -> None:
-    """Add an operation of ``resource``. ``interval`` and ``timeout`` are in seconds, and ``depth`` is OCF_CHECK_LEVEL."""
+    """Add an operation of ``resource``. ``interval`` and ``timeout`` are in seconds, and ``depth`` is
+    OCF_CHECK_LEVEL."""
     identity = f"{resource}-{name}-{format_duration(interval)}"
     settings = {
         "id": identity,

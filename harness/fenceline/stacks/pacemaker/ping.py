@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from xml.etree import ElementTree as ET
 
-from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.model.addressing import ping_address
 from fenceline.model.topology import Topology
 from fenceline.model.units import format_duration
-from fenceline.stacks.pacemaker.elements import add_clone, add_attributes, add_operation, resource_of
+from fenceline.stacks.pacemaker.elements import add_attributes, add_clone, add_operation, resource_of
+from fenceline.stacks.pacemaker.settings import settings_of
 
 NAME = "ping"
 _ATTRIBUTE = "pingd"  # the agent's default
@@ -45,6 +45,7 @@ def add_ping(resources: ET.Element, constraints: ET.Element, topology: Topology)
 
 def _add_rule(constraints: ET.Element, service: str, resource: str, topology: Topology) -> None:
     ping, identity = settings_of(topology).ping, f"{service}-by-{NAME}"
+    assert ping is not None
     constraint = ET.SubElement(constraints, "rsc_location", {"id": identity, "rsc": resource})
     if ping.rule == "prefer":
         rule = ET.SubElement(constraint, "rule", {"id": f"{identity}-rule", "score-attribute": _ATTRIBUTE})

@@ -34,7 +34,10 @@ class Ping(Strict):
     )
     rule: Literal["must", "prefer"] = Field(
         "must",
-        description="must: a service does not run on a node that reaches fewer than `least` hosts, even if no other node does; prefer: a service prefers nodes that reach more hosts",
+        description=(
+            "must: a service does not run on a node that reaches fewer than `least` hosts, even if no other node "
+            "does; prefer: a service prefers nodes that reach more hosts"
+        ),
     )
     least: int = Field(1, ge=1)
     services: tuple[Name, ...] = Field((), description="the services that the rule applies to; empty: all")
@@ -108,7 +111,9 @@ class PacemakerSettings(StackModel):
     join: Duration | None = Field(
         None,
         ge=0.001,
-        description="Corosync's join timeout: the interval between join messages while a membership forms; absent: 50 ms",
+        description=(
+            "Corosync's join timeout: the interval between join messages while a membership forms; absent: 50 ms"
+        ),
     )
     dc_deadtime: Duration = 2.0
     quorum: Quorum = Quorum()
@@ -128,7 +133,11 @@ class PacemakerSettings(StackModel):
     ping: Ping | None = Field(None, description="connectivity monitoring with ocf:pacemaker:ping")
     config: SingleLine | None = Field(
         None,
-        description="a folder, relative to this file, with the cluster's own configuration, which runs unchanged: cib.xml, corosync.conf, files/ (copied onto every member) and setup.sh (run on every member at boot); the timing, quorum and fencing settings here then describe that configuration and must match it",
+        description=(
+            "a folder, relative to this file, with the cluster's own configuration, which runs unchanged: cib.xml, "
+            "corosync.conf, files/ (copied onto every member) and setup.sh (run on every member at boot); the "
+            "timing, quorum and fencing settings here then describe that configuration and must match it"
+        ),
     )
     ids: dict[Name, str] = Field(
         default_factory=dict,
@@ -136,7 +145,10 @@ class PacemakerSettings(StackModel):
     )
     down: list[str] = Field(
         default_factory=list,
-        description="with config: resources and members that the configuration keeps stopped, banned from all nodes or in standby; the cluster is healthy without them",
+        description=(
+            "with config: resources and members that the configuration keeps stopped, banned from all nodes or in "
+            "standby; the cluster is healthy without them"
+        ),
     )
     dlm: Dlm = Field(Dlm(), description="used if the topology has a cluster file system")
 

@@ -7,9 +7,8 @@ import shlex
 from collections.abc import Callable, Mapping
 from xml.etree import ElementTree as ET
 
-from fenceline.stacks.pacemaker.settings import settings_of
-from fenceline.core.key_derivation import derive_bytes
 from fenceline.core.errors import CommandFailed, FencelineError, UnreadableOutput
+from fenceline.core.key_derivation import derive_bytes
 from fenceline.daemons.seeding import seed_daemon
 from fenceline.guest.seed import Seed
 from fenceline.guest.ssh import Session
@@ -17,11 +16,11 @@ from fenceline.model.fencing import SBD
 from fenceline.model.storage import scsi_storage_kind
 from fenceline.model.topology import Topology
 from fenceline.stacks.base import SessionStack
-from fenceline.stacks.pacemaker import crm_mon, dlm, sbd
-from fenceline.stacks.pacemaker import custom_config
+from fenceline.stacks.pacemaker import crm_mon, custom_config, dlm, sbd
 from fenceline.stacks.pacemaker.cib import cib_xml
 from fenceline.stacks.pacemaker.corosync import AUTHKEY_BYTES, corosync_conf
 from fenceline.stacks.pacemaker.remote import seed_authkey, seed_remote
+from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.stacks.state import ClusterState
 
 #: crm_resource's exit status when it needs one active node and finds several (crm_exit_t).

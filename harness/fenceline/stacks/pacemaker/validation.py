@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from fenceline.stacks.pacemaker.settings import settings_of
 from fenceline.model.addressing import CLIENT_NAME, ping_address
 from fenceline.model.mistakes import Mistake
+from fenceline.stacks.pacemaker.settings import settings_of
 
 if TYPE_CHECKING:
     from fenceline.model.topology import Topology
@@ -22,7 +22,8 @@ def problems(topology: Topology) -> list[str]:
             messages.append(f"services.{name}.mistakes: vip-first needs a vip that is not the first of its group")
         if "sticky" in service.mistakes and not service.domain.failback:
             messages.append(
-                f"services.{name}.mistakes: sticky needs domain.failback: true; without failback the service stays anyway"
+                f"services.{name}.mistakes: sticky needs domain.failback: true; without failback the service stays "
+                "anyway"
             )
         if "not-announced" in service.mistakes and service.vip is None:
             messages.append(f"services.{name}.mistakes: not-announced needs a vip")
@@ -70,14 +71,16 @@ def _vote_problems(topology: Topology) -> Iterable[str]:
     if quorum.policy == "two_node":
         if quorum.auto_tie_breaker:
             yield (
-                f"{path}.auto_tie_breaker: with two_node both nodes keep quorum and fencing decides; set policy: majority to use a tie-breaker"
+                f"{path}.auto_tie_breaker: with two_node both nodes keep quorum and fencing decides; set policy: "
+                "majority to use a tie-breaker"
             )
         if weighted:
             yield f"nodes.{weighted[0]}.votes: with two_node each node has one vote"
     if quorum.last_man_standing and not quorum.wait_for_all:
         yield Mistake(
             "last-man-without-wait-for-all",
-            f"{path}.last_man_standing: without wait_for_all, a partition that has just booted can gain quorum on its own; set wait_for_all: true",
+            f"{path}.last_man_standing: without wait_for_all, a partition that has just booted can gain quorum on "
+            "its own; set wait_for_all: true",
         )
     votes = topology.votes_of(nodes)
     if not votes:
@@ -86,7 +89,8 @@ def _vote_problems(topology: Topology) -> Iterable[str]:
         heaviest = max(nodes, key=lambda node: topology.nodes[node].votes)
         yield Mistake(
             "one-node-is-quorum",
-            f"nodes.{heaviest}.votes: {topology.nodes[heaviest].votes} of {votes}: no partition has quorum without {heaviest}",
+            f"nodes.{heaviest}.votes: {topology.nodes[heaviest].votes} of {votes}: no partition has quorum without "
+            f"{heaviest}",
         )
 
 

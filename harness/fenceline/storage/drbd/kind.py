@@ -11,9 +11,9 @@ from operator import or_
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fenceline.model.impact import Impact, Link
 from fenceline.model.common_impacts import services_on
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS, journal_problems
+from fenceline.model.impact import Impact, Link
 from fenceline.model.managed_resources import AgentOperation, ManagedResource, Promotable
 from fenceline.model.stack import stacks_with
 from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, duplicate_problems
@@ -84,7 +84,8 @@ class DrbdKind(StorageKind):
             messages.append(f"{path}.size: {drbd.size} bytes is too small; use at least 4M")
         if drbd.fencing != "dont-care" and not topology.stack.manages_resources:
             messages.append(
-                f"{path}.fencing: {drbd.fencing} needs the stack {stacks_with('manages_resources')}; use dont-care with {topology.stack.kind}"
+                f"{path}.fencing: {drbd.fencing} needs the stack {stacks_with('manages_resources')}; use dont-care "
+                f"with {topology.stack.kind}"
             )
         if drbd.fencing == "resource-and-stonith" and topology.fencing.method == "none":
             messages.append(f"{path}.fencing: resource-and-stonith waits for fencing, but fencing.method is none")

@@ -29,11 +29,16 @@ class Drbd(Strict):
     shared_secret: bool = Field(True, description="the nodes authenticate each other: cram-hmac-alg sha1")
     fencing: Literal["dont-care", "resource-only", "resource-and-stonith"] = Field(
         "dont-care",
-        description="what a primary does when it loses its peer; all but dont-care call the cluster (crm-fence-peer.sh), so that an outdated replica is not promoted",
+        description=(
+            "what a primary does when it loses its peer; all but dont-care call the cluster (crm-fence-peer.sh), so "
+            "that an outdated replica is not promoted"
+        ),
     )
     resync_rate: Size | None = Field(
         None,
-        description="a fixed rate per second, for example 10M, regardless of other writes; absent: DRBD's dynamic controller",
+        description=(
+            "a fixed rate per second, for example 10M, regardless of other writes; absent: DRBD's dynamic controller"
+        ),
     )
     after_sb_0pri: Literal[
         "disconnect",

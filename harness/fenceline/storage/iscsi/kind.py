@@ -9,12 +9,12 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from fenceline.model.impact import Impact
 from fenceline.model.common_impacts import sbd_disks_lost, services_of, storage_lost
 from fenceline.model.fencing import SCSI
 from fenceline.model.filesystems import CLUSTER_FILESYSTEMS, journal_problems
+from fenceline.model.impact import Impact
 from fenceline.model.managed_resources import ManagedResource
-from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProtocol, host_problems, duplicate_problems
+from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProtocol, duplicate_problems, host_problems
 from fenceline.storage.iscsi.model import Iscsi, Lun
 
 if TYPE_CHECKING:

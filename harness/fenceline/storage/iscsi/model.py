@@ -28,7 +28,10 @@ class Lun(Strict):
         None,
         ge=1,
         le=32,
-        description="journals of gfs2 or node slots of ocfs2, which limit how many nodes can mount it; absent: one for each cluster node",
+        description=(
+            "journals of gfs2 or node slots of ocfs2, which limit how many nodes can mount it; absent: one for each "
+            "cluster node"
+        ),
     )
 
 

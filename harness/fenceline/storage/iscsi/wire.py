@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from fenceline.machines.network.tcp_stream import StreamParser, Segment
+from fenceline.machines.network.tcp_stream import Segment, StreamParser
 
 HEADER = 48  # bytes of a basic header segment
 _SCSI_COMMAND = 0x01

@@ -9,9 +9,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from fenceline.model.impact import Impact
 from fenceline.model.common_impacts import services_of, storage_lost
-from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProtocol, host_problems, duplicate_problems
+from fenceline.model.impact import Impact
+from fenceline.model.storage import STORAGE, Disk, Mount, StorageKind, WireProtocol, duplicate_problems, host_problems
 from fenceline.storage.nfs.model import Nfs
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from __future__ import annotations
 import struct
 from dataclasses import dataclass
 
-from fenceline.machines.network.tcp_stream import StreamParser, Segment
+from fenceline.machines.network.tcp_stream import Segment, StreamParser
 
 _LAST_FRAGMENT = 0x80000000  # flag in the record header
 _NFS_PROGRAM = 100003

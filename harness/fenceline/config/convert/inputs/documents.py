@@ -1,4 +1,5 @@
-"""Extract cluster files and commands from the code blocks of Markdown, reStructuredText, AsciiDoc and HTML documents."""
+"""Extract cluster files and commands from the code blocks of Markdown, reStructuredText, AsciiDoc and HTML
+documents."""
 
 from __future__ import annotations
 
@@ -8,11 +9,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from fenceline.config.convert.file_kinds import FileKind, is_cluster_file, is_document, detect_kind
+from fenceline.config.convert.file_kinds import FileKind, detect_kind, is_cluster_file, is_document
 from fenceline.config.convert.inputs.document_alternatives import AlternativeDetector, find_headings
-from fenceline.config.formats.shell.transcripts import Block, strip_session
-from fenceline.config.formats.source import UnusableDocument, DocumentExcerpt, Source
 from fenceline.config.convert.inputs.written_files import files_written_by
+from fenceline.config.formats.shell.transcripts import Block, strip_session
+from fenceline.config.formats.source import DocumentExcerpt, Source, UnusableDocument
 from fenceline.core.errors import FencelineError
 
 _ITEM = re.compile(r"\s*(?:[-*+]|\d+[.)])\s+")

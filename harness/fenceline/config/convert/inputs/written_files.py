@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from fenceline.config.convert.file_kinds import is_cluster_file, is_document, is_script, detect_kind
+from fenceline.config.convert.file_kinds import detect_kind, is_cluster_file, is_document, is_script
 from fenceline.config.formats.limits import InputLimitError
 from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
 from fenceline.config.formats.shell.variables import UNKNOWN, Status

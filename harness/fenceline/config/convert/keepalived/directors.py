@@ -8,15 +8,15 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Any
 
-from fenceline.config.formats.blocks import Directive, parse_blocks
 from fenceline.config.convert.draft import Draft
-from fenceline.config.formats.keepalived.preprocessor import INCLUDES, split_by_director, expand_includes
 from fenceline.config.convert.file_kinds import FileKind, register_file_kind
-from fenceline.config.convert.keepalived.virtual_servers import import_first_virtual_server, virtual_servers
-from fenceline.config.formats.names import identifier
 from fenceline.config.convert.keepalived.track_scripts import PROCESS_TRACKERS, import_proxy
-from fenceline.config.formats.source import DocumentExcerpt, Source
+from fenceline.config.convert.keepalived.virtual_servers import import_first_virtual_server, virtual_servers
+from fenceline.config.formats.blocks import Directive, parse_blocks
+from fenceline.config.formats.keepalived.preprocessor import INCLUDES, expand_includes, split_by_director
 from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, VrrpInstance, advert_mismatches
+from fenceline.config.formats.names import identifier
+from fenceline.config.formats.source import DocumentExcerpt, Source
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
@@ -118,7 +118,8 @@ def import_keepalived(draft: Draft, sources: Sequence[Source]) -> Draft:
     if not names:
         includes = ", ".join(directive.value for directive in first.root.all(*INCLUDES))
         raise FencelineError(
-            f"{first.source.name} has no vrrp_instance, and so no floating address{includes and f'. It includes {includes}: give that as well'}"
+            f"{first.source.name} has no vrrp_instance, and so no floating "
+            f"address{includes and f'. It includes {includes}: give that as well'}"
         )
     draft.raw["stack"] = {"kind": "keepalived"}
     services = {name: _import_instance(draft, directors, name, number) for number, name in enumerate(names)}
@@ -186,7 +187,8 @@ def _add_directors(draft: Draft, parsed: list[tuple[Source, Directive]], names: 
         others = [draft.node(f"lb{number}", source.at(1)) for number in range(2, 2 + max(peers, 1))]
         draft.note(
             source.at(1),
-            f"only one director's file was given: {', '.join(others)} {'is' if len(others) == 1 else 'are'} assumed to be the same, with a lower priority (or a higher one, if the file says BACKUP)",
+            f"only one director's file was given: {', '.join(others)} {'is' if len(others) == 1 else 'are'} assumed "
+            "to be the same, with a lower priority (or a higher one, if the file says BACKUP)",
         )
     return directors
 
@@ -244,7 +246,8 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
         for (line, _), reason in advert_mismatches(instances[0], configured):
             draft.note(
                 configured.at(line),
-                f"{name}: {reason}: the directors reject each other's adverts, and both hold the address: in the topology they accept them",
+                f"{name}: {reason}: the directors reject each other's adverts, and both hold the address: in the "
+                "topology they accept them",
             )
     return service
 
@@ -290,7 +293,8 @@ def _preference_order(draft: Draft, instances: list[_Instance], names: list[str]
     ]
     if len(instances) > 2 and len(masters) > 1:
         raise FencelineError(
-            f"{' and '.join(masters)} are each the MASTER: the document shows several clusters: copy the configuration of one cluster into separate files"
+            f"{' and '.join(masters)} are each the MASTER: the document shows several clusters: copy the "
+            "configuration of one cluster into separate files"
         )
     order = sorted(ranks, key=lambda name: -ranks[name])
     equal = [name for name in order[1:] if ranks[name] == ranks[order[0]]]
@@ -298,13 +302,15 @@ def _preference_order(draft: Draft, instances: list[_Instance], names: list[str]
         other = next(entry for entry in instances if entry.director.name == equal[0])
         draft.note(
             other.at(other.block.last("priority") or other.block),
-            f"{' and '.join([order[0], *equal])} have the same priority {ranks[order[0]]}: the higher address wins, and neither preempts the other; in the topology {order[0]} is the first, without failback",
+            f"{' and '.join([order[0], *equal])} have the same priority {ranks[order[0]]}: the higher address wins, "
+            f"and neither preempts the other; in the topology {order[0]} is the first, without failback",
         )
     for predecessor, successor in pairwise(order):
         if ranks[predecessor] == ranks[successor] != ranks[order[0]]:
             draft.note(
                 instances[0].at(instances[0].block),
-                f"{predecessor} and {successor} have the same priority {ranks[predecessor]}: the higher address wins; in the topology {predecessor} comes first",
+                f"{predecessor} and {successor} have the same priority {ranks[predecessor]}: the higher address "
+                f"wins; in the topology {predecessor} comes first",
             )
     others = [name for name in draft.cluster_nodes if name not in ranks]
     best = _preferred(instances)
@@ -325,7 +331,8 @@ def _preference_order(draft: Draft, instances: list[_Instance], names: list[str]
         elif nopreempt is not None and best.nopreempt is None:
             draft.note(
                 entry.at(nopreempt),
-                f"nopreempt of {entry.director.name}: without effect, as {best.director.name} is preferred and preempts",
+                f"nopreempt of {entry.director.name}: without effect, as {best.director.name} is preferred and "
+                "preempts",
             )
     return order, best.effective_nopreempt is None and not equal
 

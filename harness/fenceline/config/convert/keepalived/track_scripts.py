@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.source import Source
 from fenceline.model.units import format_duration
 
@@ -60,7 +60,8 @@ def import_proxy(
             options += f", {' '.join(tracked.words[1:])}" if tracked.words[1:] else ""
             draft.note(
                 location,
-                f"{script.name} {tracked.name} ({command.value}{options}): not expressed: this check does not move the addresses in the topology",
+                f"{script.name} {tracked.name} ({command.value}{options}): not expressed: this check does not move "
+                "the addresses in the topology",
             )
         elif proxy is not None:
             draft.note(

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, get_args
 
-from fenceline.config.formats.blocks import Directive
 from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
 from fenceline.model.service import VirtualServer
@@ -51,7 +51,8 @@ def import_first_virtual_server(draft: Draft, source: Source, servers: list[Dire
             protocol = server.last("protocol")
             draft.note(
                 source.at(server.line),
-                f"{' '.join(server.words)}{f' ({protocol.value})' if protocol else ''}: left out: a topology has one virtual server per address, and keeps that on port {resource['port']}",
+                f"{' '.join(server.words)}{f' ({protocol.value})' if protocol else ''}: left out: a topology has one "
+                f"virtual server per address, and keeps that on port {resource['port']}",
             )
         else:
             resource = import_virtual_server(draft, source, server)

@@ -4,31 +4,31 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from fenceline.config.formats.blocks import Directive
-from fenceline.config.formats.cib.values import (
-    canonical_property,
-    merged_section,
-    NODE_STATES,
-    Settings,
-    node_attribute_note,
-    convert_duration,
-    is_true,
-    resolve_references,
-    is_default,
-    read_settings,
-)
 from fenceline.config.convert.cman import below_pacemaker
-from fenceline.config.convert.pacemaker.corosync import import_corosync
-from fenceline.config.formats.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
 from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pacemaker.fence_devices import device_targets
-from fenceline.config.formats.ha_cf import as_corosync_conf
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
-from fenceline.config.formats.cib.upgrade import upgrade_cib
+from fenceline.config.convert.pacemaker.corosync import import_corosync
+from fenceline.config.convert.pacemaker.fence_devices import device_targets
 from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS
 from fenceline.config.convert.pacemaker.resources import ResourceConverter
-from fenceline.config.formats.source import Source
+from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.tags import expand_tags
+from fenceline.config.formats.cib.upgrade import upgrade_cib
+from fenceline.config.formats.cib.values import (
+    NODE_STATES,
+    Settings,
+    canonical_property,
+    convert_duration,
+    is_default,
+    is_true,
+    merged_section,
+    node_attribute_note,
+    read_settings,
+    resolve_references,
+)
+from fenceline.config.formats.corosync import are_listed_by_address, nodelist_nodes, parse_corosync
+from fenceline.config.formats.ha_cf import as_corosync_conf
+from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.core.errors import FencelineError
 
@@ -84,12 +84,14 @@ def import_cib(draft: Draft, source: Source, root: Element, corosync: tuple[Sour
     for name, key, value, line in transient_node_states(root):
         draft.note(
             source.at(line),
-            f"attribute {key}={value} of the node {name}, until it restarts: not expressed: {NODE_STATES[key]} in the source, but not in the topology",
+            f"attribute {key}={value} of the node {name}, until it restarts: not expressed: {NODE_STATES[key]} in "
+            "the source, but not in the topology",
         )
     links = import_corosync(draft, *corosync, ids) if corosync else 1
     if not draft.cluster_nodes:
         raise draft.error_with_notes(
-            f"{source.name} names no node: export it from a running cluster (cibadmin --query), or also give a corosync.conf with a nodelist"
+            f"{source.name} names no node: export it from a running cluster (cibadmin --query), or also give a "
+            "corosync.conf with a nodelist"
         )
     raw_properties = read_settings(draft, source, merged_section(configuration, "crm_config"), "cluster_property_set")
     spelling = {canonical_property(name): name for name in raw_properties}
@@ -106,7 +108,8 @@ def import_cib(draft: Draft, source: Source, root: Element, corosync: tuple[Sour
         quorum["policy"] = "two_node" if len(draft.cluster_nodes) == 2 else "majority"
         draft.note(
             source.name,
-            f"a CIB does not define votes, timing and links: quorum {quorum['policy']}, token 1s, one heartbeat network (also give corosync.conf)",
+            f"a CIB does not define votes, timing and links: quorum {quorum['policy']}, token 1s, one heartbeat "
+            "network (also give corosync.conf)",
         )
     ResourceConverter(draft, source, configuration, defaults, properties).convert()
     if not draft.raw["services"]:
@@ -252,7 +255,8 @@ def _import_resource_defaults(draft: Draft, properties: Settings, defaults: Sett
             if value.strip() == "0":
                 draft.note(
                     location,
-                    "migration-threshold=0: a failed start is retried on the same node forever: the topology retries on another node",
+                    "migration-threshold=0: a failed start is retried on the same node forever: the topology retries "
+                    "on another node",
                 )
         elif (name, value.lower()) == ("target-role", "stopped"):
             draft.note(

@@ -7,11 +7,11 @@ import re
 from collections.abc import Collection, Sequence
 from itertools import combinations, pairwise, product
 
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.pacemaker.constraints import Constraints
+from fenceline.config.convert.pacemaker.rules import connectivity_rule, format_rule, rule_scores
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import INFINITY, parse_score
-from fenceline.config.convert.pacemaker.constraints import Constraints
-from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.pacemaker.rules import connectivity_rule, format_rule, rule_scores
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 
@@ -181,13 +181,15 @@ class ConstraintReader:
         if all_rules and not rules and not any(nodes for nodes, _ in scores):
             draft.note(
                 location,
-                f"{label} ({', '.join(names)}): without effect: it matches none of the nodes: {'; '.join(map(format_rule, all_rules))}",
+                f"{label} ({', '.join(names)}): without effect: it matches none of the nodes: "
+                f"{'; '.join(map(format_rule, all_rules))}",
             )
             return
         if constraint.get("id").startswith("drbd-fence-by-handler"):
             draft.note(
                 location,
-                f"{label}: left over from an outage by DRBD's fence handler: not expressed: all replicas start up to date",
+                f"{label}: left over from an outage by DRBD's fence handler: not expressed: all replicas start up to "
+                "date",
             )
             return
         # A ban on running is also a ban on promotion.
@@ -234,12 +236,14 @@ class ConstraintReader:
         if group is not None and (banned := [node for node, score in pairs if score < 0]):
             draft.note(
                 location,
-                f"{label}: it keeps {constraint.get('rsc')} off {' and '.join(banned)}, where Pacemaker still starts the earlier members of {group.get('id')}: the topology starts none of them there",
+                f"{label}: it keeps {constraint.get('rsc')} off {' and '.join(banned)}, where Pacemaker still starts "
+                f"the earlier members of {group.get('id')}: the topology starts none of them there",
             )
         if mirror and is_ban:
             draft.note(
                 location,
-                f"{label}: {mirror} is never on {' and '.join(node for node, _ in pairs)}: the topology has a replica there, which is never promoted",
+                f"{label}: {mirror} is never on {' and '.join(node for node, _ in pairs)}: the topology has a "
+                "replica there, which is never promoted",
             )
         for name, (node, score) in product(names, pairs):
             if mirror:
@@ -397,12 +401,14 @@ class ConstraintReader:
             if then_action.lower() in ("promote", "demote") and then not in self._mirrors:
                 draft.note(
                     location,
-                    f"{description}: {then} has no action of its own, and never performs that of the first resource: it waits for nothing in the source, but for the promotion of {first} in the topology",
+                    f"{description}: {then} has no action of its own, and never performs that of the first resource: "
+                    f"it waits for nothing in the source, but for the promotion of {first} in the topology",
                 )
             if booleans.PACEMAKER.is_false(constraint.get("symmetrical")):
                 draft.note(
                     location,
-                    f"{description}: symmetrical={constraint.get('symmetrical')}: the stop order is undefined; in the topology {then} stops first",
+                    f"{description}: symmetrical={constraint.get('symmetrical')}: the stop order is undefined; in "
+                    f"the topology {then} stops first",
                 )
 
     def _sets(self, constraint: Element, location: str, label: str) -> list[Element]:
@@ -410,7 +416,8 @@ class ConstraintReader:
         if len(sets) == 1 and not _is_sequential(sets[0]):
             self._draft.note(
                 location,
-                f"{label}: sequential=false, and no other set: it does not constrain its resources, in the source or in the topology",
+                f"{label}: sequential=false, and no other set: it does not constrain its resources, in the source or "
+                "in the topology",
             )
         return sets
 

@@ -6,8 +6,8 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from fenceline.config.formats.cib.values import INFINITY
 from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.cib.values import INFINITY
 
 
 @dataclass
@@ -185,7 +185,8 @@ class Constraints:
         if stickiness < 0:
             draft.note(
                 location,
-                f"{members[0]}: resource-stickiness {stickiness}: it leaves its node whenever another node may run it: in the topology it stays",
+                f"{members[0]}: resource-stickiness {stickiness}: it leaves its node whenever another node may run "
+                "it: in the topology it stays",
             )
             stickiness = 0
         # The second node takes over, so failback depends on the first node's lead over the second.
@@ -194,7 +195,8 @@ class Constraints:
         if not domain["failback"] and scores[0] - worst > stickiness:
             draft.note(
                 location,
-                f"{members[0]}: when a better node returns, it fails back from {nodes[-1]} but not from {nodes[1]}: in the topology it stays where it is",
+                f"{members[0]}: when a better node returns, it fails back from {nodes[-1]} but not from {nodes[1]}: "
+                "in the topology it stays where it is",
             )
         if banned:
             domain["restricted"] = True

@@ -7,23 +7,25 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fenceline.config.formats.corosync import nodelist_nodes, node_names
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.file_kinds import FileKind, register_file_kind
+from fenceline.config.convert.pacemaker.votequorum import import_quorum
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.corosync import (
-    is_ring_address_key,
     count_links,
+    is_ring_address_key,
+    node_names,
+    nodelist_nodes,
     note_unknown_options,
     value_of,
     values_of,
 )
-from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.file_kinds import FileKind, register_file_kind
 from fenceline.config.formats.names import is_address
 from fenceline.config.formats.source import Source
-from fenceline.config.convert.pacemaker.votequorum import import_quorum
 from fenceline.model.units import format_duration, parse_duration
 
-#: Options that get no "not expressed" note: they are converted, or irrelevant because the test network has its own addresses.
+#: Options that get no "not expressed" note: they are converted, or irrelevant because the test network has its own
+#: addresses.
 _KNOWN_OPTIONS = {
     "totem": {
         "version",
@@ -179,7 +181,8 @@ def _import_votes(draft: Draft, nodes: Sequence[tuple[Source, Directive]], ids: 
             draft.raw["nodes"][machine]["votes"] = votes
         draft.note(
             source.at(node.line),
-            f"{machine or 'a node'} has {votes} votes: {'kept' if is_kept else 'every node has one vote in the topology'}",
+            f"{machine or 'a node'} has {votes} votes: "
+            f"{'kept' if is_kept else 'every node has one vote in the topology'}",
         )
 
 
@@ -232,7 +235,8 @@ def _import_totem(draft: Draft, source: Source, block: Directive, stack: dict[st
         if (configured := values.get("crypto_hash")) and configured.value != "none":
             draft.note(
                 source.at(configured.line),
-                f"crypto_hash {configured.value} without a crypto_cipher: messages are signed but not encrypted: the topology does neither",
+                f"crypto_hash {configured.value} without a crypto_cipher: messages are signed but not encrypted: the "
+                "topology does neither",
             )
     for key, default in (("transport", "knet"), ("rrp_mode", "passive"), ("link_mode", "passive")):
         if key in values and values[key].value not in (default, "none"):

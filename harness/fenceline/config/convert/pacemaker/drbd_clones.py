@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Collection
 from itertools import zip_longest
 
-from fenceline.config.formats.cib.values import Settings
-from fenceline.config.convert.pacemaker.constraints import Constraints
 from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.pacemaker.constraints import Constraints
+from fenceline.config.formats.cib.values import Settings
+from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.names import drbd_resource_name
 from fenceline.config.formats.source import Source
-from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.formats.xml_tree import Element
 
 
@@ -65,7 +65,8 @@ class DrbdClones:
         if unknown and len(unknown) + len(devices) > 2:
             draft.note(
                 self._source.name,
-                f"it is not known which of {', '.join(sorted(devices)) or 'its devices'} is the DRBD resource {', '.join(unknown.values())}: they are matched in order (give drbd.conf as well)",
+                f"it is not known which of {', '.join(sorted(devices)) or 'its devices'} is the DRBD resource "
+                f"{', '.join(unknown.values())}: they are matched in order (give drbd.conf as well)",
             )
         for device, name in zip_longest(sorted(devices), unknown.values()):
             if device is not None:  # an extra device is another volume, or an auto-promoted resource
@@ -77,7 +78,8 @@ class DrbdClones:
                 configured["dual_primary"] = False
                 draft.note(
                     self._location_of(clone),
-                    f"{clone}: one node is primary, though DRBD would allow two (allow-two-primaries): the topology allows one",
+                    f"{clone}: one node is primary, though DRBD would allow two (allow-two-primaries): the topology "
+                    "allows one",
                 )
             self._map_logical_volume(clone, name, constraints)
             self._bind_to_filesystem(clone, name, constraints)
@@ -90,7 +92,8 @@ class DrbdClones:
             else:
                 draft.note(
                     self._location_of(first_clone),
-                    f"{first_clone} and {second_clone} are promoted {'together' if together else 'apart'}: not expressed: no service uses one of them",
+                    f"{first_clone} and {second_clone} are promoted {'together' if together else 'apart'}: not "
+                    "expressed: no service uses one of them",
                 )
         return unconfigured
 
@@ -138,7 +141,8 @@ class DrbdClones:
             if unit not in colocated:
                 self._draft.note(
                     self._location_of(unit),
-                    f"{unit} is on the DRBD resource {mirror}, and no colocation keeps it where {clone} is promoted: the topology does",
+                    f"{unit} is on the DRBD resource {mirror}, and no colocation keeps it where {clone} is promoted: "
+                    "the topology does",
                 )
         for unit in constraints.apart_from_promoted.get(clone, ()):
             if anchor is None:
@@ -152,7 +156,8 @@ class DrbdClones:
             for unit in dict.fromkeys(constraints.with_promoted.get(clone, ())):
                 self._draft.note(
                     self._location_of(unit),
-                    f"{unit} is where {clone} is promoted: not expressed: in the topology nothing mounts or promotes {mirror}",
+                    f"{unit} is where {clone} is promoted: not expressed: in the topology nothing mounts or promotes "
+                    f"{mirror}",
                 )
         early = constraints.before_promotion.get(clone, [])
         constraints.ordered += [

@@ -5,16 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from fenceline.config.formats.cib.fencing import (
-    IPMI_AGENTS,
-    DUMMY_AGENTS,
-    TEST_ONLY_AGENTS,
-    CONNECTION_PARAMETERS,
-    parse_targets,
-)
-from fenceline.config.formats.cib.values import Settings, convert_duration, is_default, read_settings, format_pair
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, note_operation_settings
+from fenceline.config.formats.cib.fencing import (
+    CONNECTION_PARAMETERS,
+    DUMMY_AGENTS,
+    IPMI_AGENTS,
+    TEST_ONLY_AGENTS,
+    parse_targets,
+)
+from fenceline.config.formats.cib.values import Settings, convert_duration, format_pair, is_default, read_settings
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.model.units import parse_duration
@@ -102,7 +102,8 @@ def _note_no_device(draft: Draft, source: Source, watchdog: str) -> None:
     else:
         draft.note(
             source.name,
-            "stonith-enabled without a device: Pacemaker would start no resource; the topology has a virtual BMC per node",
+            "stonith-enabled without a device: Pacemaker would start no resource; the topology has a virtual BMC per "
+            "node",
         )
 
 

@@ -10,10 +10,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from fenceline.config.formats.cib.fencing import level_devices
-from fenceline.config.formats.cib.values import read_settings
 from fenceline.config.convert.draft import Draft
-from fenceline.config.formats.cib.fencing import IPMI_AGENTS, parse_targets
+from fenceline.config.formats.cib.fencing import IPMI_AGENTS, level_devices, parse_targets
+from fenceline.config.formats.cib.values import read_settings
 from fenceline.config.formats.names import identifier
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
@@ -43,7 +42,8 @@ Levels = Mapping[str, Sequence[Sequence[FenceDevice]]]
 
 
 def convert_levels(draft: Draft, levels: Levels) -> dict[str, Any] | None:
-    """Return the ``fencing`` settings for each node's ``levels``, or None if a topology cannot express them as levels."""
+    """Return the ``fencing`` settings for each node's ``levels``, or None if a topology cannot express them as
+    levels."""
     depths = {len(node_levels) for node_levels in levels.values()}
     if set(levels) != set(draft.cluster_nodes) or len(depths) != 1 or min(depths) < 2:
         return None

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from fenceline.config.formats import booleans
-from fenceline.config.formats.cib.values import convert_duration, is_default, read_settings, format_pair
 from fenceline.config.convert.draft import Draft
+from fenceline.config.formats import booleans
+from fenceline.config.formats.cib.values import convert_duration, format_pair, is_default, read_settings
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.model.units import parse_duration
@@ -43,7 +43,8 @@ def import_operations(draft: Draft, source: Source, primitive: Element, resource
                 interval = "0s"
                 draft.note(
                     location,
-                    f"{primitive.get('id')}: its monitor is off (enabled={op.get('enabled')}): a failure goes unnoticed, also in the topology",
+                    f"{primitive.get('id')}: its monitor is off (enabled={op.get('enabled')}): a failure goes "
+                    "unnoticed, also in the topology",
                 )
                 op = replace(op, attributes={**op.attributes, "enabled": ""})
             elif not parse_duration(interval):
@@ -56,7 +57,8 @@ def import_operations(draft: Draft, source: Source, primitive: Element, resource
             elif interval != resource["monitor"]:
                 draft.note(
                     location,
-                    f"{primitive.get('id')}: a second monitor, every {interval}{f', OCF_CHECK_LEVEL {depth}' if depth else ''}: not expressed",
+                    f"{primitive.get('id')}: a second monitor, every "
+                    f"{interval}{f', OCF_CHECK_LEVEL {depth}' if depth else ''}: not expressed",
                 )
             seen.add("monitor")
         elif op.get("role").lower() == "stopped":
@@ -71,7 +73,8 @@ def import_operations(draft: Draft, source: Source, primitive: Element, resource
     if has_timeouts:
         draft.note(
             source.at(primitive.line),
-            f"{primitive.get('id')}: timeouts of operations are replaced by Fenceline's defaults: 20 s for monitor, 40 s for start and stop",
+            f"{primitive.get('id')}: timeouts of operations are replaced by Fenceline's defaults: 20 s for monitor, "
+            "40 s for start and stop",
         )
 
 

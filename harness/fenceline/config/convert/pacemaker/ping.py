@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from fenceline.config.formats.cib.values import convert_duration, read_settings
-from fenceline.config.convert.pacemaker.constraints import Constraints
 from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.pacemaker.constraints import Constraints
+from fenceline.config.formats.cib.values import convert_duration, read_settings
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.model.addressing import CLIENT_NAME

@@ -9,26 +9,26 @@ from __future__ import annotations
 import re
 from typing import Any
 
+from fenceline.config.convert.draft import Draft
+from fenceline.config.convert.draft_resources import DAEMONS
 from fenceline.config.convert.pacemaker import cluster_filesystems
+from fenceline.config.convert.pacemaker.constraint_reader import ConstraintReader
+from fenceline.config.convert.pacemaker.constraints import Constraints
+from fenceline.config.convert.pacemaker.drbd_clones import DrbdClones
+from fenceline.config.convert.pacemaker.fence_devices import import_stonith
+from fenceline.config.convert.pacemaker.fence_levels import convert_levels, read_levels
+from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, import_operations, note_operation_settings
+from fenceline.config.convert.pacemaker.ping import find_ping, import_ping, ping_attribute, require_ping
 from fenceline.config.formats.cib.values import (
     INFINITY,
     Settings,
     convert_duration,
-    is_true,
+    format_pair,
     is_default,
+    is_true,
     parse_score,
     read_settings,
-    format_pair,
 )
-from fenceline.config.convert.pacemaker.constraint_reader import ConstraintReader
-from fenceline.config.convert.pacemaker.constraints import Constraints
-from fenceline.config.convert.draft import Draft
-from fenceline.config.convert.draft_resources import DAEMONS
-from fenceline.config.convert.pacemaker.fence_devices import import_stonith
-from fenceline.config.convert.pacemaker.fence_levels import convert_levels, read_levels
-from fenceline.config.convert.pacemaker.drbd_clones import DrbdClones
-from fenceline.config.convert.pacemaker.operations import DEFAULT_SETTINGS, import_operations, note_operation_settings
-from fenceline.config.convert.pacemaker.ping import ping_attribute, import_ping, find_ping, require_ping
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 
@@ -146,7 +146,8 @@ class ResourceConverter(DrbdClones):
         if moved and len(independent) > 1:
             self._draft.note(
                 self._without_stickiness[moved[0]],
-                f"{', '.join(moved)}: resource-stickiness is 0: Pacemaker may move them to balance the load when a node returns: in the topology they stay",
+                f"{', '.join(moved)}: resource-stickiness is 0: Pacemaker may move them to balance the load when a "
+                "node returns: in the topology they stay",
             )
 
     def _import_fencing(self) -> None:
@@ -350,7 +351,8 @@ class ResourceConverter(DrbdClones):
         if before and "interleave" not in {**self._defaults, **meta}:
             self._draft.note(
                 location,
-                f"{name} is not interleaved: it waits until {' and '.join(before)} runs on every node, but in the topology only for its own node",
+                f"{name} is not interleaved: it waits until {' and '.join(before)} runs on every node, but in the "
+                "topology only for its own node",
             )
         for key, (value, value_location) in meta.items():
             if not _is_clone_default(key, value) and not is_default(
@@ -369,7 +371,8 @@ class ResourceConverter(DrbdClones):
         return self._draft.service(name, location, group, {}, everywhere=True)
 
     def _stickiness_and_priority(self, name: str) -> tuple[int, int]:
-        """Return (stickiness, priority) of the unit ``name``, summed over its primitives. Note other meta attributes."""
+        """Return (stickiness, priority) of the unit ``name``, summed over its primitives. Note other meta
+        attributes."""
         outer = self._meta(self._elements[name])
         default = self._defaults.get(
             "resource-stickiness", self._properties.get("default-resource-stickiness", ("0", ""))

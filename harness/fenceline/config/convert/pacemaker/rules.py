@@ -6,8 +6,8 @@ import operator
 import re
 from collections.abc import Mapping
 
-from fenceline.config.formats.cib.values import INFINITY, parse_score
 from fenceline.config.convert.draft import Draft
+from fenceline.config.formats.cib.values import INFINITY, parse_score
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from fenceline.config.convert.pacemaker.cib import COMPANION_KINDS, find_corosync_conf, import_cib
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
+from fenceline.config.convert.pacemaker.cib import COMPANION_KINDS, find_corosync_conf, import_cib
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.crm.parser import parse_crm
 from fenceline.config.formats.pcs.config_output import parse_pcs_config

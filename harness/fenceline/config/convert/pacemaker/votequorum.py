@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.corosync import note_unknown_options, value_of, values_of
-from fenceline.config.convert.draft import Draft
 from fenceline.config.formats.source import Source
 from fenceline.model.units import format_duration
 
@@ -182,7 +182,8 @@ def _import_device(
             )
             draft.note(
                 source.at(net_options["host"].line),
-                f"the quorum device {net_options['host'].value}: the machine {QUORUM_HOST}{f', keeping {kept}' if kept else ''}",
+                f"the quorum device {net_options['host'].value}: the machine "
+                f"{QUORUM_HOST}{f', keeping {kept}' if kept else ''}",
             )
         note_unknown_options(draft, source, net, _KNOWN_NET_OPTIONS)
     if votes and votes.value != str(_device_votes(draft, device)):
@@ -194,7 +195,8 @@ def _import_device(
             for line in () if value_of(directive, "mode") in ("", "off") else directive.body or ():  # off by default
                 draft.note(
                     source.at(line.line),
-                    f"heuristics: {' '.join(line.words)}: not expressed: the quorum device decides by connectivity alone",
+                    f"heuristics: {' '.join(line.words)}: not expressed: the quorum device decides by connectivity "
+                    "alone",
                 )
         elif directive.name.rstrip(":") not in ("votes", "model", "net", *_DEVICE_TIMES):
             draft.note(source.at(directive.line), f"device: {' '.join(directive.words)}: not expressed")

@@ -82,7 +82,8 @@ def upgrade_cib(root: Element) -> Element:
 
 
 def _upgrade_constraint(constraint: Element) -> None:
-    """Rename ``from`` and ``to``. In an order constraint, ``from`` starts after ``to`` unless the type is ``before``."""
+    """Rename ``from`` and ``to``. In an order constraint, ``from`` starts after ``to`` unless the type is
+    ``before``."""
     attributes = constraint.attributes
     if "from" not in attributes:
         return

@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from fenceline.config.formats import booleans
-from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.limits import Allowance
+from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
 from fenceline.core.masking import is_secret

@@ -10,8 +10,8 @@ from collections.abc import Callable, Sequence
 
 from fenceline.config.formats.cib.builder import (
     CibBuilder,
-    add_element,
     add_agent,
+    add_element,
     add_operation,
     add_pairs,
     add_rule,
@@ -20,8 +20,8 @@ from fenceline.config.formats.cib.builder import (
     split_statement,
 )
 from fenceline.config.formats.cib.values import node_attribute_note
-from fenceline.config.formats.crm.clauses import SET_KEYWORDS, parse_clauses, cib_score, parse_value_set
-from fenceline.config.formats.crm.statements import extract_statements, add_node_statements
+from fenceline.config.formats.crm.clauses import SET_KEYWORDS, cib_score, parse_clauses, parse_value_set
+from fenceline.config.formats.crm.statements import add_node_statements, extract_statements
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.shell.other_tools import note_other_tools
 from fenceline.config.formats.source import Source

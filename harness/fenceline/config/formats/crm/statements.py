@@ -14,9 +14,9 @@ from collections.abc import Sequence
 from fenceline.config.formats.cib.builder import logical_lines
 from fenceline.config.formats.crm.truncation import OPTION_STATEMENTS
 from fenceline.config.formats.notes import NoteCollector
-from fenceline.config.formats.shell.unknown_variables import drop_unknown_pairs
-from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
 from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
+from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX
+from fenceline.config.formats.shell.unknown_variables import drop_unknown_pairs
 from fenceline.config.formats.shell.variables import UNKNOWN, Status, is_known
 from fenceline.config.formats.source import JoinedSource, Source
 

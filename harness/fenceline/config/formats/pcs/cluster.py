@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.formats.cib.builder import add_element, split_pairs, set_pairs
+from fenceline.config.formats.cib.builder import add_element, set_pairs, split_pairs
 from fenceline.config.formats.cib.values import node_attribute_note
 from fenceline.config.formats.pcs.state import PcsState
 

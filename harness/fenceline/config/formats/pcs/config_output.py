@@ -10,8 +10,8 @@ from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.builder import (
     CibBuilder,
     Word,
-    add_element,
     add_agent,
+    add_element,
     add_expression,
     add_operation,
     add_pairs,

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 
-from fenceline.config.formats.pcs import removal
 from fenceline.config.formats.cib.builder import add_element, add_rule, split_pairs
+from fenceline.config.formats.pcs import removal
 from fenceline.config.formats.pcs.state import PcsState
 
 _ROLES = ("master", "slave", "started", "stopped", "promoted", "unpromoted")

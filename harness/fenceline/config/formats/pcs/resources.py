@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from fenceline.config.formats.pcs import removal
-from fenceline.config.formats.cib.agent_defaults import advised_timeout_s, advised_monitor_intervals
+from fenceline.config.formats.cib.agent_defaults import advised_monitor_intervals, advised_timeout_s
 from fenceline.config.formats.cib.builder import (
-    add_element,
     add_agent,
+    add_element,
     add_operation,
     add_pairs,
-    split_pairs,
     set_pairs,
+    split_pairs,
 )
+from fenceline.config.formats.pcs import removal
 from fenceline.config.formats.pcs.state import PcsState
 from fenceline.config.formats.xml_tree import Element
 

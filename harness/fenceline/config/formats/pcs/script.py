@@ -11,8 +11,6 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from fenceline.config.formats.pcs import cluster, constraints, removal
-from fenceline.config.formats.pcs import resources
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.builder import (
     Word,
@@ -20,10 +18,11 @@ from fenceline.config.formats.cib.builder import (
     line_of,
 )
 from fenceline.config.formats.notes import NoteCollector
-from fenceline.config.formats.shell.other_tools import note_other_tools
-from fenceline.config.formats.shell.unknown_variables import is_optional_pair, name_unknown_variables
+from fenceline.config.formats.pcs import cluster, constraints, removal, resources
 from fenceline.config.formats.pcs.state import PcsState
 from fenceline.config.formats.shell.interpreter import interpret_script, show_unknown
+from fenceline.config.formats.shell.other_tools import note_other_tools
+from fenceline.config.formats.shell.unknown_variables import is_optional_pair, name_unknown_variables
 from fenceline.config.formats.shell.variables import Status, is_known
 from fenceline.config.formats.source import Source
 from fenceline.config.formats.xml_tree import Element
@@ -248,7 +247,8 @@ class _PcsHandler:
                 self._notes.note(
                     self._source.at(self.state.line),
                     show_unknown(
-                        f"pcs {' '.join(words[:2])}: {word}: unknown variable: named {name_unknown_variables(word)} in the topology"
+                        f"pcs {' '.join(words[:2])}: {word}: unknown variable: named {name_unknown_variables(word)} "
+                        "in the topology"
                     ),
                 )
                 word = Word(name_unknown_variables(word), line_of(word, self.state.line))

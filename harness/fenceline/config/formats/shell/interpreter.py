@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, cast
 
 from fenceline.config.formats.cib.builder import Word, line_of
 from fenceline.config.formats.limits import MIB, Allowance, cpu_limit
-from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX, blank_output
-from fenceline.config.formats.shell.control_flow import Jump, CommandHandler
-from fenceline.config.formats.shell.commands import apply_filter, wrapped_commands, xargs_commands, command_output
+from fenceline.config.formats.shell.commands import apply_filter, command_output, wrapped_commands, xargs_commands
+from fenceline.config.formats.shell.control_flow import CommandHandler, Jump
 from fenceline.config.formats.shell.streams import COMPOUND_STATEMENTS, Streams
+from fenceline.config.formats.shell.transcripts import HISTORY_PREFIX, blank_output
 from fenceline.config.formats.shell.variables import (
     UNKNOWN,
     Status,
@@ -115,7 +115,8 @@ def interpret_script(source: Source, handler: CommandHandler) -> None:
         if node.is_missing or (node.type == "ERROR" and first_byte in (b"'", b'"')):
             if node.is_missing and node.type == ";":
                 raise FencelineError(
-                    f"{source.at(node.start_point[0] + 1)}: bash refuses this line: put parentheses and other special characters in quotation marks: '( a b )'"
+                    f"{source.at(node.start_point[0] + 1)}: bash refuses this line: put parentheses and other "
+                    "special characters in quotation marks: '( a b )'"
                 )
             problem = "a quotation mark is not closed"
             if node.is_missing and node.type != '"':
@@ -247,7 +248,8 @@ class _Interpreter(Streams):
         return Status.UNKNOWN
 
     def _is_relevant(self, name: str) -> bool:
-        """Return whether the handler wants the command ``name``, or ``name`` is a function that calls such a command."""
+        """Return whether the handler wants the command ``name``, or ``name`` is a function that calls such a
+        command."""
         body = self._functions.get(name)
         return name in self._handler.commands or (
             body is not None

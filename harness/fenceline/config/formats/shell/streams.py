@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from fenceline.config.formats.cib.builder import line_of
-from fenceline.config.formats.shell.control_flow import ControlFlow
 from fenceline.config.formats.shell.commands import apply_filter, command_output
+from fenceline.config.formats.shell.control_flow import ControlFlow
 from fenceline.config.formats.shell.variables import Status, is_known
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable
 from enum import Enum
 
-from fenceline.config.formats.shell.patterns import match_operand_to_regex, glob_to_regex, unquote, split_condition
+from fenceline.config.formats.shell.patterns import glob_to_regex, match_operand_to_regex, split_condition, unquote
 
 #: Private-use characters that enclose the name of an unknown value.
 _BEGIN, _END = "\ue000", "\ue001"
@@ -59,7 +59,8 @@ def is_known(text: str) -> bool:
 
 
 class Status(Enum):
-    """The exit status of a command. ``ASSUMED_SUCCESS`` is for a command that was not evaluated but normally succeeds."""
+    """The exit status of a command. ``ASSUMED_SUCCESS`` is for a command that was not evaluated but normally
+    succeeds."""
 
     SUCCESS, FAILURE, ASSUMED_SUCCESS, UNKNOWN = range(4)
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping
 
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_NOTHING, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.source.fence_devices import typical_fencing_s
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.line_files import LocatedValue
@@ -20,7 +20,8 @@ def booth_files(
 ) -> Iterator[tuple[InputFile, dict[str, list[LocatedValue]], dict[str, dict[str, LocatedValue]]]]:
     """Yield (file, members, tickets) for each booth.conf in the input.
 
-    ``booth_members`` maps "site" and "arbitrator" to their addresses. ``tickets`` maps each ticket name to its settings,
+    ``booth_members`` maps "site" and "arbitrator" to their addresses. ``tickets`` maps each ticket name to its
+    settings,
     including the inherited defaults.
     """
     for file in config.service_files:
@@ -53,7 +54,10 @@ def ticket_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if constraint.get("loss-policy").lower() == "freeze":
             yield diagnostic_at(
                 config.cib.at(constraint),
-                message=f"{constraint.get('id')}: loss-policy=freeze: the service keeps running without the ticket, while the site that gets the ticket also starts it",
+                message=(
+                    f"{constraint.get('id')}: loss-policy=freeze: the service keeps running without the ticket, "
+                    "while the site that gets the ticket also starts it"
+                ),
             )
 
 
@@ -69,7 +73,10 @@ def check_partial_ticket_coverage(config: CibConfig, _budget: float) -> Iterator
             if earlier and not ticketed & {cib.top_level_id_of(name), *earlier}:
                 yield diagnostic_at(
                     cib.at(constraint),
-                    message=f"{constraint.get('id')}: {name} needs the ticket, but {', '.join(earlier)} in the same group does not and runs at both sites",
+                    message=(
+                        f"{constraint.get('id')}: {name} needs the ticket, but {', '.join(earlier)} in the same "
+                        "group does not and runs at both sites"
+                    ),
                 )
 
 
@@ -81,7 +88,10 @@ def ticket_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if known and constraint.get("ticket") not in known:
             yield diagnostic_at(
                 config.cib.at(constraint),
-                message=f"{constraint.get('id')}: booth has no ticket {constraint.get('ticket')} (it has {', '.join(sorted(known))}): the resources that need it never start",
+                message=(
+                    f"{constraint.get('id')}: booth has no ticket {constraint.get('ticket')} (it has "
+                    f"{', '.join(sorted(known))}): the resources that need it never start"
+                ),
             )
     resource_ids = {element.get("id") for block in config.cib.root.all("resources") for element in block.walk()}
     for _, _, tickets in booth_files(config):
@@ -94,7 +104,10 @@ def ticket_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             ):
                 yield diagnostic_at(
                     setting.location,
-                    message=f"there is no resource {match[1]}: the handler reports that it cannot run, so this site never acquires the ticket",
+                    message=(
+                        f"there is no resource {match[1]}: the handler reports that it cannot run, so this site "
+                        "never acquires the ticket"
+                    ),
                 )
 
 
@@ -108,13 +121,19 @@ def booth_members(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(
                     member.location,
                     first,
-                    message=f"{member.value} is listed twice: there is one member fewer than intended, and booth cannot identify itself",
+                    message=(
+                        f"{member.value} is listed twice: there is one member fewer than intended, and booth cannot "
+                        "identify itself"
+                    ),
                 )
         count = sum(map(len, members_by_kind.values()))
         if count % 2 == 0:
             yield diagnostic_at(
                 *(member.location for member in members_by_kind["site"]),
-                message=f"booth has {count} members, and no arbitrator makes the number odd: when the sites lose contact, neither has a majority and the ticket is lost",
+                message=(
+                    f"booth has {count} members, and no arbitrator makes the number odd: when the sites lose "
+                    "contact, neither has a majority and the ticket is lost"
+                ),
             )
 
 
@@ -144,7 +163,10 @@ def booth_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if renewal >= expire > 0:
                 yield diagnostic_at(
                     settings.get("renewal-freq", settings["ticket"]).location,
-                    message=f"{name}: the ticket expires after {expire:g} s, but is renewed after {renewal:g} s: it is lost every time",
+                    message=(
+                        f"{name}: the ticket expires after {expire:g} s, but is renewed after {renewal:g} s: it is "
+                        "lost every time"
+                    ),
                 )
             elif retry_s >= renewal:
                 # Report the setting whose default would solve the problem.
@@ -161,7 +183,10 @@ def booth_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(
                     settings[key].location,
                     is_note=retry_s == renewal,
-                    message=f"{name}: {values['retries']} retries of {values['timeout']} s each take longer than the renewal interval of {renewal:g} s: booth does not start",
+                    message=(
+                        f"{name}: {values['retries']} retries of {values['timeout']} s each take longer than the "
+                        f"renewal interval of {renewal:g} s: booth does not start"
+                    ),
                 )
 
 
@@ -189,7 +214,10 @@ def booth_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if differing:
             yield diagnostic_at(
                 *differing,
-                message=f"{file.name} and {first.name} differ: the sites cannot communicate, or disagree about how long the ticket is valid",
+                message=(
+                    f"{file.name} and {first.name} differ: the sites cannot communicate, or disagree about how long "
+                    "the ticket is valid"
+                ),
             )
 
 
@@ -228,7 +256,10 @@ def check_booth_resource(config: CibConfig, _budget: float) -> Iterator[Diagnost
         ):
             yield diagnostic_at(
                 resource.parameters["config"][1],
-                message=f"{resource.id}: config is {resource.value('config')}, but the file is {paths[0]}: booth does not start",
+                message=(
+                    f"{resource.id}: config is {resource.value('config')}, but the file is {paths[0]}: booth does "
+                    "not start"
+                ),
             )
     vips = {resource.value("ip").split("/")[0] for resource in cib.resources}
     sites = {site.value for _, site_members, _ in booth_files(config) for site in site_members["site"]}
@@ -251,10 +282,16 @@ def booth_acquire_after(config: SourceConfig, _budget: float) -> Iterator[Diagno
                 yield diagnostic_at(
                     settings.get("acquire-after", settings["ticket"]).location,
                     is_note=True,
-                    message=f"{name}: without acquire-after, the other site starts the service as soon as the ticket expires, while this site is still stopping it or fencing",
+                    message=(
+                        f"{name}: without acquire-after, the other site starts the service as soon as the ticket "
+                        "expires, while this site is still stopping it or fencing"
+                    ),
                 )
             elif wait_s < fencing_s:
                 yield diagnostic_at(
                     settings["acquire-after"].location,
-                    message=f"{name}: acquire-after {wait_s:g} s is shorter than fencing takes here ({fencing_s:g} s: {explanation}): the other site starts the service while this site may still run it",
+                    message=(
+                        f"{name}: acquire-after {wait_s:g} s is shorter than fencing takes here ({fencing_s:g} s: "
+                        f"{explanation}): the other site starts the service while this site may still run it"
+                    ),
                 )

@@ -27,7 +27,8 @@ _ATTRIBUTES_BY_TAG = {
         "cluster": "name alias config_version",
         "cman": """two_node expected_votes quorum_dev_poll broadcast transport port
         cluster_id keyfile upgrading disallowed shutdown_timeout ccsd_poll debug""",
-        "totem": """token consensus join token_retransmits_before_loss_const token_retransmit hold fail_recv_const secauth
+        "totem": """token consensus join token_retransmits_before_loss_const token_retransmit hold fail_recv_const
+            secauth
         rrp_mode rrp_problem_count_timeout rrp_problem_count_threshold keyfile version interface vsftype netmtu
         max_messages window_size miss_count_const""",
         "clusternode": "name nodeid votes weight nofence",
@@ -36,7 +37,8 @@ _ATTRIBUTES_BY_TAG = {
         "failoverdomainnode": "name priority",
         "service": """name domain autostart exclusive recovery max_restarts restart_expire_time depend depend_mode
         hardrecovery nfslock nfs_client_cache priority ref""",
-        "vm": """name domain autostart exclusive recovery max_restarts restart_expire_time migrate path use_virsh xmlfile
+        "vm": """name domain autostart exclusive recovery max_restarts restart_expire_time migrate path use_virsh
+            xmlfile
         depend depend_mode hypervisor hypervisor_uri migration_uri migration_mapping migrate_options snapshot
         status_program tunnelled no_kill ref""",
         "ip": "address family monitor_link nfslock sleeptime disable_rdisc prefer_interface nfsrestart ref",
@@ -72,7 +74,11 @@ def check_required_attributes(config: SourceConfig, _budget: float) -> Iterator[
         if missing:
             yield diagnostic_at(
                 source.at(element.line),
-                message=f"{element.tag} {element.get('name')} has no {', '.join(missing)}{', unlike the other devices' if element in devices else ''}: it does not work",
+                message=(
+                    f"{element.tag} {element.get('name')} has no "
+                    f"{', '.join(missing)}{', unlike the other devices' if element in devices else ''}: it does not "
+                    "work"
+                ),
             )
         if (
             element.tag == "fs"
@@ -83,7 +89,10 @@ def check_required_attributes(config: SourceConfig, _budget: float) -> Iterator[
             yield diagnostic_at(
                 source.at(element.line),
                 is_note=True,
-                message=f"{element.get('name')}: force_unmount is off: a process with an open file on it prevents the service from leaving its node",
+                message=(
+                    f"{element.get('name')}: force_unmount is off: a process with an open file on it prevents the "
+                    "service from leaving its node"
+                ),
             )
 
 
@@ -100,5 +109,8 @@ def check_cman_attributes(config: SourceConfig, _budget: float) -> Iterator[Diag
             ) and intended not in element.attributes:
                 yield diagnostic_at(
                     source.at(element.line),
-                    message=f"<{element.tag}> has no attribute {attribute} (did you mean {intended}?): cman does not start, or ignores it",
+                    message=(
+                        f"<{element.tag}> has no attribute {attribute} (did you mean {intended}?): cman does not "
+                        "start, or ignores it"
+                    ),
                 )

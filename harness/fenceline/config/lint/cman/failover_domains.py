@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_NOTHING, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 
 
@@ -19,7 +19,10 @@ def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagno
         if element.tag in ("service", "vm") and element.get("domain") and element.get("domain") not in domains:
             yield diagnostic_at(
                 source.at(element.line),
-                message=f"{element.get('name')}: there is no failover domain {element.get('domain')} (defined: {', '.join(domains) or 'none'}): the service prefers no node and may run on any",
+                message=(
+                    f"{element.get('name')}: there is no failover domain {element.get('domain')} (defined: "
+                    f"{', '.join(domains) or 'none'}): the service prefers no node and may run on any"
+                ),
             )
     known = {element.get("name") for element in root.walk() if element.tag == "clusternode"}
     for element in domains.values() if known else ():
@@ -28,7 +31,10 @@ def cman_unknown_domain(config: SourceConfig, _budget: float) -> Iterator[Diagno
             if node.get("name") not in known:
                 yield diagnostic_at(
                     source.at(node.line),
-                    message=f"{element.get('name')}: there is no node {node.get('name')} (nodes: {', '.join(sorted(known))}): the preference has no effect",
+                    message=(
+                        f"{element.get('name')}: there is no node {node.get('name')} (nodes: "
+                        f"{', '.join(sorted(known))}): the preference has no effect"
+                    ),
                 )
 
 
@@ -71,5 +77,8 @@ def cman_one_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             ]
             yield diagnostic_at(
                 *(source.at(node.line) for node in (*unknown_nodes, service, *domain)),
-                message=f"{service.get('name')} may run only on {' '.join(nodes) or 'no node'}, because the domain {service.get('domain')} is restricted: the service cannot fail over",
+                message=(
+                    f"{service.get('name')} may run only on {' '.join(nodes) or 'no node'}, because the domain "
+                    f"{service.get('domain')} is restricted: the service cannot fail over"
+                ),
             )

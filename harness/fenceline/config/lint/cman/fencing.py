@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_COLD_START,
     SHOWN_BY_NOTHING,
     SHOWN_BY_PARTITION,
     SHOWN_BY_POWER_LOSS,
+    Diagnostic,
     diagnostic_at,
     rule,
 )
@@ -52,7 +52,10 @@ def cman_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         ]
         yield diagnostic_at(
             *(source.at(element.line) for element in (*unfenced, *manual)),
-            message=f"{' and '.join(node.get('name') for node in unfenced)} has no fence device: when it is lost, no node takes over its services",
+            message=(
+                f"{' and '.join(node.get('name') for node in unfenced)} has no fence device: when it is lost, no "
+                "node takes over its services"
+            ),
         )
 
 
@@ -100,7 +103,10 @@ def cman_no_delay(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         elif len(delays_s) == 2 and delays_s[0] == delays_s[1] > 0:
             yield diagnostic_at(
                 *(source.at(element.line) for element in first_devices if element is not None),
-                message=f"both nodes' fence devices have a delay of {delays_s[0]:g} s: when the nodes lose contact, they fence each other",
+                message=(
+                    f"both nodes' fence devices have a delay of {delays_s[0]:g} s: when the nodes lose contact, they "
+                    "fence each other"
+                ),
             )
 
 
@@ -130,7 +136,11 @@ def check_redundant_power_supplies(config: SourceConfig, _budget: float) -> Iter
         if len(outlets) > 1 and not all_off:
             yield diagnostic_at(
                 *(source.at(device.line) for device in devices),
-                message=f"the outlets {', '.join(' '.join(outlet) for outlet in outlets)} of a node are switched one after the other: one supply is always on, so the node keeps running although it counts as fenced",
+                message=(
+                    f"the outlets {', '.join(' '.join(outlet) for outlet in outlets)} of a node are switched one "
+                    "after the other: one supply is always on, so the node keeps running although it counts as "
+                    "fenced"
+                ),
             )
 
 
@@ -153,7 +163,10 @@ def cman_clean_start(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         if element.tag == "fence_daemon" and element.get("clean_start") == "1":
             yield diagnostic_at(
                 source.at(element.line),
-                message="clean_start is on: a node that is not seen at startup is not fenced, and its services are started although they may still run there",
+                message=(
+                    "clean_start is on: a node that is not seen at startup is not fenced, and its services are "
+                    "started although they may still run there"
+                ),
             )
 
 
@@ -197,7 +210,10 @@ def cman_wrong_bmc(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
                 switch = f"outlet {plug} of {device.get('name')}" if plug else f"BMC ({address})"
                 yield diagnostic_at(
                     *(source.at(element.line) for element in culprits),
-                    message=f"{node.get('name')} and {first_node} are fenced by the same {switch}: fencing one of them powers off the other",
+                    message=(
+                        f"{node.get('name')} and {first_node} are fenced by the same {switch}: fencing one of them "
+                        "powers off the other"
+                    ),
                 )
 
 
@@ -214,7 +230,10 @@ def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             if device.get("name") not in known:
                 yield diagnostic_at(
                     source.at(device.line),
-                    message=f"{node.get('name')}: there is no fence device {device.get('name')} (defined: {', '.join(sorted(known)) or 'none'}): this method always fails",
+                    message=(
+                        f"{node.get('name')}: there is no fence device {device.get('name')} (defined: "
+                        f"{', '.join(sorted(known)) or 'none'}): this method always fails"
+                    ),
                 )
             agent = next(
                 (
@@ -227,7 +246,10 @@ def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             if is_pdu(agent) and not any(device.get(attribute) for attribute in ("port", "plug", "nodename", "outlet")):
                 yield diagnostic_at(
                     source.at(device.line),
-                    message=f"{node.get('name')}: {device.get('name')} ({agent}) has no outlet (port): this method always fails",
+                    message=(
+                        f"{node.get('name')}: {device.get('name')} ({agent}) has no outlet (port): this method "
+                        "always fails"
+                    ),
                 )
     for definition in (element for element in root.walk() if element.tag == "fencedevice"):
         if not definition.get("agent"):
@@ -239,7 +261,10 @@ def cman_incomplete(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         if device not in linked:
             yield diagnostic_at(
                 source.at(device.line),
-                message=f"{device.get('name')} has no altname, but other nodes do: all nodes need the second link, or cman does not start",
+                message=(
+                    f"{device.get('name')} has no altname, but other nodes do: all nodes need the second link, or "
+                    "cman does not start"
+                ),
             )
 
 
@@ -254,5 +279,8 @@ def cman_fences_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagno
         if element.tag == "fence_daemon" and delay.isdigit() and int(delay) < 3:
             yield diagnostic_at(
                 source.at(element.line),
-                message=f"post_join_delay is {delay} s: when the whole cluster starts, a node that boots slightly later is fenced. 20 s or more is usual",
+                message=(
+                    f"post_join_delay is {delay} s: when the whole cluster starts, a node that boots slightly later "
+                    "is fenced. 20 s or more is usual"
+                ),
             )

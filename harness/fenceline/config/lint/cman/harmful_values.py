@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.fence_actions import NOT_FENCED, QUERY_ACTIONS
 from fenceline.config.source.source_config import SourceConfig
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, SHOWN_BY_PARTITION, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 
 _MAX_NAME_LENGTH = 15  # of a cluster name
@@ -45,7 +45,8 @@ def check_cman_node_list(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 yield diagnostic_at(
                     source.at(element.line),
                     source.at(first.line),
-                    message=f"{element.get('name')} and {first.get('name')} have the same nodeid {element.get('nodeid')}: "
+                    message=f"{element.get('name')} and {first.get('name')} have the same nodeid "
+                    f"{element.get('nodeid')}: "
                     "cman does not start",
                 )
 
@@ -68,5 +69,8 @@ def cman_no_multicast(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         if first_octet.isdigit() and not 224 <= int(first_octet) <= 239:
             yield diagnostic_at(
                 source.at(element.line),
-                message=f"{address} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear each other",
+                message=(
+                    f"{address} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear "
+                    "each other"
+                ),
             )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 
 
@@ -20,7 +20,10 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if len(members) == 2 and not is_two_node and not any(element.tag == "quorumd" for element in root.walk()):
         yield diagnostic_at(
             source.at((cman or root).line),
-            message='the cluster has two nodes, but neither two_node="1" nor a quorum disk: when one node is lost, the other has no quorum',
+            message=(
+                'the cluster has two nodes, but neither two_node="1" nor a quorum disk: when one node is lost, the '
+                "other has no quorum"
+            ),
         )
     elif cman and is_two_node and (len(members) > 2 or any(element.tag == "quorumd" for element in root.walk())):
         conflict = f"{len(members)} nodes" if len(members) > 2 else "a quorum disk"
@@ -30,7 +33,9 @@ def cman_two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     elif cman and is_two_node and cman.get("expected_votes", "1") != "1":
         yield diagnostic_at(
             source.at(cman.line),
-            message=f"two_node is set with expected_votes={cman.get('expected_votes')}: cman requires 1 and does not start",
+            message=(
+                f"two_node is set with expected_votes={cman.get('expected_votes')}: cman requires 1 and does not start"
+            ),
         )
 
 
@@ -46,7 +51,10 @@ def quorum_disk_never_votes(config: SourceConfig, _budget: float) -> Iterator[Di
         if min_score.isdigit() and all(map(str.isdigit, scores)) and scores and int(min_score) > sum(map(int, scores)):
             yield diagnostic_at(
                 source.at(quorumd.line),
-                message=f"min_score is {min_score}, but the heuristics add up to {sum(map(int, scores))}: no node ever gets the quorum disk's votes",
+                message=(
+                    f"min_score is {min_score}, but the heuristics add up to {sum(map(int, scores))}: no node ever "
+                    "gets the quorum disk's votes"
+                ),
             )
 
 
@@ -72,5 +80,9 @@ def quorum_disk_slower(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             yield diagnostic_at(
                 source.at(quorumd.line),
                 source.at(totem.line if totem else quorumd.line),
-                message=f"the quorum disk needs {interval} x ({tko} + {' + '.join(map(str, waits))}) = {needed_s} s to decide, but the token timeout is {token_s:g} s: cman loses the disk's vote when it is needed. Make the token timeout twice that time",
+                message=(
+                    f"the quorum disk needs {interval} x ({tko} + {' + '.join(map(str, waits))}) = {needed_s} s to "
+                    f"decide, but the token timeout is {token_s:g} s: cman loses the disk's vote when it is needed. "
+                    "Make the token timeout twice that time"
+                ),
             )

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cluster_conf import shared_resources
-from fenceline.config.lint.diagnostic import Diagnostic, RULES, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import RULES, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.group_rules import run_group_rules
 from fenceline.config.source.equivalent_cib import with_cluster_conf_cib
 from fenceline.config.source.source_config import SourceConfig
@@ -58,7 +58,10 @@ def cman_unknown_resource(config: SourceConfig, _budget: float) -> Iterator[Diag
                 if element.get("ref") and (element.tag, element.get("ref")) not in known:
                     yield diagnostic_at(
                         source.at(element.line),
-                        message=f"{service.get('name')}: <{element.tag}> {element.get('ref')} is not defined in the resources: the service runs without it, or not at all",
+                        message=(
+                            f"{service.get('name')}: <{element.tag}> {element.get('ref')} is not defined in the "
+                            "resources: the service runs without it, or not at all"
+                        ),
                     )
 
 
@@ -72,13 +75,19 @@ def check_cman_service_recovery(config: SourceConfig, _budget: float) -> Iterato
         if service.get("recovery") == "disable":
             yield diagnostic_at(
                 source.at(service.line),
-                message=f"{service.get('name')}: recovery=disable: after a failure the service is stopped and stays down on all nodes",
+                message=(
+                    f"{service.get('name')}: recovery=disable: after a failure the service is stopped and stays down "
+                    "on all nodes"
+                ),
             )
         if booleans.RGMANAGER.is_false(service.get("autostart")):
             yield diagnostic_at(
                 source.at(service.line),
                 is_note=True,
-                message=f"{service.get('name')}: autostart is off: an administrator must start the service after the whole cluster starts",
+                message=(
+                    f"{service.get('name')}: autostart is off: an administrator must start the service after the "
+                    "whole cluster starts"
+                ),
             )
 
 
@@ -105,5 +114,8 @@ def check_cman_listen_address(config: SourceConfig, _budget: float) -> Iterator[
             if address and service_addresses and address not in service_addresses and address != "0.0.0.0":
                 yield diagnostic_at(
                     source.at(resource.line),
-                    message=f"{resource.get('name')}: listen_address {address} is not an address of this service ({', '.join(sorted(service_addresses))}): it does not start",
+                    message=(
+                        f"{resource.get('name')}: listen_address {address} is not an address of this service "
+                        f"({', '.join(sorted(service_addresses))}): it does not start"
+                    ),
                 )

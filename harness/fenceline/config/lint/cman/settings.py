@@ -6,22 +6,22 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
-from fenceline.config.source.cib_view import short_name
-from fenceline.config.source.fence_devices import RESERVATION_AGENTS
+from fenceline.config.formats.cluster_conf import service_resources, shared_resources
+from fenceline.config.formats.lvm_paths import parse_lvm_path
+from fenceline.config.formats.source import Source
+from fenceline.config.formats.xml_tree import Element
+from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
-    SHOWN_BY_POWER_LOSS,
     SHOWN_BY_PARTITION,
+    SHOWN_BY_POWER_LOSS,
     Diagnostic,
     diagnostic_at,
     rule,
 )
+from fenceline.config.source.cib_view import short_name
+from fenceline.config.source.fence_devices import RESERVATION_AGENTS
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.formats.cluster_conf import service_resources, shared_resources
-from fenceline.config.formats.source import Source
-from fenceline.config.formats.lvm_paths import parse_lvm_path
-from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint.addresses import floating_addresses
 
 _RECOVERY_POLICIES = ("", "restart", "relocate", "disable", "restart-disable")
 _MAX_POST_FAIL_DELAY_S = 30  # A node that is gone for this long does not return by itself.
@@ -55,20 +55,29 @@ def check_quorum_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                 yield diagnostic_at(
                     source.at(disk.line),
                     source.at(element.line),
-                    message=f"{disk.get('device')} is the quorum disk, but {element.get('name')} stores its data on it: each overwrites the other",
+                    message=(
+                        f"{disk.get('device')} is the quorum disk, but {element.get('name')} stores its data on it: "
+                        "each overwrites the other"
+                    ),
                 )
         for element in disk.all("heuristic"):
             arguments = set(element.get("program").split())
             if "ping" in element.get("program") and arguments & cluster_addresses:
                 yield diagnostic_at(
                     source.at(element.line),
-                    message=f"{element.get('program')}: {' '.join(arguments & cluster_addresses)} belongs to the cluster: the node that holds it always gets a reply, so this does not test the network",
+                    message=(
+                        f"{element.get('program')}: {' '.join(arguments & cluster_addresses)} belongs to the "
+                        "cluster: the node that holds it always gets a reply, so this does not test the network"
+                    ),
                 )
             heuristic_timeout_s = _integer(element, "interval", 2) * _integer(element, "tko", 1)
             if heuristic_timeout_s > disk_timeout_s:
                 yield diagnostic_at(
                     source.at(element.line),
-                    message=f"the heuristic fails after {heuristic_timeout_s} s, but the quorum disk decides after {disk_timeout_s} s: a node that has lost its network keeps the votes",
+                    message=(
+                        f"the heuristic fails after {heuristic_timeout_s} s, but the quorum disk decides after "
+                        f"{disk_timeout_s} s: a node that has lost its network keeps the votes"
+                    ),
                 )
         for cman in (element for element in elements if element.tag == "cman"):
             poll = cman.get("quorum_dev_poll")
@@ -76,7 +85,10 @@ def check_quorum_disk(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                 yield diagnostic_at(
                     source.at(cman.line),
                     source.at(disk.line),
-                    message=f"quorum_dev_poll is {int(poll) / 1000:g} s, but the quorum disk may be silent for {disk_timeout_s} s: cman drops its votes in the meantime",
+                    message=(
+                        f"quorum_dev_poll is {int(poll) / 1000:g} s, but the quorum disk may be silent for "
+                        f"{disk_timeout_s} s: cman drops its votes in the meantime"
+                    ),
                 )
 
 
@@ -89,7 +101,10 @@ def check_fencing_methods(config: SourceConfig, _budget: float) -> Iterator[Diag
         if element.tag == "fence_daemon" and _integer(element, "post_fail_delay", 0) >= _MAX_POST_FAIL_DELAY_S:
             yield diagnostic_at(
                 source.at(element.line),
-                message=f"post_fail_delay is {element.get('post_fail_delay')} s: no node takes over from a lost node for that long",
+                message=(
+                    f"post_fail_delay is {element.get('post_fail_delay')} s: no node takes over from a lost node for "
+                    "that long"
+                ),
             )
         methods = list(element.all("method")) if element.tag == "fence" else []
         for method in methods:
@@ -99,14 +114,19 @@ def check_fencing_methods(config: SourceConfig, _budget: float) -> Iterator[Diag
                 if device.get("action") == "on" and device.get("name") not in powering_off:
                     yield diagnostic_at(
                         source.at(device.line),
-                        message=f"{device.get('name')} only powers on: the lost node counts as fenced while it still runs",
+                        message=(
+                            f"{device.get('name')} only powers on: the lost node counts as fenced while it still runs"
+                        ),
                     )
         for device in (device for method in methods[:-1] for device in method.all("device")):
             if device.get("name") in manual:
                 yield diagnostic_at(
                     source.at(manual[device.get("name")].line),
                     source.at(device.line),
-                    message=f"{device.get('name')} is fence_manual, which waits for an operator: the methods after it are never tried",
+                    message=(
+                        f"{device.get('name')} is fence_manual, which waits for an operator: the methods after it "
+                        "are never tried"
+                    ),
                 )
 
 
@@ -166,7 +186,10 @@ def check_unfenced_path(config: SourceConfig, _budget: float) -> Iterator[Diagno
             description = " and ".join(f"{port} of {name}" for name, port in sorted(left_open))
             yield diagnostic_at(
                 *(source.at(element.line) for element in (methods[0], *methods[0].all("device"))),
-                message=f"{node.get('name')}: <unfence> opens port {description}, but no fence method closes it: a lost node keeps writing through that path",
+                message=(
+                    f"{node.get('name')}: <unfence> opens port {description}, but no fence method closes it: a lost "
+                    "node keeps writing through that path"
+                ),
             )
 
 
@@ -226,7 +249,11 @@ def check_resource_nesting(config: SourceConfig, _budget: float) -> Iterator[Dia
             yield diagnostic_at(
                 source.at(disk.line),
                 *([] if disk.line == element.line else [source.at(element.line)]),
-                message=f"{disk.get('ref') or disk.get('name')} is nested inside {element.get('ref') or element.get('name')}, which therefore starts first: a parent must provide what its children need",
+                message=(
+                    f"{disk.get('ref') or disk.get('name')} is nested inside "
+                    f"{element.get('ref') or element.get('name')}, which therefore starts first: a parent must "
+                    "provide what its children need"
+                ),
             )
     used = {(element.tag, element.get("ref")) for element in elements if element.get("ref")}
     tags_in_services = {element.tag for service in elements if service.tag == "service" for element in service.walk()}
@@ -265,7 +292,10 @@ def check_domain_ordered(config: SourceConfig, _budget: float) -> Iterator[Diagn
         ):
             yield diagnostic_at(
                 source.at(element.line),
-                message=f"{element.get('name')} has priorities, but ordered is off: they are ignored, and the service starts on any of its nodes",
+                message=(
+                    f"{element.get('name')} has priorities, but ordered is off: they are ignored, and the service "
+                    "starts on any of its nodes"
+                ),
             )
 
 
@@ -279,7 +309,10 @@ def check_service_attributes(config: SourceConfig, _budget: float) -> Iterator[D
         if service.get("recovery") not in _RECOVERY_POLICIES:
             yield diagnostic_at(
                 source.at(service.line),
-                message=f"{service.get('name')}: recovery={service.get('recovery')} is not one of {', '.join(_RECOVERY_POLICIES[1:])}: the service is only restarted on the node where it failed",
+                message=(
+                    f"{service.get('name')}: recovery={service.get('recovery')} is not one of "
+                    f"{', '.join(_RECOVERY_POLICIES[1:])}: the service is only restarted on the node where it failed"
+                ),
             )
         if not booleans.RGMANAGER.is_false(service.get("exclusive", "0")) and len(services) >= len(config.members) > 1:
             yield diagnostic_at(
@@ -295,7 +328,10 @@ def check_service_attributes(config: SourceConfig, _budget: float) -> Iterator[D
         elif service.get("depend") and dependency not in known:
             yield diagnostic_at(
                 source.at(service.line),
-                message=f"{service.get('name')} depends on {service.get('depend')}, which does not exist (defined: {', '.join(sorted(known))}): it never starts",
+                message=(
+                    f"{service.get('name')} depends on {service.get('depend')}, which does not exist (defined: "
+                    f"{', '.join(sorted(known))}): it never starts"
+                ),
             )
 
 
@@ -336,7 +372,10 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
                         yield diagnostic_at(
                             source.at(resource.line),
                             source.at(reference.line),
-                            message=f"{name}: {attribute}={value} is on the disk of {other}: the service does not start when the two are on different nodes",
+                            message=(
+                                f"{name}: {attribute}={value} is on the disk of {other}: the service does not start "
+                                "when the two are on different nodes"
+                            ),
                         )
                 group, volume = parse_lvm_path(resource.get("device")) if resource.tag == "fs" else ("", "")
                 active = [lvm for _, lvm in resources if group and lvm.get("vg_name") == group]
@@ -344,13 +383,19 @@ def check_service_storage(config: SourceConfig, _budget: float) -> Iterator[Diag
                     yield diagnostic_at(
                         *(source.at(lvm.line) for lvm in active),
                         source.at(resource.line),
-                        message=f"{name} mounts {resource.get('device')}, but activates only the volume {active[0].get('lv_name')}: the mount fails",
+                        message=(
+                            f"{name} mounts {resource.get('device')}, but activates only the volume "
+                            f"{active[0].get('lv_name')}: the mount fails"
+                        ),
                     )
                 elif group in groups and not active:
                     yield diagnostic_at(
                         source.at(reference.line),
                         source.at(groups[group].line),
-                        message=f'{name} mounts {resource.get("device")}, but has no <lvm ref="{groups[group].get("name")}"/>: nothing activates the volume group for it',
+                        message=(
+                            f"{name} mounts {resource.get('device')}, but has no <lvm "
+                            f'ref="{groups[group].get("name")}"/>: nothing activates the volume group for it'
+                        ),
                     )
 
 
@@ -365,7 +410,10 @@ def check_duplicate_fsid(config: SourceConfig, _budget: float) -> Iterator[Diagn
             yield diagnostic_at(
                 source.at(element.line),
                 source.at(first.line),
-                message=f"{element.get('name')} and {first.get('name')} both have the fsid {element.get('fsid')}: clients confuse them after a failover",
+                message=(
+                    f"{element.get('name')} and {first.get('name')} both have the fsid {element.get('fsid')}: "
+                    "clients confuse them after a failover"
+                ),
             )
 
 
@@ -381,5 +429,8 @@ def check_duplicate_uuid(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 yield diagnostic_at(
                     source.at(device.line),
                     source.at(first.line),
-                    message=f"{short_name(node.get('name'))} and {short_name(name)} have the same uuid: fencing one of them powers off the other",
+                    message=(
+                        f"{short_name(node.get('name'))} and {short_name(name)} have the same uuid: fencing one of "
+                        "them powers off the other"
+                    ),
                 )

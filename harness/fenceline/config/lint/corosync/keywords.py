@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
+from fenceline.config.formats.corosync import ring_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
-from fenceline.config.formats.corosync import ring_addresses
 
 #: The valid keys of each section. Corosync ignores an unknown key and uses the default.
 _KEYS_BY_SECTION = {
@@ -60,13 +60,18 @@ def check_keys_and_values(config: SourceConfig, _budget: float) -> Iterator[Diag
             if similar and similar[0] not in present:
                 yield diagnostic_at(
                     corosync.at(directive),
-                    message=f"{section} has no key {key} (did you mean {similar[0]}?): Corosync ignores it and uses the default",
+                    message=(
+                        f"{section} has no key {key} (did you mean {similar[0]}?): Corosync ignores it and uses the "
+                        "default"
+                    ),
                 )
             values = _VALID_VALUES.get(key, ())
             if values and directive.body is None and directive.value and directive.value.lower() not in values:
                 yield diagnostic_at(
                     corosync.at(directive),
-                    message=f"{key} is {directive.value}, but must be one of {', '.join(values)}: Corosync does not start",
+                    message=(
+                        f"{key} is {directive.value}, but must be one of {', '.join(values)}: Corosync does not start"
+                    ),
                 )
 
 
@@ -90,7 +95,10 @@ def check_link_numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         ):
             yield diagnostic_at(
                 corosync.at(link_number),
-                message=f"the nodes have no ring{link_number.value}_addr (found: {', '.join(sorted(address_keys))}): this section applies to no link",
+                message=(
+                    f"the nodes have no ring{link_number.value}_addr (found: {', '.join(sorted(address_keys))}): "
+                    "this section applies to no link"
+                ),
             )
         if link_number is not None and (
             first := seen.setdefault(link_number.value, corosync.at(link_number))
@@ -98,5 +106,8 @@ def check_link_numbers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             yield diagnostic_at(
                 corosync.at(link_number),
                 first,
-                message=f"two sections configure link {link_number.value}: another link has no section and uses the defaults",
+                message=(
+                    f"two sections configure link {link_number.value}: another link has no section and uses the "
+                    "defaults"
+                ),
             )

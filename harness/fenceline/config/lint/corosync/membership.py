@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.source.cib_view import natural_number, short_name
-from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
 from fenceline.config.lint.corosync.quorum import total_votes
+from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
+from fenceline.config.source.cib_view import natural_number, short_name
+from fenceline.config.source.source_config import SourceConfig, interfaces_of, nodes_of
 
 
 @rule("corosync-incomplete", "corosync.conf(5): crypto_cipher, provider; corosync-qdevice(8)", SHOWN_BY_POWER_LOSS)
@@ -35,7 +35,10 @@ def check_required_settings(config: SourceConfig, _budget: float) -> Iterator[Di
     ):
         yield diagnostic_at(
             cipher.location,
-            message=f"crypto_cipher {cipher.value} is set without crypto_hash, which defaults to none since Corosync 3: Corosync does not start",
+            message=(
+                f"crypto_cipher {cipher.value} is set without crypto_hash, which defaults to none since Corosync 3: "
+                "Corosync does not start"
+            ),
         )
     nodelists = list(corosync.root.all("nodelist"))
     if nodelists and "totem {" in corosync.source.text and not any(corosync.root.all("quorum", "service")):
@@ -51,7 +54,10 @@ def check_required_settings(config: SourceConfig, _budget: float) -> Iterator[Di
         ):
             yield diagnostic_at(
                 corosync.at(block),
-                message="the quorum section has no provider (corosync_votequorum): votes are not counted, and Pacemaker never has quorum",
+                message=(
+                    "the quorum section has no provider (corosync_votequorum): votes are not counted, and Pacemaker "
+                    "never has quorum"
+                ),
             )
         for device in block.all("device"):
             model = device.last("model", "model:")
@@ -63,12 +69,17 @@ def check_required_settings(config: SourceConfig, _budget: float) -> Iterator[Di
             if algorithm is not None and algorithm.value not in ("test", "ffsplit", "2nodelms", "lms"):
                 yield diagnostic_at(
                     corosync.at(algorithm),
-                    message=f"{algorithm.value} is not a valid algorithm (use ffsplit or lms): corosync-qdevice does not start",
+                    message=(
+                        f"{algorithm.value} is not a valid algorithm (use ffsplit or lms): corosync-qdevice does not "
+                        "start"
+                    ),
                 )
             if not corosync.last("totem", "cluster_name") and model.value == "net":
                 yield diagnostic_at(
                     corosync.at(device),
-                    message="there is a quorum device, but the cluster has no cluster_name: corosync-qdevice does not start",
+                    message=(
+                        "there is a quorum device, but the cluster has no cluster_name: corosync-qdevice does not start"
+                    ),
                 )
 
 
@@ -94,7 +105,10 @@ def check_knet_ping_timeout(config: SourceConfig, _budget: float) -> Iterator[Di
             yield diagnostic_at(
                 corosync.at(ping_timeout),
                 *([token_setting.location] if token_setting else []),
-                message=f"knet_ping_timeout is {ping_timeout.value} ms, but the token timeout is {token_ms} ms: the node is declared lost before the failed link is, so the second link does not help",
+                message=(
+                    f"knet_ping_timeout is {ping_timeout.value} ms, but the token timeout is {token_ms} ms: the node "
+                    "is declared lost before the failed link is, so the second link does not help"
+                ),
             )
 
 
@@ -109,7 +123,10 @@ def check_quorum_device_votes(config: SourceConfig, _budget: float) -> Iterator[
     if setting is None and algorithm is not None and algorithm.value == "ffsplit" and len(nodes_of(corosync)) > 2:
         yield diagnostic_at(
             algorithm.location,
-            message=f"the quorum device does not set votes: the default is {total_votes(corosync) - 1}, but ffsplit requires 1: corosync-qdevice does not start",
+            message=(
+                f"the quorum device does not set votes: the default is {total_votes(corosync) - 1}, but ffsplit "
+                "requires 1: corosync-qdevice does not start"
+            ),
         )
     if setting is None or not setting.value.isdigit() or not nodes_of(corosync):
         return
@@ -118,7 +135,11 @@ def check_quorum_device_votes(config: SourceConfig, _budget: float) -> Iterator[
         yield diagnostic_at(
             setting.location,
             *([algorithm.location] if algorithm else []),
-            message=f"the quorum device has {setting.value} votes, but {algorithm.value if algorithm else 'ffsplit'} requires {required} with {len(nodes_of(corosync))} nodes: the wrong partition has quorum, or none has",
+            message=(
+                f"the quorum device has {setting.value} votes, but {algorithm.value if algorithm else 'ffsplit'} "
+                f"requires {required} with {len(nodes_of(corosync))} nodes: the wrong partition has quorum, or none "
+                "has"
+            ),
         )
 
 
@@ -168,7 +189,10 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         old, new, location = config.misspelled_node
         yield diagnostic_at(
             location,
-            message=f"this node is named {old} here, but all other files call it {new}: their settings for it apply to no node",
+            message=(
+                f"this node is named {old} here, but all other files call it {new}: their settings for it apply to "
+                "no node"
+            ),
         )
     if cib is None or corosync is None or not cib.nodes or not nodes or not corosync.root.body:
         return
@@ -180,7 +204,10 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         yield diagnostic_at(
             corosync.at_key(by_name[unknown[0]], "name"),
             cib.at(cib.nodes[missing[0]]),
-            message=f"Pacemaker has no node {unknown[0]}, but has {missing[0]}: the node joins as a new one, and the settings for {missing[0]} apply to no node",
+            message=(
+                f"Pacemaker has no node {unknown[0]}, but has {missing[0]}: the node joins as a new one, and the "
+                f"settings for {missing[0]} apply to no node"
+            ),
         )
     names_by_id = {node.get("id"): name for name, node in cib.nodes.items() if node.get("id").isdigit()}
     swapped = [
@@ -193,5 +220,7 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
     if len(swapped) > 1:
         yield diagnostic_at(
             *(corosync.at_key(entry, "nodeid") for entry in swapped),
-            message="the node ids are swapped in Pacemaker's configuration: the settings for one node apply to the other",
+            message=(
+                "the node ids are swapped in Pacemaker's configuration: the settings for one node apply to the other"
+            ),
         )

@@ -9,10 +9,10 @@ from itertools import combinations
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_LINK_LOSS,
     SHOWN_BY_PARTITION,
     SHOWN_BY_POWER_LOSS,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
@@ -47,7 +47,10 @@ def check_multicast_address(config: SourceConfig, _budget: float) -> Iterator[Di
         if not is_group:
             yield diagnostic_at(
                 config.corosync.at_key(link, "mcastaddr"),
-                message=f"{group} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear each other",
+                message=(
+                    f"{group} is not a multicast address (224.0.0.0 to 239.255.255.255): the nodes cannot hear each "
+                    "other"
+                ),
             )
         if _value(link, "ttl") == "0":
             yield diagnostic_at(
@@ -71,7 +74,10 @@ def multicast_in_a_cloud(config: CibConfig, _budget: float) -> Iterator[Diagnost
     ):
         yield diagnostic_at(
             transport.location,
-            message="transport udp uses multicast, which cloud networks do not carry: the nodes cannot hear each other. Use udpu or knet",
+            message=(
+                "transport udp uses multicast, which cloud networks do not carry: the nodes cannot hear each other. "
+                "Use udpu or knet"
+            ),
         )
 
 
@@ -95,7 +101,10 @@ def check_independent_rings(config: SourceConfig, _budget: float) -> Iterator[Di
         elif groups[0][0] and groups[0][0] == groups[1][0] and abs(groups[0][1] - groups[1][1]) < 2:
             yield diagnostic_at(
                 *locations,
-                message=f"both rings use {groups[0][0]}, with the ports {groups[0][1]} and {groups[1][1]}: each ring also uses the port below its mcastport, so the rings receive each other's messages",
+                message=(
+                    f"both rings use {groups[0][0]}, with the ports {groups[0][1]} and {groups[1][1]}: each ring "
+                    "also uses the port below its mcastport, so the rings receive each other's messages"
+                ),
             )
     rrp_mode = corosync.last("totem", "rrp_mode")
     if len(links) > 1 and (rrp_mode is None or rrp_mode.value not in ("active", "passive")):
@@ -115,5 +124,7 @@ def check_missing_vote_count(config: SourceConfig, _budget: float) -> Iterator[D
         if provider is not None and provider.value == "corosync_votequorum":
             yield diagnostic_at(
                 provider.location,
-                message="there is neither a nodelist nor expected_votes: Corosync cannot count the votes and does not start",
+                message=(
+                    "there is neither a nodelist nor expected_votes: Corosync cannot count the votes and does not start"
+                ),
             )

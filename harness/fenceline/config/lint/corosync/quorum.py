@@ -8,11 +8,11 @@ from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.notes import NoteCollector
 from fenceline.config.formats.pcs.script import parse_pcs
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_LINK_LOSS,
     SHOWN_BY_NOTHING,
     SHOWN_BY_PARTITION,
     SHOWN_BY_POWER_LOSS,
+    Diagnostic,
     diagnostic_at,
     rule,
 )
@@ -49,7 +49,10 @@ def wait_for_all(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     ):
         yield diagnostic_at(
             setting.location,
-            message="wait_for_all is off with two_node: a node that boots without seeing its peer has quorum at once and fences it. If the heartbeat links are down, the nodes fence each other at every boot",
+            message=(
+                "wait_for_all is off with two_node: a node that boots without seeing its peer has quorum at once and "
+                "fences it. If the heartbeat links are down, the nodes fence each other at every boot"
+            ),
         )
 
 
@@ -71,7 +74,10 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     ):
         yield diagnostic_at(
             quorum_policy.location if quorum_policy else config.cib.source.at(1),
-            message="no-quorum-policy is stop in a two-node cluster on Corosync 1, where Pacemaker counts the votes: when one node is lost, the other has no quorum and stops its services",
+            message=(
+                "no-quorum-policy is stop in a two-node cluster on Corosync 1, where Pacemaker counts the votes: "
+                "when one node is lost, the other has no quorum and stops its services"
+            ),
         )
     if not nodes:
         return
@@ -86,7 +92,10 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             quorum_policy.location,
             setting.location,
             is_note=True,
-            message="no-quorum-policy=ignore with two_node: a single node already has quorum, except at boot before it has seen its peer. With ignore, that node fences the peer and starts the services",
+            message=(
+                "no-quorum-policy=ignore with two_node: a single node already has quorum, except at boot before it "
+                "has seen its peer. With ignore, that node fences the peer and starts the services"
+            ),
         )
     elif (
         _integer(setting) != 1
@@ -109,19 +118,28 @@ def two_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if not ignore_policy:
                 yield diagnostic_at(
                     tie_breaker.location,
-                    message=f"auto_tie_breaker with two nodes: the node with the nodeid {node_id} always has quorum, and the other never has it alone. When the first node is lost, there is no failover",
+                    message=(
+                        f"auto_tie_breaker with two nodes: the node with the nodeid {node_id} always has quorum, and "
+                        "the other never has it alone. When the first node is lost, there is no failover"
+                    ),
                 )
         elif ignore_policy:
             yield diagnostic_at(
                 corosync.at(block),
                 ignore_policy.location,
                 is_note=True,
-                message="no-quorum-policy=ignore is used instead of two_node: a node that boots without seeing its peer does not wait for it, and also starts the services",
+                message=(
+                    "no-quorum-policy=ignore is used instead of two_node: a node that boots without seeing its peer "
+                    "does not wait for it, and also starts the services"
+                ),
             )
         else:
             yield diagnostic_at(
                 corosync.at(block),
-                message="the cluster has two nodes, but neither two_node nor a quorum device: when one node is lost, the other has no quorum and stops its services",
+                message=(
+                    "the cluster has two nodes, but neither two_node nor a quorum device: when one node is lost, the "
+                    "other has no quorum and stops its services"
+                ),
             )
 
 
@@ -146,7 +164,10 @@ def last_man_standing(config: SourceConfig, _budget: float) -> Iterator[Diagnost
     ):
         yield diagnostic_at(
             setting.location,
-            message="last_man_standing is on without wait_for_all: nodes that left the cluster and restart on their own may gain quorum while the remaining nodes also have it",
+            message=(
+                "last_man_standing is on without wait_for_all: nodes that left the cluster and restart on their own "
+                "may gain quorum while the remaining nodes also have it"
+            ),
         )
 
 
@@ -164,7 +185,10 @@ def expected_votes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             yield diagnostic_at(
                 setting.location,
                 device.location,
-                message=f"expected_votes is {expected}, including {device.value} for the quorum device: fewer than two votes are left for the nodes, so Corosync does not start",
+                message=(
+                    f"expected_votes is {expected}, including {device.value} for the quorum device: fewer than two "
+                    "votes are left for the nodes, so Corosync does not start"
+                ),
             )
         elif nodes and (device or not config.has_quorum_device) and expected != actual:
             yield diagnostic_at(setting.location, message=_expected_votes_message(expected, actual))
@@ -214,7 +238,10 @@ def one_link(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     ):
         yield diagnostic_at(
             *(corosync.at(node) for node in nodes),
-            message="Corosync has only one link: unless it is a bond, the failure of one cable or switch partitions the cluster",
+            message=(
+                "Corosync has only one link: unless it is a bond, the failure of one cable or switch partitions the "
+                "cluster"
+            ),
         )
 
 
@@ -268,7 +295,12 @@ def setup_differs(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(
                     config.corosync.at(culprit),
                     script.source.at(scripted[name].line),
-                    message=f"{name} has {', '.join(sorted(configured_addresses - scripted_addresses)) or 'fewer addresses'} here, but {', '.join(sorted(scripted_addresses - configured_addresses)) or 'fewer addresses'} in the setup script",
+                    message=(
+                        f"{name} has "
+                        f"{', '.join(sorted(configured_addresses - scripted_addresses)) or 'fewer addresses'} here, "
+                        f"but {', '.join(sorted(scripted_addresses - configured_addresses)) or 'fewer addresses'} in "
+                        "the setup script"
+                    ),
                 )
 
 
@@ -313,11 +345,16 @@ def consensus(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if consensus_ms.isdigit() and token_ms.isdigit() and int(consensus_ms) < 1.2 * int(token_ms):
                 yield diagnostic_at(
                     source.at(totem.line),
-                    message=f"consensus {consensus_ms} ms is less than 1.2 x token ({token_ms} ms): the membership may never settle",
+                    message=(
+                        f"consensus {consensus_ms} ms is less than 1.2 x token ({token_ms} ms): the membership may "
+                        "never settle"
+                    ),
                 )
         return
     if setting and value is not None and value < 1.2 * (token or 3000):
         yield diagnostic_at(
             setting.location,
-            message=f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): the membership may never settle",
+            message=(
+                f"consensus {value} ms is less than 1.2 x token ({token or 3000} ms): the membership may never settle"
+            ),
         )

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_PARTITION, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keepalived.health_checks import ADDRESS
 from fenceline.config.source.source_config import SourceConfig, nodes_of
 
@@ -72,7 +72,10 @@ def quorum_device_uneven(config: SourceConfig, _budget: float) -> Iterator[Diagn
             majority = len(nodes) // 2 + 1
             yield diagnostic_at(
                 config.corosync.at(algorithm or device),
-                message=f"ffsplit with {len(nodes)} nodes: without the device, {majority} nodes have quorum. With it, {majority} nodes have quorum only while the device answers. Use lms for an odd number of nodes",
+                message=(
+                    f"ffsplit with {len(nodes)} nodes: without the device, {majority} nodes have quorum. With it, "
+                    f"{majority} nodes have quorum only while the device answers. Use lms for an odd number of nodes"
+                ),
             )
 
 
@@ -100,7 +103,10 @@ def check_ineffective_heuristics(config: SourceConfig, _budget: float) -> Iterat
         elif mode is not None and not booleans.QDEVICE.is_false(mode.value) and not commands:
             yield diagnostic_at(
                 corosync.at(mode),
-                message=f"mode is {mode.value}, but there is no command (exec_NAME): in a partition, the device knows nothing about the clients' network",
+                message=(
+                    f"mode is {mode.value}, but there is no command (exec_NAME): in a partition, the device knows "
+                    "nothing about the clients' network"
+                ),
             )
         for key, (device_key, default_ms) in _TIMEOUT_LIMITS.items():
             timeout, device_timeout = _setting(block, key), _setting(device, device_key)
@@ -111,24 +117,36 @@ def check_ineffective_heuristics(config: SourceConfig, _budget: float) -> Iterat
                 yield diagnostic_at(
                     corosync.at(timeout),
                     *([corosync.at(device_timeout)] if device_timeout else []),
-                    message=f"the heuristics may take {timeout.value} ms, but the device waits only {limit_ms} ms ({device_key}): when a command hangs, the vote is lost",
+                    message=(
+                        f"the heuristics may take {timeout.value} ms, but the device waits only {limit_ms} ms "
+                        f"({device_key}): when a command hangs, the vote is lost"
+                    ),
                 )
             elif not _MIN_TIMEOUT_MS <= int(timeout.value) <= _MAX_TIMEOUT_MS:
                 yield diagnostic_at(
                     corosync.at(timeout),
-                    message=f"{key} is {timeout.value} ms: corosync-qdevice requires {_MIN_TIMEOUT_MS} to {_MAX_TIMEOUT_MS} ms and does not start",
+                    message=(
+                        f"{key} is {timeout.value} ms: corosync-qdevice requires {_MIN_TIMEOUT_MS} to "
+                        f"{_MAX_TIMEOUT_MS} ms and does not start"
+                    ),
                 )
         for command in commands:
             program, targets = command.words[1] if len(command.words) > 1 else "", ADDRESS.findall(command.value)
             if program.lstrip("\"'")[:1] != "/":
                 yield diagnostic_at(
                     corosync.at(command),
-                    message=f"{program or 'an empty command'} is not an absolute path: corosync-qdevice does not search PATH, so this command always fails",
+                    message=(
+                        f"{program or 'an empty command'} is not an absolute path: corosync-qdevice does not search "
+                        "PATH, so this command always fails"
+                    ),
                 )
             elif targets and all(
                 address in vips or address in fixed_addresses or address.startswith("127.") for address in targets
             ):
                 yield diagnostic_at(
                     corosync.at(command),
-                    message=f"{' '.join(targets)} belongs to the cluster: the node that has the address always reaches it, so the command does not test the network",
+                    message=(
+                        f"{' '.join(targets)} belongs to the cluster: the node that has the address always reaches "
+                        "it, so the command does not test the network"
+                    ),
                 )

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.source.line_files import LocatedValue
-from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 from fenceline.config.formats.blocks import Directive
-from fenceline.config.formats.corosync import ring_addresses, shared_link_network, network_of
+from fenceline.config.formats.corosync import network_of, ring_addresses, shared_link_network
 from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.corosync.quorum import total_votes
+from fenceline.config.lint.diagnostic import SHOWN_BY_LINK_LOSS, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
+from fenceline.config.source.line_files import LocatedValue
+from fenceline.config.source.source_config import BlockFile, SourceConfig, nodes_of
 
 #: Keys whose values are integers. Times are in milliseconds.
 _INTEGER_KEYS = frozenset(
@@ -68,7 +68,10 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
         if directive.name.rstrip(":") in _INTEGER_KEYS and not re.fullmatch(r"\d{1,10}", directive.value):
             yield diagnostic_at(
                 corosync.at(directive),
-                message=f"{directive.name.rstrip(':')} {directive.value or 'without a value'}: the value must be an integer: Corosync does not start",
+                message=(
+                    f"{directive.name.rstrip(':')} {directive.value or 'without a value'}: the value must be an "
+                    "integer: Corosync does not start"
+                ),
             )
     yield from _node_id_problems(corosync, nodes)
     yield from _link_problems(corosync, nodes)
@@ -76,7 +79,8 @@ def check_rejected_settings(config: SourceConfig, _budget: float) -> Iterator[Di
 
 
 def _node_id_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diagnostic]:
-    """Yield a diagnostic for each node id that is duplicate, out of range or missing, and for an unknown tie breaker."""
+    """Yield a diagnostic for each node id that is duplicate, out of range or missing, and for an unknown tie
+    breaker."""
     seen: dict[str, Directive] = {}
     is_knet = (transport := corosync.last("totem", "transport")) is not None and transport.value == "knet"
     for node in nodes:
@@ -112,7 +116,10 @@ def _node_id_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[D
         ):
             yield diagnostic_at(
                 tie_breaker.location,
-                message=f"the tie breaker is node {tie_breaker.value}, which does not exist (node ids: {', '.join(sorted(known))}): half of the cluster never has quorum",
+                message=(
+                    f"the tie breaker is node {tie_breaker.value}, which does not exist (node ids: "
+                    f"{', '.join(sorted(known))}): half of the cluster never has quorum"
+                ),
             )
 
 
@@ -134,7 +141,10 @@ def _link_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diag
                 yield diagnostic_at(
                     corosync.at_key(node, name),
                     corosync.at(owners[address]),
-                    message=f"{address} is listed twice: one node finds no address of its own, and Corosync does not start on it",
+                    message=(
+                        f"{address} is listed twice: one node finds no address of its own, and Corosync does not "
+                        "start on it"
+                    ),
                 )
             owners.setdefault(address, node)
     family = corosync.last("totem", "ip_version")
@@ -152,7 +162,10 @@ def _link_problems(corosync: BlockFile, nodes: list[Directive]) -> Iterator[Diag
         yield diagnostic_at(
             *([rrp_mode.location] if rrp_mode else []),
             transport_setting.location,
-            message=f"transport {transport_setting.value} supports one link, but the nodes have {max(counts)}: Corosync does not start (Corosync 2 supports two with rrp_mode)",
+            message=(
+                f"transport {transport_setting.value} supports one link, but the nodes have {max(counts)}: Corosync "
+                "does not start (Corosync 2 supports two with rrp_mode)"
+            ),
         )
 
 
@@ -165,7 +178,10 @@ def _quorum_option_conflicts(
         yield diagnostic_at(
             auto_tie_breaker.location,
             two_node.location,
-            message="auto_tie_breaker and two_node are both set: Corosync accepts only one of them, and switches two_node off",
+            message=(
+                "auto_tie_breaker and two_node are both set: Corosync accepts only one of them, and switches "
+                "two_node off"
+            ),
         )
     for key in ("auto_tie_breaker", "last_man_standing", "allow_downscale"):
         if has_quorum_device and (option := _enabled_option(corosync, key)):
@@ -219,7 +235,10 @@ def check_links_independent(config: SourceConfig, _budget: float) -> Iterator[Di
             yield diagnostic_at(
                 corosync.at(node),
                 corosync.at(nodes[0]),
-                message=f"{_node_settings(node).get('name', 'a node')} has its links swapped: its link numbers do not match those of the first node",
+                message=(
+                    f"{_node_settings(node).get('name', 'a node')} has its links swapped: its link numbers do not "
+                    "match those of the first node"
+                ),
             )
 
 
@@ -249,7 +268,8 @@ def check_link_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             node = nodes[outliers[-1]]
             yield diagnostic_at(
                 config.corosync.at_key(node, name),
-                message=f"{ring_addresses(node)[name]} is in a different network from {name} of the other nodes: the link "
+                message=f"{ring_addresses(node)[name]} is in a different network from {name} of the other nodes: the "
+                "link "
                 "is dead, unless it is routed",
             )
 
@@ -268,14 +288,20 @@ def check_quorum_device_host(config: SourceConfig, _budget: float) -> Iterator[D
     if host.value in floating_addresses(config):
         yield diagnostic_at(
             host.location,
-            message=f"the quorum device {host.value} is at a floating address: the active node decides the vote, and there is no vote during a failover",
+            message=(
+                f"the quorum device {host.value} is at a floating address: the active node decides the vote, and "
+                "there is no vote during a failover"
+            ),
         )
     for node in nodes_of(corosync):
         if host.value in (*ring_addresses(node).values(), _node_settings(node).get("name")):
             yield diagnostic_at(
                 host.location,
                 corosync.at(node),
-                message=f"the quorum device {host.value} is on a cluster node: its vote is lost with that node, and the survivor has no quorum",
+                message=(
+                    f"the quorum device {host.value} is on a cluster node: its vote is lost with that node, and the "
+                    "survivor has no quorum"
+                ),
             )
 
 
@@ -290,7 +316,10 @@ def check_token_too_long(config: SourceConfig, budget: float) -> Iterator[Diagno
     ):
         yield diagnostic_at(
             timeout.location,
-            message=f"token {timeout.value} ms: a lost node is detected after {int(timeout.value) / 1000:g} s: its services cannot recover within {min(_MAX_TOKEN_S, budget):g} s",
+            message=(
+                f"token {timeout.value} ms: a lost node is detected after {int(timeout.value) / 1000:g} s: its "
+                f"services cannot recover within {min(_MAX_TOKEN_S, budget):g} s"
+            ),
         )
 
 
@@ -308,5 +337,8 @@ def check_token_too_short(config: SourceConfig, _budget: float) -> Iterator[Diag
         if value.isdigit() and 0 < int(value) < _MIN_TOKEN_MS:
             yield diagnostic_at(
                 location,
-                message=f"token {value} ms: a node that is busy for that long is fenced; Corosync's default has never been below {_MIN_TOKEN_MS} ms",
+                message=(
+                    f"token {value} ms: a node that is busy for that long is fenced; Corosync's default has never "
+                    f"been below {_MIN_TOKEN_MS} ms"
+                ),
             )

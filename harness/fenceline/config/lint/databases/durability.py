@@ -32,7 +32,10 @@ def database_not_durable(config: SourceConfig, _budget: float) -> Iterator[Diagn
         if resource.type == "exportfs" and "async" in re.split(r"[,\s]+", resource.value("options")):
             yield diagnostic_at(
                 resource.parameters["options"][1],
-                message=f"{resource.id}: async acknowledges a write before it is on disk: a power cut loses it without the client noticing",
+                message=(
+                    f"{resource.id}: async acknowledges a write before it is on disk: a power cut loses it without "
+                    "the client noticing"
+                ),
             )
     if config.cib and any(resource.type == "galera" for resource in config.cib.resources):
         # With Galera the other nodes have the write.
@@ -42,10 +45,15 @@ def database_not_durable(config: SourceConfig, _budget: float) -> Iterator[Diagn
         if re.match(r"\s*skip[-_]innodb[-_]doublewrite\b", line):
             yield diagnostic_at(
                 source.at(number),
-                message="the doublewrite buffer is off: a page that is half written at a power cut corrupts the database",
+                message=(
+                    "the doublewrite buffer is off: a page that is half written at a power cut corrupts the database"
+                ),
             )
         if match and match[2].lower() in lossy.get(match[1].lower().replace("-", "_"), ()):
             yield diagnostic_at(
                 source.at(number),
-                message=f"{match[1]} is {match[2]}: writes are acknowledged before they are on disk, so a power cut loses them",
+                message=(
+                    f"{match[1]} is {match[2]}: writes are acknowledged before they are on disk, so a power cut "
+                    "loses them"
+                ),
             )

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_REPLICATION_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import CibConfig
-from fenceline.config.source.line_files import read_ini
 from fenceline.config.formats.cib.values import is_true
+from fenceline.config.lint.diagnostic import SHOWN_BY_REPLICATION_LOSS, Diagnostic, cib_rule, diagnostic_at
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.line_files import read_ini
+from fenceline.config.source.source_config import CibConfig
 
 _HOOK_REFERENCE = "SAPHanaSR(7), SAPHanaSR.py(7): global.ini, sudoers"
 #: The SUSE and Red Hat hooks that report to Pacemaker whether the secondary site is in sync.
@@ -33,7 +33,10 @@ def check_replication_hook(config: CibConfig, _budget: float) -> Iterator[Diagno
         if not any(_HOOK.search(hook) for hook in hooks):
             yield diagnostic_at(
                 ini.sections.get("system_replication", file.source.at(1)),
-                message="there is no [ha_dr_provider_SAPHanaSR]: the cluster learns too late that replication broke, and promotes a site that lacks the latest records",
+                message=(
+                    "there is no [ha_dr_provider_SAPHanaSR]: the cluster learns too late that replication broke, and "
+                    "promotes a site that lacks the latest records"
+                ),
             )
 
 
@@ -53,7 +56,10 @@ def check_hook_sudoers(config: CibConfig, _budget: float) -> Iterator[Diagnostic
         if unknown:
             yield diagnostic_at(
                 source.at(number),
-                message=f"{unknown[0]} is not a system of this cluster ({', '.join(sorted(systems))}): the hook is not allowed to report that replication broke",
+                message=(
+                    f"{unknown[0]} is not a system of this cluster ({', '.join(sorted(systems))}): the hook is not "
+                    "allowed to report that replication broke"
+                ),
             )
 
 
@@ -81,5 +87,8 @@ def check_topology_order(config: CibConfig, _budget: float) -> Iterator[Diagnost
         ):
             yield diagnostic_at(
                 cib.at(constraint),
-                message=f"{constraint.get('id')} is mandatory and symmetrical: the database is stopped when the topology agent fails, although that agent only observes",
+                message=(
+                    f"{constraint.get('id')} is mandatory and symmetrical: the database is stopped when the topology "
+                    "agent fails, although that agent only observes"
+                ),
             )

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.addresses import colocated_units
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.source_config import CibConfig
 
 
@@ -25,7 +25,10 @@ def check_oracle_listener(config: CibConfig, _budget: float) -> Iterator[Diagnos
         if colocated and listener.value("sid") not in sids:
             yield diagnostic_at(
                 *(resource.parameters.get("sid", ("", resource.location))[1] for resource in (listener, colocated[0])),
-                message=f"{listener.id} has the SID {listener.value('sid')}, but {colocated[0].id} has {sids[0]}: its monitor checks a database that does not exist",
+                message=(
+                    f"{listener.id} has the SID {listener.value('sid')}, but {colocated[0].id} has {sids[0]}: its "
+                    "monitor checks a database that does not exist"
+                ),
             )
         for database in colocated:
             # A listener may have its own home, but both homes must move with the service, or neither.
@@ -45,7 +48,10 @@ def check_oracle_listener(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 left_behind = listener if home_moves[1] else database
                 yield diagnostic_at(
                     left_behind.parameters["home"][1],
-                    message=f"{left_behind.id}: home={left_behind.value('home')} is not on a disk that moves with the service, unlike the other Oracle home: on the other node it is different or missing",
+                    message=(
+                        f"{left_behind.id}: home={left_behind.value('home')} is not on a disk that moves with the "
+                        "service, unlike the other Oracle home: on the other node it is different or missing"
+                    ),
                 )
         for file in (
             file for file in config.service_files if re.search(r"^SID_LIST_|\(DESCRIPTION", file.source.text, re.M)
@@ -56,7 +62,10 @@ def check_oracle_listener(config: CibConfig, _budget: float) -> Iterator[Diagnos
             if listener_names and listener_name not in listener_names and "listener" in file.basename:
                 yield diagnostic_at(
                     listener.parameters.get("listener", ("", listener.location))[1],
-                    message=f"{listener.id}: there is no listener {listener_name} in {file.name} (defined: {', '.join(listener_names)}): it does not start",
+                    message=(
+                        f"{listener.id}: there is no listener {listener_name} in {file.name} (defined: "
+                        f"{', '.join(listener_names)}): it does not start"
+                    ),
                 )
             known_sids = {
                 match[1]: number
@@ -66,5 +75,8 @@ def check_oracle_listener(config: CibConfig, _budget: float) -> Iterator[Diagnos
             if known_sids and colocated and not set(sids) & known_sids.keys():
                 yield diagnostic_at(
                     file.source.at(next(iter(known_sids.values()))),
-                    message=f"the listener knows the SID {', '.join(known_sids)}, but the database is {sids[0]}: clients cannot connect to it",
+                    message=(
+                        f"the listener knows the SID {', '.join(known_sids)}, but the database is {sids[0]}: clients "
+                        "cannot connect to it"
+                    ),
                 )

@@ -9,15 +9,15 @@ from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.lint.addresses import address_resources, network_24, node_addresses
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REAL_SERVER_LOSS,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
 )
-from fenceline.config.lint.paths import is_under
 from fenceline.config.lint.mounts import mount_points
+from fenceline.config.lint.paths import is_under
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
@@ -42,12 +42,18 @@ def check_promotable_database_settings(config: CibConfig, _budget: float) -> Ite
         if not is_true(resource.meta | cib.meta_of(resource.clone), "notify", False):
             yield diagnostic_at(
                 cib.at(resource.clone),
-                message=f"{resource.clone.get('id')} has no notify=true: {resource.id} does not learn which instance is promoted, so its replicas follow no primary",
+                message=(
+                    f"{resource.clone.get('id')} has no notify=true: {resource.id} does not learn which instance is "
+                    "promoted, so its replicas follow no primary"
+                ),
             )
         if resource.type == "pgsql" and resource.value("rep_mode", "none") == "none":
             yield diagnostic_at(
                 resource.parameters.get("rep_mode", ("", resource.location))[1],
-                message=f"{resource.id}: rep_mode is none, which is the default: each node has a separate database, and none is promoted",
+                message=(
+                    f"{resource.id}: rep_mode is none, which is the default: each node has a separate database, and "
+                    "none is promoted"
+                ),
             )
         listed = [name for name in re.split(r"[\s,]+", resource.value("node_list")) if name]
         unknown = [name for name in listed if name not in config.members]
@@ -55,7 +61,10 @@ def check_promotable_database_settings(config: CibConfig, _budget: float) -> Ite
         if unknown or (listed and missing):
             yield diagnostic_at(
                 resource.parameters["node_list"][1],
-                message=f"{resource.id}: node_list is {' '.join(listed)}, but the nodes are {' '.join(config.members)}: a node that is not listed never becomes a replica",
+                message=(
+                    f"{resource.id}: node_list is {' '.join(listed)}, but the nodes are {' '.join(config.members)}: "
+                    "a node that is not listed never becomes a replica"
+                ),
             )
 
 
@@ -71,7 +80,10 @@ def promoted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if promoted_max.isdigit() and int(promoted_max) > 1:
             yield diagnostic_at(
                 location,
-                message=f"{resource.clone.get('id')} is promoted on {promoted_max} nodes, but {resource.id} supports only one primary: the second primary diverges from the first",
+                message=(
+                    f"{resource.clone.get('id')} is promoted on {promoted_max} nodes, but {resource.id} supports "
+                    "only one primary: the second primary diverges from the first"
+                ),
             )
 
 
@@ -91,7 +103,10 @@ def check_galera_membership(config: CibConfig, _budget: float) -> Iterator[Diagn
         if promoted_max.isdigit() and int(promoted_max) < min(3, len(config.members)):
             yield diagnostic_at(
                 location,
-                message=f"{resource.clone.get('id')} is promoted on {promoted_max} of {len(config.members)} nodes: only promoted instances are Galera members, so the other nodes have no copy",
+                message=(
+                    f"{resource.clone.get('id')} is promoted on {promoted_max} of {len(config.members)} nodes: only "
+                    "promoted instances are Galera members, so the other nodes have no copy"
+                ),
             )
         cluster_addresses = [
             (resource.value("wsrep_cluster_address"), resource.parameters.get("wsrep_cluster_address", ("", ""))[1])
@@ -108,12 +123,18 @@ def check_galera_membership(config: CibConfig, _budget: float) -> Iterator[Diagn
             if unknown and len(unknown) < len(listed):
                 yield diagnostic_at(
                     location,
-                    message=f"{resource.id}: {', '.join(unknown)} is not a cluster node ({', '.join(config.members)}): an instance that waits for it never starts",
+                    message=(
+                        f"{resource.id}: {', '.join(unknown)} is not a cluster node ({', '.join(config.members)}): "
+                        "an instance that waits for it never starts"
+                    ),
                 )
             elif missing and listed and not unknown:
                 yield diagnostic_at(
                     location,
-                    message=f"{resource.id}: {', '.join(missing)} is not in wsrep_cluster_address: the agent cannot choose the bootstrap node after all nodes were down",
+                    message=(
+                        f"{resource.id}: {', '.join(missing)} is not in wsrep_cluster_address: the agent cannot "
+                        "choose the bootstrap node after all nodes were down"
+                    ),
                 )
 
 
@@ -129,7 +150,10 @@ def check_two_node_galera(config: CibConfig, _budget: float) -> Iterator[Diagnos
         ):
             yield diagnostic_at(
                 resource.location,
-                message=f"{resource.id}: the survivor of two nodes has no majority, so Galera refuses writes. Set two_node_mode or add an arbitrator (garbd)",
+                message=(
+                    f"{resource.id}: the survivor of two nodes has no majority, so Galera refuses writes. Set "
+                    "two_node_mode or add an arbitrator (garbd)"
+                ),
             )
 
 
@@ -179,18 +203,27 @@ def check_replication_source(config: CibConfig, _budget: float) -> Iterator[Diag
                 )
                 yield diagnostic_at(
                     location,
-                    message=f"the replica follows {host}, {description}: it loses its primary when another node is promoted. Use the VIP {' or '.join(vips)}",
+                    message=(
+                        f"the replica follows {host}, {description}: it loses its primary when another node is "
+                        f"promoted. Use the VIP {' or '.join(vips)}"
+                    ),
                 )
             if port and conninfo.get("port", port[1]) != port[1]:
                 yield diagnostic_at(
                     location,
-                    message=f"the replica connects to port {conninfo['port']}, but the database listens on {port[1]}: it cannot replicate",
+                    message=(
+                        f"the replica connects to port {conninfo['port']}, but the database listens on {port[1]}: it "
+                        "cannot replicate"
+                    ),
                 )
             match = re.match(r"\s*(\w+)\s*=?\s*'?(\w+)'?\s*(?:#.*)?$", line)
             if match and match[2].lower() in disabling_values.get(match[1].lower(), ()):
                 yield diagnostic_at(
                     location,
-                    message=f"{match[1]} is {match[2]}: a replica cannot follow the primary or cannot be monitored, so {databases[0].id} never has a second instance",
+                    message=(
+                        f"{match[1]} is {match[2]}: a replica cannot follow the primary or cannot be monitored, so "
+                        f"{databases[0].id} never has a second instance"
+                    ),
                 )
 
 
@@ -206,7 +239,10 @@ def check_replica_application_name(config: CibConfig, _budget: float) -> Iterato
         if conninfo and not name:
             yield diagnostic_at(
                 location,
-                message="primary_conninfo has no application_name: PAF requires the node name there and does not start the database without it",
+                message=(
+                    "primary_conninfo has no application_name: PAF requires the node name there and does not start "
+                    "the database without it"
+                ),
             )
         if name and (name not in config.members or name in seen):
             yield diagnostic_at(
@@ -243,7 +279,10 @@ def check_replica_limits(config: CibConfig, _budget: float) -> Iterator[Diagnost
             yield diagnostic_at(
                 locations[min(locations)],
                 locations[max(locations)],
-                message=f"{key} is {min(locations)} here but {max(locations)} on another node: the node with the lower value does not start as a replica",
+                message=(
+                    f"{key} is {min(locations)} here but {max(locations)} on another node: the node with the lower "
+                    "value does not start as a replica"
+                ),
             )
 
 
@@ -285,12 +324,18 @@ def galera_starts_alone(config: SourceConfig, _budget: float) -> Iterator[Diagno
         if not names:
             yield diagnostic_at(
                 location,
-                message=f"wsrep_cluster_address is {text}: a starting node does not join the others, but bootstraps a separate cluster",
+                message=(
+                    f"wsrep_cluster_address is {text}: a starting node does not join the others, but bootstraps a "
+                    "separate cluster"
+                ),
             )
         elif len(names ^ proxied_servers) == 2 and len(names) == len(proxied_servers) > 2:
             yield diagnostic_at(
                 location,
-                message=f"{' '.join(names - proxied_servers)} is not a server of the proxy, and {' '.join(proxied_servers - names)} is not listed: a starting node may find no member to join",
+                message=(
+                    f"{' '.join(names - proxied_servers)} is not a server of the proxy, and "
+                    f"{' '.join(proxied_servers - names)} is not listed: a starting node may find no member to join"
+                ),
             )
 
 
@@ -409,12 +454,19 @@ def check_auto_increment_collision(config: SourceConfig, _budget: float) -> Iter
     if too_small:
         yield diagnostic_at(
             *too_small.values(),
-            message=f"{' and '.join(too_small)}: auto_increment_increment is less than {len(servers)}, but {len(servers)} servers accept writes: after a failover they generate the same values, and replication stops",
+            message=(
+                f"{' and '.join(too_small)}: auto_increment_increment is less than {len(servers)}, but "
+                f"{len(servers)} servers accept writes: after a failover they generate the same values, and "
+                "replication stops"
+            ),
         )
     elif len({value for value, _ in offsets.values()}) == 1 and any(
         "auto_increment_offset" not in settings for settings in servers.values()
     ):
         yield diagnostic_at(
             *(location for _, location in offsets.values()),
-            message="auto_increment_offset defaults to 1 and is the same on all servers: they generate the same auto-increment values",
+            message=(
+                "auto_increment_offset defaults to 1 and is the same on all servers: they generate the same "
+                "auto-increment values"
+            ),
         )

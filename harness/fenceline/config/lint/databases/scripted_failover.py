@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import InputFile, numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 
@@ -53,7 +53,10 @@ def replica_follows_itself(config: SourceConfig, _budget: float) -> Iterator[Dia
         ):
             yield diagnostic_at(
                 *locations.values(),
-                message=f"{' and '.join(locations)} replicate from {address}, which is one of them: that node follows itself and receives nothing from the other",
+                message=(
+                    f"{' and '.join(locations)} replicate from {address}, which is one of them: that node follows "
+                    "itself and receives nothing from the other"
+                ),
             )
 
 
@@ -67,7 +70,10 @@ def replica_without_password(config: SourceConfig, _budget: float) -> Iterator[D
             if re.match(r"requirepass\s", line) and not re.search(r"^masterauth\s", source.text, re.MULTILINE):
                 yield diagnostic_at(
                     source.at(number),
-                    message="requirepass is set without masterauth: the primary rejects the replicas, so they have none of its data",
+                    message=(
+                        "requirepass is set without masterauth: the primary rejects the replicas, so they have none "
+                        "of its data"
+                    ),
                 )
 
 
@@ -92,5 +98,8 @@ def check_asks_other_port(config: SourceConfig, _budget: float) -> Iterator[Diag
             if match and match[1] not in (*ports, *_PROXY_PORTS):
                 yield diagnostic_at(
                     source.at(number),
-                    message=f"the check connects to port {match[1]}, but the database listens on {' '.join(sorted(ports))}: the check always fails",
+                    message=(
+                        f"the check connects to port {match[1]}, but the database listens on "
+                        f"{' '.join(sorted(ports))}: the check always fails"
+                    ),
                 )

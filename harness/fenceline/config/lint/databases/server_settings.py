@@ -7,20 +7,20 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
-from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_REAL_SERVER_LOSS,
-    SHOWN_BY_POWER_LOSS,
-    Diagnostic,
-    diagnostic_at,
-    cib_rule,
-    rule,
-)
-from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.source.line_files import read_ini
 from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network, node_addresses
 from fenceline.config.lint.databases.replication import promotable_postgresql
+from fenceline.config.lint.diagnostic import (
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REAL_SERVER_LOSS,
+    Diagnostic,
+    cib_rule,
+    diagnostic_at,
+    rule,
+)
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.line_files import read_ini
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 #: {option: (the value that Galera requires, the consequence of another value)}
 _GALERA_REQUIREMENTS = {
@@ -66,7 +66,9 @@ def check_galera_bind_address(config: SourceConfig, _budget: float) -> Iterator[
             if option.replace("_", "-") == "bind-address" and value in ("127.0.0.1", "localhost", "::1"):
                 yield diagnostic_at(
                     location,
-                    message=f"bind-address is {value}, but the proxy connects to the nodes' addresses: no database answers",
+                    message=(
+                        f"bind-address is {value}, but the proxy connects to the nodes' addresses: no database answers"
+                    ),
                 )
 
 
@@ -100,7 +102,10 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
         if databases and len(hosts) > 1 and not replication_entries:
             yield diagnostic_at(
                 hosts[-1][0],
-                message=f"no host may connect for replication (the database name all does not include it): no replica of {databases[0].id} can connect",
+                message=(
+                    "no host may connect for replication (the database name all does not include it): no replica of "
+                    f"{databases[0].id} can connect"
+                ),
             )
         networks = [net for _, fields in replication_entries if (net := ipv4_network(fields[3]))]
         if (
@@ -112,7 +117,10 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
         ):
             yield diagnostic_at(
                 *(location for location, _ in replication_entries),
-                message=f"replication is allowed from {', '.join(map(str, networks))}, but no node has an address there: no replica of {databases[0].id} can connect",
+                message=(
+                    f"replication is allowed from {', '.join(map(str, networks))}, but no node has an address there: "
+                    f"no replica of {databases[0].id} can connect"
+                ),
             )
         for (_, option), (value, location) in read_ini(file).options.items():
             if (
@@ -123,7 +131,10 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
             ):
                 yield diagnostic_at(
                     location,
-                    message=f"max_wal_senders is {value}, but there are {len(config.members) - 1} replicas: one of them cannot connect",
+                    message=(
+                        f"max_wal_senders is {value}, but there are {len(config.members) - 1} replicas: one of them "
+                        "cannot connect"
+                    ),
                 )
             if option == "synchronous_standby_names" and value:
                 names = set(re.findall(r"[A-Za-z_][\w.-]*", re.sub(r"\b(FIRST|ANY)\b", "", value)))
@@ -135,7 +146,10 @@ def check_postgresql_replication(config: CibConfig, _budget: float) -> Iterator[
                 ):
                     yield diagnostic_at(
                         location,
-                        message=f"each write waits for {', '.join(sorted(names))}, but no such replica connects: writes hang forever",
+                        message=(
+                            f"each write waits for {', '.join(sorted(names))}, but no such replica connects: writes "
+                            "hang forever"
+                        ),
                     )
 
 
@@ -155,22 +169,34 @@ def check_redis_settings(config: CibConfig, _budget: float) -> Iterator[Diagnost
         if match and match[1] == "requirepass" and not re.search(r"^\s*masterauth\s", source.text, re.MULTILINE):
             yield diagnostic_at(
                 source.at(number),
-                message="requirepass is set without masterauth: the primary rejects its replicas, which get none of its data",
+                message=(
+                    "requirepass is set without masterauth: the primary rejects its replicas, which get none of its "
+                    "data"
+                ),
             )
         elif match and match[1].endswith("to-write") and match[2].isdigit() and int(match[2]) > len(config.members) - 2:
             yield diagnostic_at(
                 source.at(number),
-                message=f"{match[0].strip()}, but fewer replicas remain when one of the {len(config.members)} nodes is lost: clients cannot write after a failover",
+                message=(
+                    f"{match[0].strip()}, but fewer replicas remain when one of the {len(config.members)} nodes is "
+                    "lost: clients cannot write after a failover"
+                ),
             )
         elif match and match[0].strip() == 'save ""' and not re.search(r"^\s*appendonly\s+yes", source.text, re.M):
             yield diagnostic_at(
                 source.at(number),
-                message=f"{resource.id} persists nothing to disk: after a restart on the same node it is empty, and so are its replicas",
+                message=(
+                    f"{resource.id} persists nothing to disk: after a restart on the same node it is empty, and so "
+                    "are its replicas"
+                ),
             )
         elif match and match[1] in ("replicaof", "slaveof"):
             yield diagnostic_at(
                 source.at(number),
-                message=f"{match[0].strip()}: {resource.id} must choose the primary; after a failover this line may name a lost node",
+                message=(
+                    f"{match[0].strip()}: {resource.id} must choose the primary; after a failover this line may name "
+                    "a lost node"
+                ),
             )
         elif match and match[1] == "bind" and not re.sub(r"-?(127\.[\d.]+|::1|localhost)", "", match[2]).strip():
             yield diagnostic_at(
@@ -180,5 +206,8 @@ def check_redis_settings(config: CibConfig, _budget: float) -> Iterator[Diagnost
             yield diagnostic_at(
                 source.at(number),
                 resource.location,
-                message=f"port is {match[2]}, but {resource.id} connects to port {resource.value('port', '6379')}: its monitor fails",
+                message=(
+                    f"port is {match[2]}, but {resource.id} connects to port {resource.value('port', '6379')}: its "
+                    "monitor fails"
+                ),
             )

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_REJOIN, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
 from fenceline.config.source.cib_view import Cib, Primitive, short_name
@@ -40,7 +40,10 @@ def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             if meta.get(attribute, (required, ""))[0] != required:
                 yield diagnostic_at(
                     meta[attribute][1],
-                    message=f"{resource.clone.get('id')}: {attribute} is {meta[attribute][0]}, but a node has only one replica: the DRBD agent rejects the value",
+                    message=(
+                        f"{resource.clone.get('id')}: {attribute} is {meta[attribute][0]}, but a node has only one "
+                        "replica: the DRBD agent rejects the value"
+                    ),
                 )
         for drbd in drbd_resources(config):
             hosts = [host for section in drbd.block.all("on") if section.body is not None for host in section.words[1:]]
@@ -55,7 +58,10 @@ def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(
                     clone_max[1],
                     drbd.file.at(drbd.block),
-                    message=f"{resource.clone.get('id')} runs on {clone_max[0]} nodes, but {drbd.block.value} has replicas on {len(hosts)}: one replica is never connected",
+                    message=(
+                        f"{resource.clone.get('id')} runs on {clone_max[0]} nodes, but {drbd.block.value} has "
+                        f"replicas on {len(hosts)}: one replica is never connected"
+                    ),
                 )
         promoted_max = meta.get("promoted-max") or meta.get("master-max") or ("1", "")
         fstypes = {
@@ -68,7 +74,10 @@ def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if promoted_max[0] not in ("0", "1") and fstypes and not fstypes & set(CLUSTER_FILESYSTEMS):
             yield diagnostic_at(
                 promoted_max[1],
-                message=f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but holds {', '.join(sorted(fstypes))}, which is not a cluster file system",
+                message=(
+                    f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but holds "
+                    f"{', '.join(sorted(fstypes))}, which is not a cluster file system"
+                ),
             )
         elif promoted_max[0] not in ("0", "1"):
             for drbd in drbd_resources(config):
@@ -80,7 +89,8 @@ def drbd_clone(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                         promoted_max[1],
                         drbd.file.at(setting[-1][1] if setting else drbd.block),
                         message=(
-                            f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but {drbd.block.value} has no allow-two-primaries: DRBD refuses the second promotion"
+                            f"{resource.clone.get('id')} is promoted on {promoted_max[0]} nodes, but "
+                            f"{drbd.block.value} has no allow-two-primaries: DRBD refuses the second promotion"
                         ),
                     )
 

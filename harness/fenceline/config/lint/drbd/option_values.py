@@ -5,17 +5,20 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
-from fenceline.config.source.typos import intended_name
 from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, rule
-from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.drbd.resource_view import drbd_resources
+from fenceline.config.source.source_config import SourceConfig
+from fenceline.config.source.typos import intended_name
 
 _SHOWN_BY_LOSS_DURING_WRITES = "the active node loses its power while records are written"
 _NO_FLUSH_CONSEQUENCE = "a power loss discards acknowledged writes, unless the disk's cache is battery-backed"
 #: {(section, option): {harmful value: consequence}}
 _HARMFUL_VALUES = {
     ("disk", "on-io-error"): {
-        "pass_on": "a disk error is passed to the file system, which turns read-only although the peer has all data; detach continues with the peer's disk"
+        "pass_on": (
+            "a disk error is passed to the file system, which turns read-only although the peer has all data; detach "
+            "continues with the peer's disk"
+        )
     },
     ("net", "ko-count"): {
         "0": "a peer that answers but whose disk hangs is never disconnected: writes hang on both nodes"
@@ -65,7 +68,10 @@ def check_option_values(config: SourceConfig, _budget: float) -> Iterator[Diagno
                 seen.add(file.at(directive))
                 yield diagnostic_at(
                     file.at(directive),
-                    message=f"quorum {directive.value} with two hosts: when one is lost, the other has no quorum and stops writing (add a diskless third node as a tie breaker)",
+                    message=(
+                        f"quorum {directive.value} with two hosts: when one is lost, the other has no quorum and "
+                        "stops writing (add a diskless third node as a tie breaker)"
+                    ),
                 )
         for (section, option), allowed in _VALID_VALUES.items():
             for file, directive in resource.all((section,), option)[-1:]:
@@ -77,7 +83,10 @@ def check_option_values(config: SourceConfig, _budget: float) -> Iterator[Diagno
                     seen.add(file.at(directive))
                     yield diagnostic_at(
                         file.at(directive),
-                        message=f"{option} is {directive.value}, but must be one of {', '.join(allowed)}: DRBD does not start",
+                        message=(
+                            f"{option} is {directive.value}, but must be one of {', '.join(allowed)}: DRBD does not "
+                            "start"
+                        ),
                     )
         for (section, option), (minimum, maximum) in _LIMITS.items():
             for file, directive in resource.all((section,), option)[-1:]:
@@ -89,7 +98,9 @@ def check_option_values(config: SourceConfig, _budget: float) -> Iterator[Diagno
                     seen.add(file.at(directive))
                     yield diagnostic_at(
                         file.at(directive),
-                        message=f"{option} is {directive.value}, but must be {minimum} to {maximum}: DRBD does not start",
+                        message=(
+                            f"{option} is {directive.value}, but must be {minimum} to {maximum}: DRBD does not start"
+                        ),
                     )
         for file, directive in resource.all(("handlers",), "fence-peer")[-1:]:
             if "-unfence-peer" in directive.value and file.at(directive) not in seen:

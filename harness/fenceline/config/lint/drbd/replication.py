@@ -6,13 +6,13 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
-from fenceline.config.formats.drbd import device_paths
 from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.drbd import device_paths
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REJOIN,
     SHOWN_BY_REPLICATION_LOSS,
+    Diagnostic,
     diagnostic_at,
     rule,
 )
@@ -75,7 +75,11 @@ def drbd_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         )
         yield diagnostic_at(
             *(file.at(section) for file, section in (*quorum, *culprits)),
-            message=f"{resource.block.value}: {f'quorum is {quorum[0][1].value}, ' if quorum else ''}{missing}: when replication is interrupted, the peer is not marked as outdated and may be promoted. Acknowledged writes are then lost, and the replicas diverge",
+            message=(
+                f"{resource.block.value}: {f'quorum is {quorum[0][1].value}, ' if quorum else ''}{missing}: when "
+                "replication is interrupted, the peer is not marked as outdated and may be promoted. Acknowledged "
+                "writes are then lost, and the replicas diverge"
+            ),
         )
 
 
@@ -116,14 +120,21 @@ def drbd_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             problem = "is listed twice" if short_name(culprit.value) in members else "is not a cluster node"
             yield diagnostic_at(
                 resource.file.at(culprit),
-                message=f"{resource.block.value}: {culprit.value} {problem}, and {' '.join(members - names)} has no section: DRBD does not start on that node",
+                message=(
+                    f"{resource.block.value}: {culprit.value} {problem}, and {' '.join(members - names)} has no "
+                    "section: DRBD does not start on that node"
+                ),
             )
         heartbeat_names = {name for name in config.members if config.ha_cf}
         for section in sections:
             if heartbeat_names and section.value not in heartbeat_names and short_name(section.value) in members:
                 yield diagnostic_at(
                     resource.file.at(section),
-                    message=f"{resource.block.value}: DRBD compares {section.value} with the output of uname -n, but Heartbeat's node names are {' '.join(sorted(heartbeat_names))}: DRBD does not start on that node",
+                    message=(
+                        f"{resource.block.value}: DRBD compares {section.value} with the output of uname -n, but "
+                        f"Heartbeat's node names are {' '.join(sorted(heartbeat_names))}: DRBD does not start on "
+                        "that node"
+                    ),
                 )
         addresses = [address for section in sections if (address := section.last("address"))]
         loopback = [address for address in addresses if address.words[-1].startswith("127.")]
@@ -131,7 +142,9 @@ def drbd_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield from (
                 diagnostic_at(
                     resource.file.at(address),
-                    message=f"{resource.block.value}: {address.words[-1]} is a loopback address: the nodes never connect",
+                    message=(
+                        f"{resource.block.value}: {address.words[-1]} is a loopback address: the nodes never connect"
+                    ),
                 )
                 for address in loopback
             )
@@ -145,7 +158,9 @@ def drbd_hosts(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(
                     resource.file.at(address),
                     resource.file.at(first),
-                    message=f"{resource.block.value}: both nodes have the address {address.words[-1]}: they never connect",
+                    message=(
+                        f"{resource.block.value}: both nodes have the address {address.words[-1]}: they never connect"
+                    ),
                 )
 
 
@@ -179,7 +194,10 @@ def drbd_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if re.match(r"/dev/drbd(\d|_|/by-res/)", device) and device not in devices:
             yield diagnostic_at(
                 *(location for mounted, _, location in mounted_devices(config) if mounted == device),
-                message=f"{device} is not the device of any DRBD resource ({', '.join(sorted(known))}): it cannot be mounted",
+                message=(
+                    f"{device} is not the device of any DRBD resource ({', '.join(sorted(known))}): it cannot be "
+                    "mounted"
+                ),
             )
 
 
@@ -201,7 +219,10 @@ def drbd_not_unfenced(config: SourceConfig, _budget: float) -> Iterator[Diagnost
     for location, names in names_by_location.items():
         yield diagnostic_at(
             location,
-            message=f"{', '.join(names)}: crm-fence-peer bans the peer, but no crm-unfence-peer handler (unfence-peer, after-resync-target) lifts the ban: the next failover fails",
+            message=(
+                f"{', '.join(names)}: crm-fence-peer bans the peer, but no crm-unfence-peer handler (unfence-peer, "
+                "after-resync-target) lifts the ban: the next failover fails"
+            ),
         )
 
 
@@ -239,10 +260,17 @@ def drbd_two_primaries(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         ):
             yield diagnostic_at(
                 settings[-1][0].at(settings[-1][1]),
-                message=f"allow-two-primaries is on, but nothing on {resource.block.value} needs it (a cluster file system or live migration): two nodes may write to it",
+                message=(
+                    f"allow-two-primaries is on, but nothing on {resource.block.value} needs it (a cluster file "
+                    "system or live migration): two nodes may write to it"
+                ),
             )
         if fstypes and not fstypes & set(CLUSTER_FILESYSTEMS):
             yield diagnostic_at(
                 settings[-1][0].at(settings[-1][1]),
-                message=f"allow-two-primaries is on, but {resource.block.value} holds {', '.join(sorted(fstypes)) or 'a file system'}, which is not a cluster file system: two nodes may mount it",
+                message=(
+                    f"allow-two-primaries is on, but {resource.block.value} holds "
+                    f"{', '.join(sorted(fstypes)) or 'a file system'}, which is not a cluster file system: two nodes "
+                    "may mount it"
+                ),
             )

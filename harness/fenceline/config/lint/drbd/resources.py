@@ -6,22 +6,22 @@ import re
 from collections.abc import Iterator
 from itertools import combinations
 
-from fenceline.config.source.cib_view import short_name
-from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_POWER_LOSS,
-    SHOWN_BY_REPLICATION_LOSS,
-    SHOWN_BY_REJOIN,
-    Diagnostic,
-    diagnostic_at,
-    rule,
-)
-from fenceline.config.source.source_config import SourceConfig, nodes_of
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.corosync import ring_addresses
 from fenceline.config.formats.drbd import device_paths
 from fenceline.config.lint.addresses import floating_addresses
+from fenceline.config.lint.diagnostic import (
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REJOIN,
+    SHOWN_BY_REPLICATION_LOSS,
+    Diagnostic,
+    diagnostic_at,
+    rule,
+)
 from fenceline.config.lint.drbd.resource_view import DrbdResource, drbd_resources
 from fenceline.config.lint.mounts import mounted_devices
+from fenceline.config.source.cib_view import short_name
+from fenceline.config.source.source_config import SourceConfig, nodes_of
 
 #: Values of after-sb-* and rr-conflict that automatically discard one side's writes.
 _DISCARDING_POLICY = re.compile(
@@ -88,7 +88,8 @@ def check_devices_and_addresses(config: SourceConfig, _budget: float) -> Iterato
                     (
                         location,
                         (
-                            f"{name} and {label} have the same {keyword} on {host} ({directive.words[-1]}): drbdadm rejects both"
+                            f"{name} and {label} have the same {keyword} on {host} ({directive.words[-1]}): drbdadm "
+                            "rejects both"
                         ),
                     ),
                 )
@@ -102,14 +103,20 @@ def check_devices_and_addresses(config: SourceConfig, _budget: float) -> Iterato
                 yield diagnostic_at(
                     *(resource.file.at(host) for host in missing),
                     resource.file.at(resource.block),
-                    message=f"{resource.block.value}: no {keyword} is set for {' and '.join(host.value for host in missing)}: drbdadm rejects the resource",
+                    message=(
+                        f"{resource.block.value}: no {keyword} is set for "
+                        f"{' and '.join(host.value for host in missing)}: drbdadm rejects the resource"
+                    ),
                 )
         for address in (directive for on in hosts for directive in on.all("address")):
             port = re.search(r":(\d+)$", address.words[-1])
             if port is None or not 0 < int(port[1]) < 65536:
                 yield diagnostic_at(
                     resource.file.at(address),
-                    message=f"{resource.block.value}: {address.value} has no port from 1 to 65535: drbdadm rejects the resource",
+                    message=(
+                        f"{resource.block.value}: {address.value} has no port from 1 to 65535: drbdadm rejects the "
+                        "resource"
+                    ),
                 )
 
 
@@ -146,7 +153,10 @@ def check_become_primary_on(config: SourceConfig, _budget: float) -> Iterator[Di
     for location, value in locations if clustered else ():
         yield diagnostic_at(
             location,
-            message=f"become-primary-on {value}: DRBD's init script promotes a resource that the cluster manages: a booting node may become primary next to the active node",
+            message=(
+                f"become-primary-on {value}: DRBD's init script promotes a resource that the cluster manages: a "
+                "booting node may become primary next to the active node"
+            ),
         )
 
 
@@ -184,7 +194,11 @@ def check_host_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagn
             yield diagnostic_at(
                 resource.file.at(host_addresses[outlier][1]),
                 *(resource.file.at(address) for _, address in host_addresses),
-                message=f"{resource.block.value}: {host_addresses[outlier][1].words[-1]} is in a different network from the other node's address: the nodes may not connect, and the loss of either network disconnects them",
+                message=(
+                    f"{resource.block.value}: {host_addresses[outlier][1].words[-1]} is in a different network from "
+                    "the other node's address: the nodes may not connect, and the loss of either network "
+                    "disconnects them"
+                ),
             )
         wrong = [
             on.value
@@ -194,7 +208,9 @@ def check_host_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagn
         if len(wrong) > 1:
             yield diagnostic_at(
                 *(resource.file.at(address) for on, address in host_addresses if on.value in wrong),
-                message=f"{resource.block.value}: {' and '.join(wrong)} have each other's addresses: they never connect",
+                message=(
+                    f"{resource.block.value}: {' and '.join(wrong)} have each other's addresses: they never connect"
+                ),
             )
 
 
@@ -220,7 +236,10 @@ def _inconsistent_addresses(
             yield diagnostic_at(
                 *(location for location, _, _ in wrong),
                 *(location for _, location, _ in wrong),
-                message=f"{resource.block.value}: {' and '.join(_ip_address(address) for _, _, address in wrong)}: another resource uses a different address for the node: the hosts probably cannot connect",
+                message=(
+                    f"{resource.block.value}: {' and '.join(_ip_address(address) for _, _, address in wrong)}: "
+                    "another resource uses a different address for the node: the hosts probably cannot connect"
+                ),
             )
 
 
@@ -253,7 +272,10 @@ def check_fence_peer_script(config: SourceConfig, _budget: float) -> Iterator[Di
     for location, names in locations.items():
         yield diagnostic_at(
             location,
-            message=f"{', '.join(names)}: crm-fence-peer.sh is for DRBD 8.4, but this is DRBD 9: it finds no disk states and bans no node; use crm-fence-peer.9.sh",
+            message=(
+                f"{', '.join(names)}: crm-fence-peer.sh is for DRBD 8.4, but this is DRBD 9: it finds no disk states "
+                "and bans no node; use crm-fence-peer.9.sh"
+            ),
         )
 
 
@@ -273,12 +295,18 @@ def check_stacked_resource(config: SourceConfig, _budget: float) -> Iterator[Dia
             if block.value not in known:
                 yield diagnostic_at(
                     resource.file.at(block),
-                    message=f"{resource.block.value}: the resource {block.value} is not defined (defined: {', '.join(name for name in known if name != resource.block.value)})",
+                    message=(
+                        f"{resource.block.value}: the resource {block.value} is not defined (defined: "
+                        f"{', '.join(name for name in known if name != resource.block.value)})"
+                    ),
                 )
             elif address and floating and ip and ip not in floating:
                 yield diagnostic_at(
                     resource.file.at(address),
-                    message=f"{resource.block.value}: {ip} is not a floating address ({', '.join(sorted(floating))}): the third site is disconnected after a failover",
+                    message=(
+                        f"{resource.block.value}: {ip} is not a floating address ({', '.join(sorted(floating))}): "
+                        "the third site is disconnected after a failover"
+                    ),
                 )
 
 
@@ -316,12 +344,18 @@ def check_backing_disk_unused(config: SourceConfig, _budget: float) -> Iterator[
         if device in lower_devices:
             yield diagnostic_at(
                 location,
-                message=f"{device} is used directly, but another DRBD resource is stacked on it ({lower_devices[device]}): its writes are not replicated to the third site",
+                message=(
+                    f"{device} is used directly, but another DRBD resource is stacked on it "
+                    f"({lower_devices[device]}): its writes are not replicated to the third site"
+                ),
             )
         if device in disks:
             yield diagnostic_at(
                 location,
-                message=f"{device} is used directly, but is the backing disk of the DRBD resource {disks[device]}: its writes are not replicated to the other node",
+                message=(
+                    f"{device} is used directly, but is the backing disk of the DRBD resource {disks[device]}: its "
+                    "writes are not replicated to the other node"
+                ),
             )
 
 
@@ -343,7 +377,10 @@ def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnost
                 yield diagnostic_at(
                     resource.file.at(directive),
                     resource.file.at(first),
-                    message=f"{resource.block.value}: two nodes have the node-id {directive.value}: drbdadm rejects the resource",
+                    message=(
+                        f"{resource.block.value}: two nodes have the node-id {directive.value}: drbdadm rejects the "
+                        "resource"
+                    ),
                 )
         meshes = [directive for mesh in resource.block.all("connection-mesh") for directive in mesh.all("hosts")]
         connections = [(directive, list(map(short_name, directive.words[1:]))) for directive in meshes]
@@ -354,7 +391,10 @@ def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnost
             if unknown and not (set(unknown) <= set(config.members) and set(hosts) - set(config.members)):
                 yield diagnostic_at(
                     resource.file.at(directive),
-                    message=f"{resource.block.value}: {', '.join(unknown)} has no host section (found: {', '.join(hosts)}): drbdadm rejects the resource",
+                    message=(
+                        f"{resource.block.value}: {', '.join(unknown)} has no host section (found: "
+                        f"{', '.join(hosts)}): drbdadm rejects the resource"
+                    ),
                 )
         if len(hosts) < 3 or any(set(names) - hosts.keys() for _, names in connections):
             continue
@@ -366,5 +406,8 @@ def check_connections(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         if missing:
             yield diagnostic_at(
                 *(resource.file.at(directive) for directive, _ in connections or [(resource.block, [])]),
-                message=f"{resource.block.value}: no connection between {', '.join(missing)}: writes on one never reach the other",
+                message=(
+                    f"{resource.block.value}: no connection between {', '.join(missing)}: writes on one never reach "
+                    "the other"
+                ),
             )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.drbd.resource_view import drbd_resources
 from fenceline.config.source.source_config import SourceConfig
 
@@ -37,7 +37,10 @@ def drbd_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                             interval_file.at(interval)
                             for interval_file, interval in resource.all(("net",), keyword)[-1:]
                         ),
-                        message=f"timeout is {int(directive.value) / 10:g} s and {keyword} is {interval_s} s, but timeout must be the shorter one: writes hang for that long when the peer is lost",
+                        message=(
+                            f"timeout is {int(directive.value) / 10:g} s and {keyword} is {interval_s} s, but "
+                            "timeout must be the shorter one: writes hang for that long when the peer is lost"
+                        ),
                     )
         # With the dynamic controller, DRBD uses the available bandwidth up to c-max-rate.
         has_fixed_rate = resource.value(("disk", "syncer"), "c-plan-ahead") == "0"
@@ -55,5 +58,8 @@ def drbd_times(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 seen.add(file.at(directive))
                 yield diagnostic_at(
                     file.at(directive),
-                    message=f"{directive.name} {directive.value} is {int(match[1]) * _RATE_UNITS[match[2]] // 1024} KiB/s: a returning node needs days to resynchronize and cannot take over until then",
+                    message=(
+                        f"{directive.name} {directive.value} is {int(match[1]) * _RATE_UNITS[match[2]] // 1024} "
+                        "KiB/s: a returning node needs days to resynchronize and cannot take over until then"
+                    ),
                 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_REAL_SERVER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_REAL_SERVER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.haproxy.proxies import NON_HTTP_PORTS, Section, sections
 from fenceline.config.source.source_config import SourceConfig
 
@@ -58,7 +58,11 @@ def check_http_check_on_database_port(config: SourceConfig, _budget: float) -> I
         if database_ports:
             yield diagnostic_at(
                 *(location for location, _ in database_ports),
-                message=f"{section.name}: the HTTP check goes to port {database_ports[0][1]}, which is {NON_HTTP_PORTS[database_ports[0][1]]}: the server is always marked as down. Set port to the port of its health checker",
+                message=(
+                    f"{section.name}: the HTTP check goes to port {database_ports[0][1]}, which is "
+                    f"{NON_HTTP_PORTS[database_ports[0][1]]}: the server is always marked as down. Set port to the "
+                    "port of its health checker"
+                ),
             )
 
 
@@ -83,5 +87,8 @@ def proxy_writes_to_replicas(config: SourceConfig, _budget: float) -> Iterator[D
             section, location, path = liveness_checks[0]
             yield diagnostic_at(
                 location,
-                message=f"{section.name}: replicas also answer {path}, and no check uses /primary: writes are sent to servers that refuse them",
+                message=(
+                    f"{section.name}: replicas also answer {path}, and no check uses /primary: writes are sent to "
+                    "servers that refuse them"
+                ),
             )

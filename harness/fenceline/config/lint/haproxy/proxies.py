@@ -6,20 +6,20 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from fenceline.config.source.cib_view import short_name
+from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.source import Source
+from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_REAL_SERVER_LOSS,
     SHOWN_BY_KILL,
     SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REAL_SERVER_LOSS,
     Diagnostic,
     diagnostic_at,
     rule,
 )
+from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.formats.source import Source
-from fenceline.config.lint.addresses import floating_addresses, node_addresses
 
 _MIN_TIMEOUT_MS = 200  # A shorter timeout is probably a number of seconds that lacks its unit.
 NON_HTTP_PORTS = {
@@ -95,7 +95,10 @@ def check_nonlocal_bind(config: SourceConfig, _budget: float) -> Iterator[Diagno
                 *(location for location, _ in sysctl_values),
                 *(location for location, _ in binds),
                 is_note=not sysctl_values,
-                message=f"the proxy also binds to {' and '.join(dict.fromkeys(address for _, address in binds))} on the node that does not hold it: it does not start there unless net.ipv4.ip_nonlocal_bind is 1",
+                message=(
+                    f"the proxy also binds to {' and '.join(dict.fromkeys(address for _, address in binds))} on the "
+                    "node that does not hold it: it does not start there unless net.ipv4.ip_nonlocal_bind is 1"
+                ),
             )
 
 
@@ -164,7 +167,10 @@ def check_servers_checked(config: SourceConfig, _budget: float) -> Iterator[Diag
             if "check" not in tokens and "backup" not in tokens:
                 yield diagnostic_at(
                     location,
-                    message=f"server {' '.join(tokens[1:3])} has no check: HAProxy keeps sending clients to it when it is down",
+                    message=(
+                        f"server {' '.join(tokens[1:3])} has no check: HAProxy keeps sending clients to it when it "
+                        "is down"
+                    ),
                 )
 
 
@@ -231,7 +237,10 @@ def check_references(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                 if name and "%" not in name[0] and name[0] not in known[kind]:
                     yield diagnostic_at(
                         location,
-                        message=f"{kind} {name[0]} is not defined (defined: {', '.join(sorted(known[kind])) or 'none'}): HAProxy does not start",
+                        message=(
+                            f"{kind} {name[0]} is not defined (defined: {', '.join(sorted(known[kind])) or 'none'}): "
+                            "HAProxy does not start"
+                        ),
                     )
             acls = {
                 tokens[1]
@@ -297,7 +306,10 @@ def check_modes_and_timeouts(config: SourceConfig, _budget: float) -> Iterator[D
                     yield diagnostic_at(
                         *(mode_location for mode_location, _ in other.all("mode")),
                         location,
-                        message=f"{section.name} has mode {section.mode}, but {other.name} has mode {other.mode}: HAProxy does not start",
+                        message=(
+                            f"{section.name} has mode {section.mode}, but {other.name} has mode {other.mode}: "
+                            "HAProxy does not start"
+                        ),
                     )
             for location, tokens in section.all("bind"):
                 if binds.setdefault(tokens[1], location) != location:
@@ -314,13 +326,17 @@ def check_modes_and_timeouts(config: SourceConfig, _budget: float) -> Iterator[D
                 if tokens[1] in ("client", "server", "connect") and match and 0 < int(match[1]) < _MIN_TIMEOUT_MS:
                     yield diagnostic_at(
                         location,
-                        message=f"{' '.join(tokens)} means {match[1]} ms, which is too short for any reply: add the unit s",
+                        message=(
+                            f"{' '.join(tokens)} means {match[1]} ms, which is too short for any reply: add the unit s"
+                        ),
                     )
             for location, tokens in section.all("http-check", "expect"):
                 if re.search(r"(?<!! )\br?status \^?5", " ".join(tokens)):
                     yield diagnostic_at(
                         location,
-                        message=f"{' '.join(tokens)}: a healthy server is marked down, and a failing one gets the clients",
+                        message=(
+                            f"{' '.join(tokens)}: a healthy server is marked down, and a failing one gets the clients"
+                        ),
                     )
 
 
@@ -344,7 +360,10 @@ def check_peer_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             name = unknown.pop()
             yield diagnostic_at(
                 peers_by_name[name],
-                message=f"peer {name} is not a node, and {missing.pop()} is not a peer: that node does not find itself and shares no stick table, so clients lose their servers after a failover",
+                message=(
+                    f"peer {name} is not a node, and {missing.pop()} is not a peer: that node does not find itself "
+                    "and shares no stick table, so clients lose their servers after a failover"
+                ),
             )
 
 
@@ -377,13 +396,19 @@ def check_proxy_loop(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                 elif address in floating and port in ports:
                     yield diagnostic_at(
                         location,
-                        message=f"{tokens[1]} is {address}:{port}, where HAProxy itself listens: it forwards to itself until it runs out of connections",
+                        message=(
+                            f"{tokens[1]} is {address}:{port}, where HAProxy itself listens: it forwards to itself "
+                            "until it runs out of connections"
+                        ),
                     )
         for port, locations in conflicts.items():
             yield diagnostic_at(
                 wildcard_binds[port],
                 *locations.values(),
-                message=f"HAProxy binds port {port} on all addresses, but the backend service uses that port on the same nodes ({' and '.join(locations)}): one of the two does not start",
+                message=(
+                    f"HAProxy binds port {port} on all addresses, but the backend service uses that port on the same "
+                    f"nodes ({' and '.join(locations)}): one of the two does not start"
+                ),
             )
         client_binds = [
             (location, address)
@@ -406,7 +431,10 @@ def check_proxy_loop(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         ):
             yield diagnostic_at(
                 *loopback_binds,
-                message=f"HAProxy listens only on {' '.join(loopback_binds.values())}: it is unreachable at {', '.join(sorted(floating))}",
+                message=(
+                    f"HAProxy listens only on {' '.join(loopback_binds.values())}: it is unreachable at "
+                    f"{', '.join(sorted(floating))}"
+                ),
             )
 
 
@@ -421,12 +449,17 @@ def check_server_protocol(config: SourceConfig, _budget: float) -> Iterator[Diag
                 yield diagnostic_at(
                     location,
                     *(mode_location for mode_location, _ in section.inherits("mode")),
-                    message=f"{section.name}: mode is http, but port {port} is {NON_HTTP_PORTS[port]}: no client gets through",
+                    message=(
+                        f"{section.name}: mode is http, but port {port} is {NON_HTTP_PORTS[port]}: no client gets "
+                        "through"
+                    ),
                 )
             elif port == "443" and not {"ssl", "send-proxy"} & {*tokens, *default_options}:
                 yield diagnostic_at(
                     location,
-                    message=f"{section.name}: {tokens[1]} is contacted on port 443 without ssl: it rejects the requests",
+                    message=(
+                        f"{section.name}: {tokens[1]} is contacted on port 443 without ssl: it rejects the requests"
+                    ),
                 )
 
 
@@ -444,7 +477,10 @@ def check_disabled_servers(config: SourceConfig, _budget: float) -> Iterator[Dia
             names = ", ".join(tokens[1] for _, tokens in inactive)
             yield diagnostic_at(
                 *(location for location, _ in inactive),
-                message=f"{section.name}: {names} disabled or with weight 0: {len(servers) - len(inactive)} of {len(servers)} servers left, so no server can take over",
+                message=(
+                    f"{section.name}: {names} disabled or with weight 0: {len(servers) - len(inactive)} of "
+                    f"{len(servers)} servers left, so no server can take over"
+                ),
             )
 
 
@@ -460,7 +496,10 @@ def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagno
             if detection_s > max(budget, 60.0):
                 yield diagnostic_at(
                     location,
-                    message=f"inter {options['inter']}: a dead server is detected after {detection_s:g} s, but the budget is {budget:g} s",
+                    message=(
+                        f"inter {options['inter']}: a dead server is detected after {detection_s:g} s, but the "
+                        f"budget is {budget:g} s"
+                    ),
                 )
 
 
@@ -503,7 +542,10 @@ def check_single_writer(config: SourceConfig, _budget: float) -> Iterator[Diagno
             yield diagnostic_at(
                 *(location for location, _ in active[1:]),
                 active[0][0],
-                message=f"{section.name}: {' and '.join(tokens[1] for _, tokens in active)} all receive writes: of two conflicting writes one is rolled back; mark all but one server as backup",
+                message=(
+                    f"{section.name}: {' and '.join(tokens[1] for _, tokens in active)} all receive writes: of two "
+                    "conflicting writes one is rolled back; mark all but one server as backup"
+                ),
             )
 
 
@@ -519,5 +561,8 @@ def check_clustercheck_port(config: SourceConfig, _budget: float) -> Iterator[Di
         if checked and not section.inherits("option", "httpchk") and not section.all("http-check"):
             yield diagnostic_at(
                 checked[0][0],
-                message=f"{section.name}: port 9200 is checked without option httpchk: the port is also open on a node that is not synced, so clients are sent there",
+                message=(
+                    f"{section.name}: port 9200 is checked without option httpchk: the port is also open on a node "
+                    "that is not synced, so clients are sent there"
+                ),
             )

@@ -6,16 +6,16 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
-from fenceline.config.formats.ha_cf import TIMES
 from fenceline.config.formats.cib.values import parse_seconds
+from fenceline.config.formats.ha_cf import TIMES
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     RULES,
     SHOWN_BY_COLD_START,
     SHOWN_BY_LINK_LOSS,
     SHOWN_BY_NOTHING,
     SHOWN_BY_PARTITION,
     SHOWN_BY_POWER_LOSS,
+    Diagnostic,
     diagnostic_at,
     rule,
 )
@@ -68,7 +68,10 @@ def haresources_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                 yield diagnostic_at(
                     other_location,
                     first_location,
-                    message=f"{other.source.name} and {first.source.name} differ{detail}: the nodes behave differently after a takeover",
+                    message=(
+                        f"{other.source.name} and {first.source.name} differ{detail}: the nodes behave differently "
+                        "after a takeover"
+                    ),
                 )
 
 
@@ -128,7 +131,8 @@ def deadtime(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             locations, text = (
                 [dead[1]],
                 (
-                    f"deadtime is {dead[0]:g} s (a number without a unit means seconds): it takes that long to detect a lost node"
+                    f"deadtime is {dead[0]:g} s (a number without a unit means seconds): it takes that long to "
+                    "detect a lost node"
                 ),
             )
             break
@@ -158,7 +162,10 @@ def deadping(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if too_short:
         yield diagnostic_at(
             *(location for pair in too_short for _, location in pair),
-            message=f"deadping {too_short[0][0][0]:g} s is not longer than two beats of {too_short[0][1][0]:g} s: Heartbeat does not start",
+            message=(
+                f"deadping {too_short[0][0][0]:g} s is not longer than two beats of {too_short[0][1][0]:g} s: "
+                "Heartbeat does not start"
+            ),
         )
 
 
@@ -169,7 +176,10 @@ def deadtime_short(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
     if too_short:
         yield diagnostic_at(
             *(location for _, location in too_short),
-            message=f"deadtime is {too_short[0][0]:g} s: a node that is busy for that long is declared dead, and both nodes run the services",
+            message=(
+                f"deadtime is {too_short[0][0]:g} s: a node that is busy for that long is declared dead, and both "
+                "nodes run the services"
+            ),
         )
 
 
@@ -189,13 +199,19 @@ def initdead(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             initial[1],
             dead[1],
             is_note=True,
-            message=f"initdead {initial[0]:g} s is less than twice deadtime {dead[0]:g} s: the network and the peer need more time when the whole cluster starts",
+            message=(
+                f"initdead {initial[0]:g} s is less than twice deadtime {dead[0]:g} s: the network and the peer need "
+                "more time when the whole cluster starts"
+            ),
         )
     elif too_short:
         initial, dead = too_short[0]
         yield diagnostic_at(
             *(location for pair in too_short for _, location in pair),
-            message=f"initdead {initial[0]:g} s is shorter than deadtime {dead[0]:g} s: at startup the peer is declared dead too early",
+            message=(
+                f"initdead {initial[0]:g} s is shorter than deadtime {dead[0]:g} s: at startup the peer is declared "
+                "dead too early"
+            ),
         )
 
 
@@ -245,7 +261,10 @@ def heartbeat_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagn
     if unfenced and next(RULES["node-misspelt"](config, _budget), None) is None:
         yield diagnostic_at(
             *locations,
-            message=f"no other node can fence {' and '.join(sorted(unfenced))}: when it is lost, its services are started although they may still run there",
+            message=(
+                f"no other node can fence {' and '.join(sorted(unfenced))}: when it is lost, its services are "
+                "started although they may still run there"
+            ),
         )
 
 
@@ -297,7 +316,10 @@ def check_heartbeat_links(config: SourceConfig, _budget: float) -> Iterator[Diag
         ):
             yield diagnostic_at(
                 *(location for location, _ in ends),
-                message=f"ucast {device}: both nodes send to {next(iter(ends[0][1]))}, which is one of them: the other node receives nothing on this link",
+                message=(
+                    f"ucast {device}: both nodes send to {next(iter(ends[0][1]))}, which is one of them: the other "
+                    "node receives nothing on this link"
+                ),
             )
 
 
@@ -309,7 +331,10 @@ def heartbeat_other_group(config: SourceConfig, _budget: float) -> Iterator[Diag
     if len(config.ha_cf) > 1 and len(unmatched) == 2:
         yield diagnostic_at(
             *(location for location, _ in reversed(unmatched)),
-            message=f"mcast is {' '.join(unmatched[1][1])} here but {' '.join(unmatched[0][1])} on the other node: the nodes cannot hear each other on this link",
+            message=(
+                f"mcast is {' '.join(unmatched[1][1])} here but {' '.join(unmatched[0][1])} on the other node: the "
+                "nodes cannot hear each other on this link"
+            ),
         )
 
 
@@ -324,7 +349,10 @@ def check_test_only_stonith(config: SourceConfig, _budget: float) -> Iterator[Di
                 if arguments[plugin_index : plugin_index + 1] and arguments[plugin_index] in TEST_ONLY_AGENTS:
                     yield diagnostic_at(
                         file.at(line),
-                        message=f"{directive}: {arguments[plugin_index]} does not fence reliably and is meant for tests only",
+                        message=(
+                            f"{directive}: {arguments[plugin_index]} does not fence reliably and is meant for tests "
+                            "only"
+                        ),
                     )
 
 

@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_NOTHING, Diagnostic, diagnostic_at, rule
-from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.source.line_files import LineFile
 from fenceline.config.formats.drbd import device_paths
 from fenceline.config.formats.lvm_paths import parse_lvm_path
+from fenceline.config.lint.diagnostic import SHOWN_BY_NOTHING, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
+from fenceline.config.source.agent_catalog import CLUSTER_FILESYSTEMS
+from fenceline.config.source.line_files import LineFile
+from fenceline.config.source.source_config import SourceConfig
 
 _ADDRESS = re.compile(r"(?:IPaddr2?::)?(\d+\.\d+\.\d+\.\d+)(?:/|::|$)")
 #: Resources that need no file system, or that exist to provide one.
@@ -66,7 +66,10 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         ]
         yield diagnostic_at(
             *locations,
-            message=f"node {name}: all other files call it {intended}: heartbeat does not start on that node, and its peer waits for a node that does not exist",
+            message=(
+                f"node {name}: all other files call it {intended}: heartbeat does not start on that node, and its "
+                "peer waits for a node that does not exist"
+            ),
         )
     known, others = _node_names(config)
     locations = [file.at(line) for file in config.ha_cf for line, _ in file.all("node")]
@@ -76,7 +79,10 @@ def check_node_names(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         if sum(name in names for names in others) > 1:
             yield diagnostic_at(
                 *locations,
-                message=f"{name} is not among the nodes ({' '.join(known)}): heartbeat does not start there, so no node can take over",
+                message=(
+                    f"{name} is not among the nodes ({' '.join(known)}): heartbeat does not start there, so no node "
+                    "can take over"
+                ),
             )
 
 
@@ -95,7 +101,10 @@ def check_haresources_node(config: SourceConfig, _budget: float) -> Iterator[Dia
     for name, node_locations in locations.items():
         yield diagnostic_at(
             *node_locations,
-            message=f"{name} is not a node in ha.cf ({', '.join(sorted(known))}): heartbeat does not start (Bad nodename in haresources)",
+            message=(
+                f"{name} is not a node in ha.cf ({', '.join(sorted(known))}): heartbeat does not start (Bad nodename "
+                "in haresources)"
+            ),
         )
 
 
@@ -154,14 +163,20 @@ def check_start_order(config: SourceConfig, _budget: float) -> Iterator[Diagnost
             ):  # Another rule reports an undefined resource.
                 yield diagnostic_at(
                     file.at_word(line, token),
-                    message=f"{device} belongs to the DRBD resource {owner}, but another resource is promoted: the mount fails",
+                    message=(
+                        f"{device} belongs to the DRBD resource {owner}, but another resource is promoted: the mount "
+                        "fails"
+                    ),
                 )
         mounts = [index for index, token in enumerate(tokens) if token.startswith("Filesystem::")]
         services = [index for index, token in enumerate(tokens) if not _INFRASTRUCTURE.match(token)]
         if mounts and services and services[-1] < mounts[0]:
             yield diagnostic_at(
                 file.at_word(line, tokens[services[-1]]),
-                message=f"{' and '.join(tokens[index] for index in services)} starts before {tokens[mounts[0]].split('::')[1]} is mounted, and no application starts after the mount",
+                message=(
+                    f"{' and '.join(tokens[index] for index in services)} starts before "
+                    f"{tokens[mounts[0]].split('::')[1]} is mounted, and no application starts after the mount"
+                ),
             )
 
 
@@ -195,7 +210,10 @@ def check_argument_separators(config: SourceConfig, _budget: float) -> Iterator[
             ):
                 yield diagnostic_at(
                     file.at_word(line, token),
-                    message=f"{token}: each argument of {token.partition(':')[0]} must follow two colons: the agent gets no directory or device, and never starts",
+                    message=(
+                        f"{token}: each argument of {token.partition(':')[0]} must follow two colons: the agent gets "
+                        "no directory or device, and never starts"
+                    ),
                 )
 
 
@@ -213,7 +231,10 @@ def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Di
             if address in fixed:
                 yield diagnostic_at(
                     file.at_word(line, address),
-                    message=f"{address} is a node's fixed address (ucast): both nodes hold it when the service runs on the other node",
+                    message=(
+                        f"{address} is a node's fixed address (ucast): both nodes hold it when the service runs on "
+                        "the other node"
+                    ),
                 )
             first = seen.setdefault((id(file), address), line)
             if first != line:
@@ -274,7 +295,9 @@ def check_volume_group(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             ):
                 yield diagnostic_at(
                     file.at_word(line, token),
-                    message=f"{device} is mounted, but this line has no LVM::{name}: nothing activates the volume group",
+                    message=(
+                        f"{device} is mounted, but this line has no LVM::{name}: nothing activates the volume group"
+                    ),
                 )
 
 
@@ -292,7 +315,9 @@ def check_ipfail(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if ping_lines and not ipfail_lines and config.haresources:
             yield diagnostic_at(
                 file.at(ping_lines[0]),
-                message="a ping node is set, but ipfail does not run: a node that clients cannot reach keeps the services",
+                message=(
+                    "a ping node is set, but ipfail does not run: a node that clients cannot reach keeps the services"
+                ),
             )
 
 
@@ -310,7 +335,10 @@ def check_ping_node(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
                     description = "a floating address" if address in floating else "a node"
                     yield diagnostic_at(
                         file.at(line),
-                        message=f"the ping node {address} is {description}: the node that holds it always gets a reply, so this does not test the network",
+                        message=(
+                            f"the ping node {address} is {description}: the node that holds it always gets a reply, "
+                            "so this does not test the network"
+                        ),
                     )
 
 
@@ -327,5 +355,8 @@ def check_auth_key(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
             if tokens and tokens[0] not in known:
                 yield diagnostic_at(
                     file.at(line),
-                    message=f"key {tokens[0]} is not defined (defined: {', '.join(sorted(known)) or 'none'}): heartbeat does not start",
+                    message=(
+                        f"key {tokens[0]} is not defined (defined: {', '.join(sorted(known)) or 'none'}): heartbeat "
+                        "does not start"
+                    ),
                 )

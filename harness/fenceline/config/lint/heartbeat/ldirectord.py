@@ -8,16 +8,16 @@ from dataclasses import dataclass, field
 from difflib import get_close_matches
 
 from fenceline.config.formats import booleans
+from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_REAL_SERVER_LOSS,
     SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REAL_SERVER_LOSS,
     Diagnostic,
     diagnostic_at,
     rule,
 )
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.addresses import floating_addresses
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +70,10 @@ def check_virtual_address(config: SourceConfig, _budget: float) -> Iterator[Diag
         if re.fullmatch(r"[\d.]+\.[\d.]+", address) and floating and address not in floating:
             yield diagnostic_at(
                 server.location,
-                message=f"virtual={server.address}: this is not one of the floating addresses ({', '.join(sorted(floating))}): nothing answers there",
+                message=(
+                    f"virtual={server.address}: this is not one of the floating addresses "
+                    f"({', '.join(sorted(floating))}): nothing answers there"
+                ),
             )
     names = [input_file.basename for input_file in _files(config)]
     for file in config.haresources:
@@ -80,7 +83,9 @@ def check_virtual_address(config: SourceConfig, _budget: float) -> Iterator[Diag
                 if file_name and file_name not in names and get_close_matches(file_name, names, 1, 0.8):
                     yield diagnostic_at(
                         file.at_word(line, token),
-                        message=f"{token}: the file is named {' and '.join(sorted(set(names)))}: ldirectord does not start",
+                        message=(
+                            f"{token}: the file is named {' and '.join(sorted(set(names)))}: ldirectord does not start"
+                        ),
                     )
 
 
@@ -100,20 +105,29 @@ def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             if method in ("gate", "ipip") and ":" in server.address and ":" in address and port != virtual_port:
                 yield diagnostic_at(
                     location,
-                    message=f"real={address}: {method} cannot change the port {virtual_port}: the server gets requests on a port that it does not listen on",
+                    message=(
+                        f"real={address}: {method} cannot change the port {virtual_port}: the server gets requests "
+                        "on a port that it does not listen on"
+                    ),
                 )
             methods.setdefault(method, location)
         if len(methods) > 1:
             yield diagnostic_at(
                 *reversed(methods.values()),
-                message=f"virtual={server.address}: its servers mix {' and '.join(methods)}: they are set up for only one forwarding method",
+                message=(
+                    f"virtual={server.address}: its servers mix {' and '.join(methods)}: they are set up for only "
+                    "one forwarding method"
+                ),
             )
         port = server.last("checkport")[0] or server.address.rpartition(":")[2]
         protocol, protocol_location = server.last("service")
         if {protocol: port} in ({"http": "443"}, {"https": "80"}) and server.last("checktype")[0] in ("", "negotiate"):
             yield diagnostic_at(
                 protocol_location,
-                message=f"virtual={server.address}: service={protocol} is checked on port {port}, which uses another protocol: all servers are marked down",
+                message=(
+                    f"virtual={server.address}: service={protocol} is checked on port {port}, which uses another "
+                    "protocol: all servers are marked down"
+                ),
             )
         kind, location = server.last("checktype")
         if kind in ("off", "on"):
@@ -132,5 +146,8 @@ def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         yield diagnostic_at(
             *(location for location, _ in quiescent),
             *(location for _, (_, location) in quiescent),
-            message=f"quiescent=yes with persistent={quiescent[0][1][0]}: clients stay assigned to a server after it has failed",
+            message=(
+                f"quiescent=yes with persistent={quiescent[0][1][0]}: clients stay assigned to a server after it has "
+                "failed"
+            ),
         )

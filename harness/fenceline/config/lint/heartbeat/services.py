@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, rule
 from fenceline.config.lint.group_rules import run_group_rules
 from fenceline.config.source.equivalent_cib import with_haresources_cib
 from fenceline.config.source.source_config import SourceConfig

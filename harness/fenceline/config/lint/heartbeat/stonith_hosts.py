@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import combinations
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.bmc_numbering import SWAPPED_BMCS_MESSAGE, swapped_nodes
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.source_config import SourceConfig
 
@@ -37,5 +37,8 @@ def check_stonith_host_bmcs(config: SourceConfig, _budget: float) -> Iterator[Di
             yield diagnostic_at(
                 *locations[other],
                 *locations[node],
-                message=f"{node} and {other} are fenced by the same BMC ({bmc_of[node]}): fencing one of them powers off the other",
+                message=(
+                    f"{node} and {other} are fenced by the same BMC ({bmc_of[node]}): fencing one of them powers off "
+                    "the other"
+                ),
             )

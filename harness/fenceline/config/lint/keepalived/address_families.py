@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.lint.addresses import floating_addresses
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.lint.addresses import floating_addresses
 
 #: For each application: patterns for its file, for a listen directive and for IPv6 in that directive, and the suggested
 #: fix.
@@ -48,7 +48,11 @@ def check_address_family(config: SourceConfig, _budget: float) -> Iterator[Diagn
             if other_family_addresses:
                 yield diagnostic_at(
                     *map(file.at, other_family_addresses),
-                    message=f"{block.value} is an IPv{6 if ':' in addresses[0].name else 4} instance, so keepalived ignores {' '.join(address.name for address in other_family_addresses)}: use virtual_ipaddress_excluded, which accepts both families",
+                    message=(
+                        f"{block.value} is an IPv{6 if ':' in addresses[0].name else 4} instance, so keepalived "
+                        f"ignores {' '.join(address.name for address in other_family_addresses)}: use "
+                        "virtual_ipaddress_excluded, which accepts both families"
+                    ),
                 )
 
 
@@ -70,5 +74,8 @@ def check_listens_on_ipv6(config: SourceConfig, _budget: float) -> Iterator[Diag
         if directives and not any(re.search(ipv6_pattern, arguments) for _, arguments in directives):
             yield diagnostic_at(
                 *(location for location, _ in directives),
-                message=f"the application listens only on IPv4, but {' '.join(ipv6_addresses)} is also a floating address: nothing answers there (use {fix})",
+                message=(
+                    f"the application listens only on IPv4, but {' '.join(ipv6_addresses)} is also a floating "
+                    f"address: nothing answers there (use {fix})"
+                ),
             )

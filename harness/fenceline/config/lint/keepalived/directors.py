@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 from pathlib import PurePosixPath
 
+from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
+from fenceline.config.lint.addresses import floating_addresses, ipv4_network
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_KILL,
     SHOWN_BY_POWER_LOSS,
@@ -16,11 +18,9 @@ from fenceline.config.lint.diagnostic import (
     diagnostic_at,
     rule,
 )
+from fenceline.config.lint.keepalived.vrrp_instances import Instance, find_script, instances
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import SourceConfig
-from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
-from fenceline.config.lint.addresses import floating_addresses, ipv4_network
-from fenceline.config.lint.keepalived.vrrp_instances import Instance, instances, find_script
 
 
 def _addresses(instance: Instance) -> list[tuple[str, str]]:
@@ -68,13 +68,19 @@ def check_same_network(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                 yield diagnostic_at(
                     other.at("interface"),
                     first.at("interface"),
-                    message=f"{name}: this director uses {interface}, but the other uses {first_interface}: they miss each other's adverts, or put the addresses in different networks",
+                    message=(
+                        f"{name}: this director uses {interface}, but the other uses {first_interface}: they miss "
+                        "each other's adverts, or put the addresses in different networks"
+                    ),
                 )
             elif network and all(sources) and (sources[0] in network) != (sources[1] in network):
                 outlier = other if sources[0] in network else first
                 yield diagnostic_at(
                     outlier.at("unicast_src_ip", "mcast_src_ip"),
-                    message=f"{name}: {_source_address(outlier)} is not in {network}, where the other director and the addresses are: the addresses are unreachable after a failover",
+                    message=(
+                        f"{name}: {_source_address(outlier)} is not in {network}, where the other director and the "
+                        "addresses are: the addresses are unreachable after a failover"
+                    ),
                 )
 
 
@@ -89,7 +95,11 @@ def check_tracked_interface(config: SourceConfig, _budget: float) -> Iterator[Di
             if {prefix[:2], _interface_prefix(tracked.name)[:2]} == {"en", "et"}:
                 yield diagnostic_at(
                     instance.file.at(tracked),
-                    message=f"{instance.block.words[1]} runs on {instance.option('interface')}, but tracks {tracked.name}: if that interface does not exist, the instance starts in the FAULT state and no node holds the addresses",
+                    message=(
+                        f"{instance.block.words[1]} runs on {instance.option('interface')}, but tracks "
+                        f"{tracked.name}: if that interface does not exist, the instance starts in the FAULT state "
+                        "and no node holds the addresses"
+                    ),
                 )
 
 
@@ -107,7 +117,10 @@ def check_duplicate_address(config: SourceConfig, _budget: float) -> Iterator[Di
                     yield diagnostic_at(
                         location,
                         first_location,
-                        message=f"{address.partition('/')[0]} is in both {first} and {name}: when one of them moves, the address disappears or is held twice",
+                        message=(
+                            f"{address.partition('/')[0]} is in both {first} and {name}: when one of them moves, the "
+                            "address disappears or is held twice"
+                        ),
                     )
 
 
@@ -141,7 +154,10 @@ def check_virtual_server_address(config: SourceConfig, _budget: float) -> Iterat
             if re.fullmatch(r"\d+(\.\d+){3}", address) and floating and address not in floating | static:
                 yield diagnostic_at(
                     file.at(server),
-                    message=f"virtual_server {address}: no instance has this address (found: {', '.join(sorted(floating))}): nothing answers there",
+                    message=(
+                        f"virtual_server {address}: no instance has this address (found: "
+                        f"{', '.join(sorted(floating))}): nothing answers there"
+                    ),
                 )
 
 
@@ -155,7 +171,10 @@ def check_sync_group_members(config: SourceConfig, _budget: float) -> Iterator[D
                 if member.name not in known:
                     yield diagnostic_at(
                         file.at(member),
-                        message=f"{group.value}: vrrp_instance {member.name} is not defined (defined: {', '.join(sorted(known))}): the intended instance does not move with the others",
+                        message=(
+                            f"{group.value}: vrrp_instance {member.name} is not defined (defined: "
+                            f"{', '.join(sorted(known))}): the intended instance does not move with the others"
+                        ),
                     )
 
 
@@ -182,7 +201,10 @@ def check_single_member_sync_group(config: SourceConfig, _budget: float) -> Iter
                 yield diagnostic_at(
                     *(file.at(directive) for block in group.all("group") for directive in (block, *(block.body or ()))),
                     file.at(group),
-                    message=f"{group.value} contains only {' '.join(members)}: nothing moves with it, and {' and '.join(sorted(ungrouped))} may be on the other director",
+                    message=(
+                        f"{group.value} contains only {' '.join(members)}: nothing moves with it, and "
+                        f"{' and '.join(sorted(ungrouped))} may be on the other director"
+                    ),
                 )
 
 
@@ -221,7 +243,10 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
         if match := _NEEDS_SHELL.match(command):
             yield diagnostic_at(
                 location,
-                message=f"{command}: since keepalived 1.3 no shell interprets the command, so {match[1] or match[2]} is an ordinary argument and the check always fails: use sh -c '...'",
+                message=(
+                    f"{command}: since keepalived 1.3 no shell interprets the command, so {match[1] or match[2]} is "
+                    "an ordinary argument and the check always fails: use sh -c '...'"
+                ),
             )
         elif _DISRUPTIVE_COMMAND.match(command):
             yield diagnostic_at(
@@ -252,7 +277,10 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
             if similar and name:
                 yield diagnostic_at(
                     location,
-                    message=f"{path}: this script is not among the input files, but the unused {similar[0]} is: a check that cannot run always fails",
+                    message=(
+                        f"{path}: this script is not among the input files, but the unused {similar[0]} is: a check "
+                        "that cannot run always fails"
+                    ),
                 )
             continue
         lines = [
@@ -280,7 +308,10 @@ def check_script_commands(config: SourceConfig, _budget: float) -> Iterator[Diag
                 yield diagnostic_at(
                     file.source.at(number),
                     location,
-                    message=f"{file.basename} connects to port {port[1]}, but HAProxy listens on {', '.join(sorted(haproxy_ports))}: the check always fails",
+                    message=(
+                        f"{file.basename} connects to port {port[1]}, but HAProxy listens on "
+                        f"{', '.join(sorted(haproxy_ports))}: the check always fails"
+                    ),
                 )
 
 
@@ -296,13 +327,18 @@ def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                 if real.words[1:2] == server.words[1:2]:
                     yield diagnostic_at(
                         location,
-                        message=f"{' '.join(real.words)} is the virtual server itself: requests are forwarded in a loop",
+                        message=(
+                            f"{' '.join(real.words)} is the virtual server itself: requests are forwarded in a loop"
+                        ),
                     )
                 elif seen.setdefault(real.words, location) != location:
                     yield diagnostic_at(
                         location,
                         seen[real.words],
-                        message=f"{' '.join(real.words)} is listed twice: keepalived drops one entry, and the intended server gets no clients",
+                        message=(
+                            f"{' '.join(real.words)} is listed twice: keepalived drops one entry, and the intended "
+                            "server gets no clients"
+                        ),
                     )
             method = server.last("lb_kind", "lvs_method")
             kind, first_location = kinds.setdefault(
@@ -312,5 +348,8 @@ def check_real_servers(config: SourceConfig, _budget: float) -> Iterator[Diagnos
                 yield diagnostic_at(
                     file.at(method),
                     first_location,
-                    message=f"{' '.join(server.words)}: this director uses {method.value}, but the other uses {kind or 'no method'}: the real servers are set up for only one forwarding method",
+                    message=(
+                        f"{' '.join(server.words)}: this director uses {method.value}, but the other uses "
+                        f"{kind or 'no method'}: the real servers are set up for only one forwarding method"
+                    ),
                 )

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.source_config import SourceConfig
 
 #: A command that runs a script in /tmp or /var/tmp, directly or through an interpreter. Reading a file there is fine.
@@ -34,7 +34,10 @@ def not_announced(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             if directive.value == "0":
                 yield diagnostic_at(
                     file.at(directive),
-                    message=f"{directive.name} is 0: keepalived before 2.0.7 does not announce the VIPs, so clients keep sending to the lost node",
+                    message=(
+                        f"{directive.name} is 0: keepalived before 2.0.7 does not announce the VIPs, so clients keep "
+                        "sending to the lost node"
+                    ),
                 )
 
 
@@ -62,11 +65,17 @@ def check_keepalived_harmful_values(config: SourceConfig, _budget: float) -> Ite
                 if (interval_s := parse_seconds(directive.value) or 0.0) >= _SLOW_ADVERT_S:
                     yield diagnostic_at(
                         file.at(directive),
-                        message=f"advert_int is {directive.value}: it takes three intervals, {3 * interval_s:g} s, to detect a lost director",
+                        message=(
+                            f"advert_int is {directive.value}: it takes three intervals, {3 * interval_s:g} s, to "
+                            "detect a lost director"
+                        ),
                     )
         for directive in (directive for block in file.root.all("vrrp_script") for directive in block.all("script")):
             if _SCRIPT_IN_TMP.match(" ".join(directive.words[1:])):
                 yield diagnostic_at(
                     file.at(directive),
-                    message=f"{directive.value}: this directory is emptied at boot, and any user can put a script there for keepalived to run",
+                    message=(
+                        f"{directive.value}: this directory is emptied at boot, and any user can put a script there "
+                        "for keepalived to run"
+                    ),
                 )

@@ -6,15 +6,15 @@ import re
 from collections.abc import Iterator
 from pathlib import PurePosixPath
 
-from fenceline.config.source.typos import intended_name
-from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.source.input_files import InputFile
-from fenceline.config.source.source_config import BlockFile, SourceConfig
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.formats.keepalived.preprocessor import misspelt_ids
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
-from fenceline.config.lint.keepalived.vrrp_instances import Instance, find_definition, instances, find_script
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.keepalived.vrrp_instances import Instance, find_definition, find_script, instances
+from fenceline.config.source.input_files import InputFile
+from fenceline.config.source.source_config import BlockFile, SourceConfig
+from fenceline.config.source.typos import intended_name
 
 ADDRESS = re.compile(r"(?<![\d.])\d+\.\d+\.\d+\.\d+(?![\d.])")
 #: Process names of the applications that commonly run behind a floating address.
@@ -106,12 +106,17 @@ def check_probe_target(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             )
             yield diagnostic_at(
                 location,
-                message=f"{block.value} pings {' '.join(dict.fromkeys(targets))}, which is {description}: {consequence}",
+                message=(
+                    f"{block.value} pings {' '.join(dict.fromkeys(targets))}, which is {description}: {consequence}"
+                ),
             )
         elif probed := [match[1] for match in _CLIENT_COMMAND.finditer(text) if match[1] in floating]:
             yield diagnostic_at(
                 location,
-                message=f"{block.value} connects to {probed[0]}, which is the floating address: the backup checks the master's service, so both checks fail together and neither director is preferred",
+                message=(
+                    f"{block.value} connects to {probed[0]}, which is the floating address: the backup checks the "
+                    "master's service, so both checks fail together and neither director is preferred"
+                ),
             )
 
 
@@ -129,7 +134,9 @@ def check_process_name(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             if intended and not intended.startswith(name):  # The unit of the process mariadbd is named mariadb.
                 yield diagnostic_at(
                     location,
-                    message=f"{block.value} looks for {name}, but the process is named {intended}: the check always fails",
+                    message=(
+                        f"{block.value} looks for {name}, but the process is named {intended}: the check always fails"
+                    ),
                 )
 
 
@@ -154,7 +161,10 @@ def check_stopped_on_backup(config: SourceConfig, _budget: float) -> Iterator[Di
     for name, locations in locations_by_service.items():
         yield diagnostic_at(
             *locations,
-            message=f"{name} is stopped on the backup, but a check without a weight requires it: the backup enters the FAULT state and never takes over",
+            message=(
+                f"{name} is stopped on the backup, but a check without a weight requires it: the backup enters the "
+                "FAULT state and never takes over"
+            ),
         )
 
 
@@ -180,7 +190,10 @@ def check_stopped_on_master(config: SourceConfig, _budget: float) -> Iterator[Di
                 if name in DAEMONS and not re.search(rf"\bstart\s+{re.escape(name)}|{re.escape(name)}\s+start", text):
                     yield diagnostic_at(
                         instance.file.at(directive),
-                        message=f"{instance.block.words[1]}: the new master stops {name}: it holds the addresses, but nothing answers",
+                        message=(
+                            f"{instance.block.words[1]}: the new master stops {name}: it holds the addresses, but "
+                            "nothing answers"
+                        ),
                     )
 
 
@@ -234,7 +247,10 @@ def check_tracked_everywhere(config: SourceConfig, _budget: float) -> Iterator[D
             if missing and not own_checks - set().union(*others):
                 yield diagnostic_at(
                     instance.at("track_script", "track_process"),
-                    message=f"{name}: the other directors track {' and '.join(sorted(missing))}, but this one does not: it takes or keeps the addresses while its service is down",
+                    message=(
+                        f"{name}: the other directors track {' and '.join(sorted(missing))}, but this one does not: "
+                        "it takes or keeps the addresses while its service is down"
+                    ),
                 )
 
 
@@ -274,5 +290,8 @@ def check_detection_time(config: SourceConfig, budget: float) -> Iterator[Diagno
                 yield diagnostic_at(
                     file.at(interval),
                     *fall_locations,
-                    message=f"{' '.join(block.words)}: a failure is detected after {detection_s:g} s, but the budget is {budget:g} s",
+                    message=(
+                        f"{' '.join(block.words)}: a failure is detected after {detection_s:g} s, but the budget is "
+                        f"{budget:g} s"
+                    ),
                 )

@@ -46,12 +46,18 @@ def check_keyword_values(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 ):
                     yield diagnostic_at(
                         file.at(directive),
-                        message=f"{' '.join(block.words)}: {directive.name} is {directive.value}, but must be one of {', '.join(allowed)}: keepalived rejects the value",
+                        message=(
+                            f"{' '.join(block.words)}: {directive.name} is {directive.value}, but must be one of "
+                            f"{', '.join(allowed)}: keepalived rejects the value"
+                        ),
                     )
                 elif limits and directive.value.isdigit() and not limits[0] <= int(directive.value) <= limits[1]:
                     yield diagnostic_at(
                         file.at(directive),
-                        message=f"{' '.join(block.words)}: {directive.name} is {directive.value}, but must be {limits[0]} to {limits[1]}: keepalived rejects the value",
+                        message=(
+                            f"{' '.join(block.words)}: {directive.name} is {directive.value}, but must be "
+                            f"{limits[0]} to {limits[1]}: keepalived rejects the value"
+                        ),
                     )
 
 

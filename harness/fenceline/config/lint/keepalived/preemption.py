@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_REJOIN, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keepalived.vrrp_instances import instances
 from fenceline.config.source.source_config import SourceConfig
 
@@ -30,5 +30,8 @@ def check_ineffective_nopreempt(config: SourceConfig, _budget: float) -> Iterato
             yield diagnostic_at(
                 highest.at("state"),
                 *(instance.at("nopreempt") for instance in non_preempting),
-                message=f"{name}: nopreempt is set only on the director with the lower priority: the other director takes the VIPs back as soon as it returns",
+                message=(
+                    f"{name}: nopreempt is set only on the director with the lower priority: the other director "
+                    "takes the VIPs back as soon as it returns"
+                ),
             )

@@ -6,10 +6,10 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
 from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
 from fenceline.config.lint.addresses import floating_addresses, ipv4_network, network_24, node_addresses
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keepalived.vrrp_instances import instances
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
@@ -53,7 +53,10 @@ def check_conntrackd_peer(config: SourceConfig, _budget: float) -> Iterator[Diag
                 yield diagnostic_at(
                     destination[1],
                     local[1],
-                    message=f"conntrackd sends to {destination[0]}, which is its own address: the other firewall knows no connections, so all of them break in a failover",
+                    message=(
+                        f"conntrackd sends to {destination[0]}, which is its own address: the other firewall knows "
+                        "no connections, so all of them break in a failover"
+                    ),
                 )
             elif (
                 destination and peers and all(other[0] != destination[0] for other in peers) and len(all_settings) == 2
@@ -61,7 +64,10 @@ def check_conntrackd_peer(config: SourceConfig, _budget: float) -> Iterator[Diag
                 yield diagnostic_at(
                     destination[1],
                     peers[0][1],
-                    message=f"conntrackd sends to {destination[0]}, but the other firewall is {peers[0][0]}: it knows no connections, so all of them break in a failover",
+                    message=(
+                        f"conntrackd sends to {destination[0]}, but the other firewall is {peers[0][0]}: it knows no "
+                        "connections, so all of them break in a failover"
+                    ),
                 )
 
 
@@ -83,12 +89,18 @@ def check_virtual_route_gateway(config: SourceConfig, _budget: float) -> Iterato
                 if address in vips:
                     yield diagnostic_at(
                         file.at(route),
-                        message=f"{' '.join(route.words)}: the gateway {address} is a VIP of the cluster: the route leads nowhere",
+                        message=(
+                            f"{' '.join(route.words)}: the gateway {address} is a VIP of the cluster: the route "
+                            "leads nowhere"
+                        ),
                     )
                 elif similar and not any(ipaddress.IPv4Address(address) in net for net in networks):
                     yield diagnostic_at(
                         file.at(route),
-                        message=f"{' '.join(route.words)}: the gateway {address} is not in the director's network {similar[0]}: the route cannot be used",
+                        message=(
+                            f"{' '.join(route.words)}: the gateway {address} is not in the director's network "
+                            f"{similar[0]}: the route cannot be used"
+                        ),
                     )
 
 
@@ -114,7 +126,10 @@ def routes_differ(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(
                     instance.at("virtual_routes"),
                     *locations,
-                    message=f"{name}: this director has no route to {', '.join(sorted(missing))}, but the others do: the destination is unreachable after a failover",
+                    message=(
+                        f"{name}: this director has no route to {', '.join(sorted(missing))}, but the others do: the "
+                        "destination is unreachable after a failover"
+                    ),
                 )
 
 
@@ -149,5 +164,8 @@ def check_nat_default_gateway(config: SourceConfig, _budget: float) -> Iterator[
             )
             yield diagnostic_at(
                 file.source.at(file.source.line_of(gateway.start(1))),
-                message=f"the real server {address[1]} uses the gateway {gateway[1]}, {description}, instead of {', '.join(sorted(inner_vips))}: after a failover its replies do not reach the clients",
+                message=(
+                    f"the real server {address[1]} uses the gateway {gateway[1]}, {description}, instead of "
+                    f"{', '.join(sorted(inner_vips))}: after a failover its replies do not reach the clients"
+                ),
             )

@@ -8,7 +8,7 @@ from pathlib import PurePosixPath
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.keepalived.vrrp_instances import find_script, instances
 from fenceline.config.source.source_config import SourceConfig
 
@@ -57,7 +57,11 @@ def check_swapped_notify_scripts(config: SourceConfig, _budget: float) -> Iterat
             if wrong:
                 yield diagnostic_at(
                     *map(file.at, wrong),
-                    message=f"{block.value}: {' and '.join(' '.join(swapped.words) for swapped in wrong)}: this is the command for the other role, so the node with the VIPs does not serve and the node without them does",
+                    message=(
+                        f"{block.value}: {' and '.join(' '.join(swapped.words) for swapped in wrong)}: this is the "
+                        "command for the other role, so the node with the VIPs does not serve and the node without "
+                        "them does"
+                    ),
                 )
 
 
@@ -91,7 +95,10 @@ def check_never_ends(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                 yield diagnostic_at(
                     file.at(timeout),
                     file.at(command_line),
-                    message=f"{timeout_keyword} is {timeout.value}, but a successful check takes {duration_s:g} s: the check is killed before it ends and always fails",
+                    message=(
+                        f"{timeout_keyword} is {timeout.value}, but a successful check takes {duration_s:g} s: the "
+                        "check is killed before it ends and always fails"
+                    ),
                 )
 
 
@@ -134,7 +141,10 @@ def nothing_tracked(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             yield diagnostic_at(
                 instance.file.at(instance.block),
                 instance.at(*_TRACK_KEYWORDS),
-                message=f"{instance.block.words[1]} does not track {untracked}, although {tracking[0].block.words[1]} does: when the service dies, the VIPs stay on a node that does not answer",
+                message=(
+                    f"{instance.block.words[1]} does not track {untracked}, although {tracking[0].block.words[1]} "
+                    "does: when the service dies, the VIPs stay on a node that does not answer"
+                ),
             )
     for file in config.keepalived if not tracked else ():
         for block in file.root.all("vrrp_script", "vrrp_track_process"):

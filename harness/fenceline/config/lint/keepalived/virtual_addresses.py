@@ -30,12 +30,18 @@ def check_ignored_address(config: SourceConfig, _budget: float) -> Iterator[Diag
                 if previous == "label" and len(token) > MAX_LABEL_LENGTH:
                     yield diagnostic_at(
                         file.at(line),
-                        message=f"the label {token} is longer than {MAX_LABEL_LENGTH} characters: keepalived ignores {line.name}",
+                        message=(
+                            f"the label {token} is longer than {MAX_LABEL_LENGTH} characters: keepalived ignores "
+                            f"{line.name}"
+                        ),
                     )
                 elif previous not in _OPTIONS_WITH_ADDRESS and _is_address(token):
                     yield diagnostic_at(
                         file.at(line),
-                        message=f"{token} is the second address on this line: keepalived uses only the first, so no node gets this one",
+                        message=(
+                            f"{token} is the second address on this line: keepalived uses only the first, so no node "
+                            "gets this one"
+                        ),
                     )
 
 

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.blocks import Directive
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_NOTHING,
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REAL_SERVER_LOSS,
+    Diagnostic,
     diagnostic_at,
     rule,
 )
@@ -41,13 +41,19 @@ def pool_never_up(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if quorum is not None and quorum.value.isdigit() and int(quorum.value) > total_weight:
             yield diagnostic_at(
                 file.at(quorum),
-                message=f"{' '.join(server.words)}: quorum is {quorum.value}, but the weights of all servers add up to {total_weight}: it is never up",
+                message=(
+                    f"{' '.join(server.words)}: quorum is {quorum.value}, but the weights of all servers add up to "
+                    f"{total_weight}: it is never up"
+                ),
             )
         sorry = server.last("sorry_server")
         if sorry is not None and any(real.words[1:] == sorry.words[1:] for real in reals):
             yield diagnostic_at(
                 file.at(sorry),
-                message=f"{' '.join(server.words)}: the sorry_server {sorry.value} is one of the real servers: it is down when it is needed",
+                message=(
+                    f"{' '.join(server.words)}: the sorry_server {sorry.value} is one of the real servers: it is "
+                    "down when it is needed"
+                ),
             )
 
 
@@ -73,7 +79,10 @@ def check_virtual_server_protocol(config: SourceConfig, _budget: float) -> Itera
         ):
             yield diagnostic_at(
                 file.at(protocol),
-                message=f"{' '.join(server.words)}: the protocol is UDP, but its servers are checked over TCP: clients get no answer",
+                message=(
+                    f"{' '.join(server.words)}: the protocol is UDP, but its servers are checked over TCP: clients "
+                    "get no answer"
+                ),
             )
 
 
@@ -86,7 +95,10 @@ def check_zero_weight(config: SourceConfig, _budget: float) -> Iterator[Diagnost
             if _weight(real) == 0 and any(map(_weight, reals)):
                 yield diagnostic_at(
                     file.at(real.last("weight") or real),
-                    message=f"{' '.join(real.words)} has weight 0 and gets no clients: the pool has one server fewer than it seems",
+                    message=(
+                        f"{' '.join(real.words)} has weight 0 and gets no clients: the pool has one server fewer "
+                        "than it seems"
+                    ),
                 )
 
 
@@ -115,7 +127,10 @@ def check_health_check_port(config: SourceConfig, _budget: float) -> Iterator[Di
                 if directive is not None and counts[value] == 1:
                     yield diagnostic_at(
                         file.at(directive),
-                        message=f"connect_port is {value}, but the other servers of {' '.join(server.words)} are checked on another port: this server is out of the pool, or stays in it when it is down",
+                        message=(
+                            f"connect_port is {value}, but the other servers of {' '.join(server.words)} are checked "
+                            "on another port: this server is out of the pool, or stays in it when it is down"
+                        ),
                     )
 
 
@@ -135,7 +150,10 @@ def check_health_check_target(config: SourceConfig, _budget: float) -> Iterator[
                 if checked & reals and real.words[1] not in checked:
                     yield diagnostic_at(
                         file.at(directive),
-                        message=f"{' '.join(real.words)}: its check tests {' '.join(checked & reals)}: it gets clients when it is down, and none when the other server is down",
+                        message=(
+                            f"{' '.join(real.words)}: its check tests {' '.join(checked & reals)}: it gets clients "
+                            "when it is down, and none when the other server is down"
+                        ),
                     )
 
 
@@ -147,7 +165,10 @@ def check_unknown_virtual_server_group(config: SourceConfig, _budget: float) -> 
         if server.words[1:2] == ("group",) and len(server.words) > 2 and server.words[2] not in known:
             yield diagnostic_at(
                 file.at(server),
-                message=f"there is no virtual_server_group {server.words[2]} (defined: {', '.join(sorted(known)) or 'none'}): nothing answers on its addresses",
+                message=(
+                    f"there is no virtual_server_group {server.words[2]} (defined: "
+                    f"{', '.join(sorted(known)) or 'none'}): nothing answers on its addresses"
+                ),
             )
 
 
@@ -179,7 +200,10 @@ def virtual_servers_differ(config: SourceConfig, _budget: float) -> Iterator[Dia
         if changed:
             yield diagnostic_at(
                 *(pools[key][0] for key in changed for pools in (other_pools, first_pools) if key in pools),
-                message=f"virtual_server {', '.join(' '.join(address) for address, _ in changed)}: the directors have different real servers: after a failover clients go to other servers, or to none",
+                message=(
+                    f"virtual_server {', '.join(' '.join(address) for address, _ in changed)}: the directors have "
+                    "different real servers: after a failover clients go to other servers, or to none"
+                ),
             )
     seen: dict[tuple[tuple[str, ...], str], tuple[BlockFile, Directive]] = {}
     for file, server in _virtual_servers(config):
@@ -190,7 +214,11 @@ def virtual_servers_differ(config: SourceConfig, _budget: float) -> Iterator[Dia
                 yield diagnostic_at(
                     file.at(setting or server),
                     first.at(first_setting or first_server),
-                    message=f"{' '.join(server.words)}: {keyword} is {setting.value if setting else 'missing'} here, but {first_setting.value if first_setting else 'missing'} on the other director: the service behaves differently after a failover",
+                    message=(
+                        f"{' '.join(server.words)}: {keyword} is {setting.value if setting else 'missing'} here, but "
+                        f"{first_setting.value if first_setting else 'missing'} on the other director: the service "
+                        "behaves differently after a failover"
+                    ),
                 )
 
 
@@ -250,7 +278,11 @@ def sync_daemon_unknown(config: SourceConfig, _budget: float) -> Iterator[Diagno
             if len(directive.words) > 2 and known and directive.words[2] not in known:
                 yield diagnostic_at(
                     file.at(directive),
-                    message=f"lvs_sync_daemon: there is no vrrp_instance {directive.words[2]} (defined: {', '.join(known)}): the other director knows no connections, so all of them break in a failover",
+                    message=(
+                        f"lvs_sync_daemon: there is no vrrp_instance {directive.words[2]} (defined: "
+                        f"{', '.join(known)}): the other director knows no connections, so all of them break in a "
+                        "failover"
+                    ),
                 )
 
 
@@ -276,5 +308,8 @@ def server_not_checked(config: SourceConfig, _budget: float) -> Iterator[Diagnos
             ):
                 yield diagnostic_at(
                     file.at(real),
-                    message=f"{' '.join(real.words)}: {kind.value} cannot change the port {server.words[2]}: clients arrive on a port on which the server does not listen",
+                    message=(
+                        f"{' '.join(real.words)}: {kind.value} cannot change the port {server.words[2]}: clients "
+                        "arrive on a port on which the server does not listen"
+                    ),
                 )

@@ -11,24 +11,23 @@ from dataclasses import dataclass
 from itertools import permutations
 from pathlib import PurePosixPath
 
-from fenceline.config.source.typos import intended_name
+from fenceline.config.convert.keepalived.track_scripts import is_web_check
+from fenceline.config.formats.blocks import Directive
+from fenceline.config.formats.keepalived.preprocessor import INCLUDES
+from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS, OWNER_PRIORITY, VrrpInstance, advert_mismatches
 from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_KILL,
-    SHOWN_BY_POWER_LOSS,
-    SHOWN_BY_NOTHING,
-    SHOWN_BY_REJOIN,
     RULES,
+    SHOWN_BY_KILL,
+    SHOWN_BY_NOTHING,
+    SHOWN_BY_POWER_LOSS,
+    SHOWN_BY_REJOIN,
     Diagnostic,
     diagnostic_at,
     rule,
 )
 from fenceline.config.source.input_files import InputFile
 from fenceline.config.source.source_config import BlockFile, SourceConfig
-from fenceline.config.formats.blocks import Directive
-from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
-from fenceline.config.formats.keepalived.preprocessor import INCLUDES
-from fenceline.config.convert.keepalived.track_scripts import is_web_check
-from fenceline.config.formats.keepalived.vrrp import OWNER_PRIORITY, VrrpInstance, advert_mismatches
+from fenceline.config.source.typos import intended_name
 
 #: Matches a command that stops keepalived itself.
 _STOPS_KEEPALIVED = re.compile(
@@ -99,7 +98,8 @@ def instances(config: SourceConfig) -> dict[str, list[Instance]]:
 
 
 def find_definition(config: SourceConfig, home: BlockFile, tag: str, name: str) -> tuple[BlockFile, Directive] | None:
-    """Return the file and block that define ``tag name``, from the director's file ``home`` or from an included file."""
+    """Return the file and block that define ``tag name``, from the director's file ``home`` or from an included
+    file."""
     candidates = [
         (file, block)
         for file in config.keepalived
@@ -197,7 +197,10 @@ def check_priorities(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
         elif len(set(priorities)) < len(priorities) == 2 and any(instance.is_master for instance in peers):
             yield diagnostic_at(
                 *(instance.at("priority") for instance in reversed(peers)),
-                message=f"{name}: MASTER and BACKUP have the same priority {priorities[0]}: when the lost node returns, both briefly hold the addresses, and the higher address wins",
+                message=(
+                    f"{name}: MASTER and BACKUP have the same priority {priorities[0]}: when the lost node returns, "
+                    "both briefly hold the addresses, and the higher address wins"
+                ),
             )
         if (
             len(peers) == 2
@@ -207,18 +210,27 @@ def check_priorities(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             yield diagnostic_at(
                 *(instance.at("priority") for instance in reversed(peers)),
                 is_note=True,
-                message=f"{name}: both directors have the priority {priorities[0]}: it is unpredictable which one holds the addresses",
+                message=(
+                    f"{name}: both directors have the priority {priorities[0]}: it is unpredictable which one holds "
+                    "the addresses"
+                ),
             )
         tied = [instance for instance in peers if len(peers) > 2 and priorities.count(instance.priority) == 2]
         if len(tied) == 2 and len(set(priorities)) > 1:
             yield diagnostic_at(
                 *(instance.at("priority") for instance in reversed(tied)),
-                message=f"{name}: two of {len(peers)} directors have the priority {tied[0].priority}: when the master is lost, both briefly hold the addresses, and the higher address wins",
+                message=(
+                    f"{name}: two of {len(peers)} directors have the priority {tied[0].priority}: when the master is "
+                    "lost, both briefly hold the addresses, and the higher address wins"
+                ),
             )
         if pair := _outranked_master(peers):
             yield diagnostic_at(
                 *(instance.at("priority") for instance in pair),
-                message=f"{name}: the initial MASTER has priority {pair[0].priority}, but the other director has {pair[1].priority}: it loses the addresses as soon as the other starts",
+                message=(
+                    f"{name}: the initial MASTER has priority {pair[0].priority}, but the other director has "
+                    f"{pair[1].priority}: it loses the addresses as soon as the other starts"
+                ),
             )
 
 
@@ -264,7 +276,10 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
             ]
             yield diagnostic_at(
                 *unmatched,
-                message="the directors do not have the same sync groups: instances that move together on one director move separately on the other",
+                message=(
+                    "the directors do not have the same sync groups: instances that move together on one director "
+                    "move separately on the other"
+                ),
             )
     for names, (_, members) in first.items():
         synced = [candidates for name, candidates in instances(config).items() if name in names]
@@ -276,7 +291,10 @@ def check_sync_groups_match(config: SourceConfig, _budget: float) -> Iterator[Di
         if len(best) > 1 and not any(map(_outranked_master, synced)):
             yield diagnostic_at(
                 *(instance.at("priority") for instance in members),
-                message=f"{' and '.join(sorted(names))} must move together, but prefer different directors: it is unpredictable which one holds them",
+                message=(
+                    f"{' and '.join(sorted(names))} must move together, but prefer different directors: it is "
+                    "unpredictable which one holds them"
+                ),
             )
 
 
@@ -318,13 +336,15 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
                 )
             elif failed_priority >= peer_priority:
                 reason = (
-                    f"when the check fails, the director has priority {failed_priority}, and the other has {peer_priority}",
+                    f"when the check fails, the director has priority {failed_priority}, and the other has "
+                    f"{peer_priority}",
                     location,
                 )
             elif other.effective_nopreempt is not None:
                 reason = (
                     (
-                        "the other director has nopreempt, so it never takes over from one that still sends adverts, whatever its priority; a check without a weight would stop the adverts"
+                        "the other director has nopreempt, so it never takes over from one that still sends adverts, "
+                        "whatever its priority; a check without a weight would stop the adverts"
                     ),
                     other.file.at(other.effective_nopreempt),
                 )
@@ -353,7 +373,10 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
             yield diagnostic_at(
                 *(instance.file.at(group) for instance, group in ignoring),
                 *(instance.file.at(group) for instance, group in groups),
-                message="sync_group_tracking_weight is not set on all directors: where it is missing, a weighted check is ignored, and the addresses stay on a director whose service is down",
+                message=(
+                    "sync_group_tracking_weight is not set on all directors: where it is missing, a weighted check "
+                    "is ignored, and the addresses stay on a director whose service is down"
+                ),
             )
     for cause, locations in causes.items():  # One diagnostic for each cause.
         cause_locations = [details[location][1] for location in locations]
@@ -362,7 +385,10 @@ def check_weight_effective(config: SourceConfig, _budget: float) -> Iterator[Dia
             *locations,
             *others,
             *cause_locations,
-            message=f"{' and '.join(details[location][0] for location in locations)} has no effect: {cause}: the addresses stay on a director whose service is down",
+            message=(
+                f"{' and '.join(details[location][0] for location in locations)} has no effect: {cause}: the "
+                "addresses stay on a director whose service is down"
+            ),
         )
 
 
@@ -415,7 +441,10 @@ def check_directors_match(config: SourceConfig, _budget: float) -> Iterator[Diag
                     yield diagnostic_at(
                         other.file.at(other_addresses[key]),
                         first.file.at(first_addresses[key]),
-                        message=f"{name}: {key} is on {' '.join(interfaces[1])} here, but on {' '.join(interfaces[0])} on the other director: after a failover it is in another network",
+                        message=(
+                            f"{name}: {key} is on {' '.join(interfaces[1])} here, but on {' '.join(interfaces[0])} "
+                            "on the other director: after a failover it is in another network"
+                        ),
                     )
 
 
@@ -468,7 +497,10 @@ def check_router_id(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
         if not router_id.startswith("$") and not (router_id.isdigit() and 1 <= int(router_id) <= 255):
             yield diagnostic_at(
                 instance.at("virtual_router_id"),
-                message=f"{instance.block.words[1]}: virtual_router_id {router_id or 'is missing'}: it must be 1 to 255: keepalived does not start",
+                message=(
+                    f"{instance.block.words[1]}: virtual_router_id {router_id or 'is missing'}: it must be 1 to 255: "
+                    "keepalived does not start"
+                ),
             )
 
 
@@ -484,7 +516,10 @@ def check_duplicate_router_id(config: SourceConfig, _budget: float) -> Iterator[
                 yield diagnostic_at(
                     instance.at("virtual_router_id"),
                     seen[key].at("virtual_router_id"),
-                    message=f"{instance.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id {router_id} on {instance.option('interface')}: keepalived does not start",
+                    message=(
+                        f"{instance.block.words[1]} and {seen[key].block.words[1]} have the same virtual_router_id "
+                        f"{router_id} on {instance.option('interface')}: keepalived does not start"
+                    ),
                 )
             seen.setdefault(key, instance)
 
@@ -533,5 +568,8 @@ def check_tracked_defined(config: SourceConfig, _budget: float) -> Iterator[Diag
                 if find_definition(config, instance.file, _TRACK_DEFINITIONS[keyword], tracked.name) is None:
                     yield diagnostic_at(
                         instance.file.at(tracked),
-                        message=f"{keyword} {tracked.name}: no such {_TRACK_DEFINITIONS[keyword]} is defined: nothing is checked",
+                        message=(
+                            f"{keyword} {tracked.name}: no such {_TRACK_DEFINITIONS[keyword]} is defined: nothing is "
+                            "checked"
+                        ),
                     )

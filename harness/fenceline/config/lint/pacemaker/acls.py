@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.source.cib_view import Cib
-from fenceline.config.lint.diagnostic import Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.builder import logical_lines
+from fenceline.config.lint.diagnostic import Diagnostic, cib_rule, diagnostic_at
+from fenceline.config.source.cib_view import Cib
+from fenceline.config.source.source_config import CibConfig
 
 _NO_SCENARIO = "no scenario: all scenarios manage the cluster as root"
 _ROLE = re.compile(r"(?:^role|\bacl\s+role\s+create)\s+(?:id=)?([\w.-]+)")

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.addresses import IPV4_ADDRESS, address_resources, colocated_units, MAX_LABEL_LENGTH
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
+from fenceline.config.lint.addresses import IPV4_ADDRESS, MAX_LABEL_LENGTH, address_resources, colocated_units
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.source_config import CibConfig
 
 #: For each agent, the parameter that must name a floating address which moves with it.
@@ -49,7 +49,11 @@ def check_agent_address(config: CibConfig, _budget: float) -> Iterator[Diagnosti
             ):
                 yield diagnostic_at(
                     resource.parameters[parameter][1],
-                    message=f"{resource.id}: {parameter}={address} is not the address that moves with it ({', '.join(colocated_addresses)}): its replies do not reach clients from the floating address",
+                    message=(
+                        f"{resource.id}: {parameter}={address} is not the address that moves with it "
+                        f"({', '.join(colocated_addresses)}): its replies do not reach clients from the floating "
+                        "address"
+                    ),
                 )
 
 
@@ -66,5 +70,8 @@ def check_label_length(config: CibConfig, _budget: float) -> Iterator[Diagnostic
         ):
             yield diagnostic_at(
                 resource.parameters["iflabel"][1],
-                message=f"{resource.id}: the label {label} is longer than {MAX_LABEL_LENGTH} characters: the resource never starts",
+                message=(
+                    f"{resource.id}: the label {label} is longer than {MAX_LABEL_LENGTH} characters: the resource "
+                    "never starts"
+                ),
             )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.source_config import CibConfig
 
 
@@ -28,5 +28,8 @@ def check_alert_path(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if path not in scripts and similar:
             yield diagnostic_at(
                 config.cib.at(alert),
-                message=f"{alert.get('id')}: {path} does not exist, but {similar[0]} ({scripts[similar[0]]}) does: no alert is ever sent",
+                message=(
+                    f"{alert.get('id')}: {path} does not exist, but {similar[0]} ({scripts[similar[0]]}) does: no "
+                    "alert is ever sent"
+                ),
             )

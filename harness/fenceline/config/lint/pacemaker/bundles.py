@@ -5,12 +5,12 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator
 
-from fenceline.config.source.cib_view import Primitive
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.limits import InputLimitError
 from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.addresses import address_resources, node_addresses
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
+from fenceline.config.source.cib_view import Primitive
+from fenceline.config.source.source_config import CibConfig
 
 _MAX_REPLICAS = 4096
 
@@ -50,7 +50,10 @@ def check_bundle_network(config: CibConfig, _budget: float) -> Iterator[Diagnost
         ):
             yield diagnostic_at(
                 location,
-                message=f"{name} contains a resource, but has neither ip-range-start nor control-port: Pacemaker cannot reach it and rejects the bundle",
+                message=(
+                    f"{name} contains a resource, but has neither ip-range-start nor control-port: Pacemaker cannot "
+                    "reach it and rejects the bundle"
+                ),
             )
         if count > _MAX_REPLICAS:
             raise InputLimitError(f"{location}: {name} has {count} replicas: reduce them to at most {_MAX_REPLICAS}")
@@ -66,7 +69,10 @@ def check_bundle_network(config: CibConfig, _budget: float) -> Iterator[Diagnost
         for address in (address for address in addresses if address in owners):
             yield diagnostic_at(
                 location,
-                message=f"{name}: its {count} containers use the addresses from {range_start} on, but {address} belongs to {owners[address]}: two hosts answer for it",
+                message=(
+                    f"{name}: its {count} containers use the addresses from {range_start} on, but {address} belongs "
+                    f"to {owners[address]}: two hosts answer for it"
+                ),
             )
             owners[address] = name
         owners |= dict.fromkeys(addresses, name)
@@ -87,11 +93,17 @@ def check_remote_address(config: CibConfig, _budget: float) -> Iterator[Diagnost
             yield diagnostic_at(
                 resource.parameters["server"][1],
                 first.parameters["server"][1],
-                message=f"{resource.id} and {first.id} both connect to {resource.value('server')}: one machine counts as two nodes, and another is never contacted",
+                message=(
+                    f"{resource.id} and {first.id} both connect to {resource.value('server')}: one machine counts as "
+                    "two nodes, and another is never contacted"
+                ),
             )
     for resource in config.cib.resources:
         if resource.is_remote and resource.value("server") in member_addresses:
             yield diagnostic_at(
                 resource.parameters["server"][1],
-                message=f"{resource.id}: {resource.value('server')} is a full cluster node, which cannot also run pacemaker_remote: the connection never succeeds",
+                message=(
+                    f"{resource.id}: {resource.value('server')} is a full cluster node, which cannot also run "
+                    "pacemaker_remote: the connection never succeeds"
+                ),
             )

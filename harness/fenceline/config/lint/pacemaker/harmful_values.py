@@ -9,10 +9,10 @@ from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import is_true, parse_seconds
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_KILL,
     SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
 )
@@ -26,7 +26,8 @@ _ZERO = r"0+(\.0+)?\s*[a-z]*"
 _PROPERTIES = {
     "cluster-recheck-interval": (
         _ZERO,
-        "the cluster is rechecked only after an event, so time-based rules never take effect, and before Pacemaker 2.0.3 failures never expire",
+        "the cluster is rechecked only after an event, so time-based rules never take effect, and before Pacemaker "
+        "2.0.3 failures never expire",
     ),
     "shutdown-lock": (
         booleans.PACEMAKER.true_pattern,
@@ -82,7 +83,10 @@ def check_harmful_values(config: CibConfig, _budget: float) -> Iterator[Diagnost
             if op.has_explicit_timeout and op.timeout >= _IMPLAUSIBLE_TIMEOUT_S and op.timeout % 1000 == 0:
                 yield diagnostic_at(
                     op.location,
-                    message=f"{resource.id}: the timeout of {op.name} is {op.timeout:g}, and the unit is seconds: a hanging operation blocks recovery for hours",
+                    message=(
+                        f"{resource.id}: the timeout of {op.name} is {op.timeout:g}, and the unit is seconds: a "
+                        "hanging operation blocks recovery for hours"
+                    ),
                 )
     for key, (harmful, consequence) in _META.items():
         values_by_location = {
@@ -110,7 +114,10 @@ def check_shutdown_escalation(config: CibConfig, _budget: float) -> Iterator[Dia
     if setting is not None and 0 < (parse_seconds(setting.value) or 0.0) < slowest[0]:
         yield diagnostic_at(
             setting.location,
-            message=f"shutdown-escalation is {setting.value}, but {slowest[1]} may take {slowest[0]:g} s to stop: Pacemaker exits first and leaves it running",
+            message=(
+                f"shutdown-escalation is {setting.value}, but {slowest[1]} may take {slowest[0]:g} s to stop: "
+                "Pacemaker exits first and leaves it running"
+            ),
         )
 
 
@@ -126,7 +133,10 @@ def check_short_monitor_timeout(config: CibConfig, _budget: float) -> Iterator[D
             ):  # the rule short-timeout checks agents that advise a timeout
                 yield diagnostic_at(
                     op.location,
-                    message=f"{resource.id}: the monitor timeout is {op.timeout:g} s: on a briefly busy node, a healthy service counts as failed",
+                    message=(
+                        f"{resource.id}: the monitor timeout is {op.timeout:g} s: on a briefly busy node, a healthy "
+                        "service counts as failed"
+                    ),
                 )
 
 
@@ -138,7 +148,10 @@ def check_route_gateway(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         if resource.type == "Route" and resource.value("gateway") in cluster_addresses:
             yield diagnostic_at(
                 resource.parameters["gateway"][1],
-                message=f"{resource.id}: the gateway {resource.value('gateway')} is an address of the cluster itself: the route leads nowhere",
+                message=(
+                    f"{resource.id}: the gateway {resource.value('gateway')} is an address of the cluster itself: "
+                    "the route leads nowhere"
+                ),
             )
 
 
@@ -172,5 +185,8 @@ def check_live_migration_storage(config: CibConfig, _budget: float) -> Iterator[
         if exclusive_storage:
             yield diagnostic_at(
                 resource.meta["allow-migrate"][1],
-                message=f"{resource.id} has allow-migrate, but its storage {exclusive_storage[0].id} is active on one node at a time: every move stops and restarts it",
+                message=(
+                    f"{resource.id} has allow-migrate, but its storage {exclusive_storage[0].id} is active on one "
+                    "node at a time: every move stops and restarts it"
+                ),
             )

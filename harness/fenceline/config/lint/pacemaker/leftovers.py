@@ -6,19 +6,19 @@ import re
 from collections.abc import Iterator
 from datetime import datetime
 
+from fenceline.config.convert.pacemaker.cib import transient_node_states
+from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.formats.xml_tree import Element, parse_xml
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REJOIN,
     Diagnostic,
-    diagnostic_at,
     cib_rule,
+    diagnostic_at,
     rule,
 )
-from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.placement import colocated_services
-from fenceline.config.convert.pacemaker.cib import transient_node_states
-from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
-from fenceline.config.formats.xml_tree import Element, parse_xml
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 
 def _has_expired(constraint: Element) -> bool:
@@ -40,7 +40,10 @@ def check_leftover_constraints(config: CibConfig, _budget: float) -> Iterator[Di
         if name.startswith("drbd-fence-by-handler-"):
             yield diagnostic_at(
                 config.cib.at(constraint),
-                message=f"{name} was left by DRBD's fence-peer handler: the other replica was outdated, and cannot be promoted until it is up to date again",
+                message=(
+                    f"{name} was left by DRBD's fence-peer handler: the other replica was outdated, and cannot be "
+                    "promoted until it is up to date again"
+                ),
             )
         if not name.startswith(("cli-ban-", "cli-prefer-", "cli-standby-")):
             continue
@@ -92,7 +95,10 @@ def check_negative_stickiness(config: SourceConfig, _budget: float) -> Iterator[
     for location, names in locations.items():
         yield diagnostic_at(
             location,
-            message=f"resource-stickiness is less than 0 ({', '.join(names)}): the resource leaves its node whenever another node can run it",
+            message=(
+                f"resource-stickiness is less than 0 ({', '.join(names)}): the resource leaves its node whenever "
+                "another node can run it"
+            ),
         )
 
 
@@ -126,7 +132,10 @@ def check_automatic_failback(config: CibConfig, _budget: float) -> Iterator[Diag
             )
             yield diagnostic_at(
                 cib.at(constraint),
-                message=f"{sticky_resources[0].top_level_id} prefers {constraint.get('node')} to {comparison}, so its resource-stickiness has no effect: it fails back, with a second outage, when that node returns",
+                message=(
+                    f"{sticky_resources[0].top_level_id} prefers {constraint.get('node')} to {comparison}, so its "
+                    "resource-stickiness has no effect: it fails back, with a second outage, when that node returns"
+                ),
             )
 
 
@@ -154,7 +163,11 @@ def check_missing_stickiness(config: CibConfig, _budget: float) -> Iterator[Diag
     if len(free) > 1 and len(config.members) > 1:
         yield diagnostic_at(
             *(members[0].location for members in free),
-            message=f"{' and '.join(members[0].top_level_id for members in free)} have no resource-stickiness, so Pacemaker spreads them evenly: when a lost node returns, one of them moves there, with a second outage",
+            message=(
+                f"{' and '.join(members[0].top_level_id for members in free)} have no resource-stickiness, so "
+                "Pacemaker spreads them evenly: when a lost node returns, one of them moves there, with a second "
+                "outage"
+            ),
         )
 
 

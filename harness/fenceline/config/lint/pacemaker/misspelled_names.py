@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.source.agent_catalog import KNOWN_PORTS
 from fenceline.config.formats.cib.agent_defaults import ADVISED_TIMEOUTS_S
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.keepalived.health_checks import DAEMONS
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS
+from fenceline.config.source.agent_catalog import KNOWN_PORTS
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
 
@@ -82,7 +82,10 @@ def check_agent_names(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         if intended and resource.type not in service_text:
             yield diagnostic_at(
                 resource.location,
-                message=f"{resource.id}: {resource.type} does not exist (did you mean {intended}?): the resource never starts",
+                message=(
+                    f"{resource.id}: {resource.type} does not exist (did you mean {intended}?): the resource never "
+                    "starts"
+                ),
             )
 
 
@@ -104,7 +107,10 @@ def check_numeric_values(config: CibConfig, _budget: float) -> Iterator[Diagnost
         ):
             yield diagnostic_at(
                 location,
-                message=f"{option} is {value}, which is not a {'duration' if option in _DURATION_OPTIONS else 'number'}: it is ignored",
+                message=(
+                    f"{option} is {value}, which is not a {'duration' if option in _DURATION_OPTIONS else 'number'}: "
+                    "it is ignored"
+                ),
             )
     for constraint in cib.constraints("rsc_location", "rsc_colocation", "rsc_order"):
         score = constraint.get("score")

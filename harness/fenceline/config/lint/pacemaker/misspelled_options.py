@@ -151,7 +151,10 @@ def check_misspelled_options(config: CibConfig, _budget: float) -> Iterator[Diag
             if (intended := intended_option(option, known)) and intended not in settings:
                 yield diagnostic_at(
                     location,
-                    message=f"{prefix}there is no {option} (did you mean {intended}?): it is ignored, and the default applies",
+                    message=(
+                        f"{prefix}there is no {option} (did you mean {intended}?): it is ignored, and the default "
+                        "applies"
+                    ),
                 )
             right_section = next(
                 (
@@ -173,7 +176,10 @@ def check_misspelled_options(config: CibConfig, _budget: float) -> Iterator[Diag
             if is_checked and valid_values and value and value[0] != "#" and value.lower() not in valid_values:
                 yield diagnostic_at(
                     location,
-                    message=f"{prefix}{option} is {value}, which is not one of {', '.join(valid_values)}: it is ignored, and the default applies",
+                    message=(
+                        f"{prefix}{option} is {value}, which is not one of {', '.join(valid_values)}: it is ignored, "
+                        "and the default applies"
+                    ),
                 )
     cib = config.cib
     for element in (element for block in cib.as_written.all("resources") for element in block.walk()):
@@ -186,5 +192,8 @@ def check_misspelled_options(config: CibConfig, _budget: float) -> Iterator[Diag
         if misplaced:
             yield diagnostic_at(
                 *misplaced.values(),
-                message=f"{element.get('id')}: {', '.join(misplaced)}: these meta attributes are among the parameters (params), where Pacemaker ignores them",
+                message=(
+                    f"{element.get('id')}: {', '.join(misplaced)}: these meta attributes are among the parameters "
+                    "(params), where Pacemaker ignores them"
+                ),
             )

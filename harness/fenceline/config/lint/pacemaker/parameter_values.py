@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.source_config import CibConfig
 
 #: The valid values for each (agent, parameter).
@@ -38,5 +38,8 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
             ):
                 yield diagnostic_at(
                     resource.parameters[parameter][1],
-                    message=f"{resource.id}: {parameter} is {resource.value(parameter)}, but must be one of {', '.join(allowed)}: the resource does not start",
+                    message=(
+                        f"{resource.id}: {parameter} is {resource.value(parameter)}, but must be one of "
+                        f"{', '.join(allowed)}: the resource does not start"
+                    ),
                 )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_PARTITION, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import SHOWN_BY_PARTITION, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.misspelled_options import VALID_VALUES, misspelled_options
 from fenceline.config.source.source_config import CibConfig
 
@@ -21,7 +21,10 @@ def no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     if setting and value == "ignore" and (len(config.members) > 2 or config.has_quorum_device):
         yield diagnostic_at(
             setting.location,
-            message=f"no-quorum-policy=ignore with {len(config.members)} nodes: an isolated node acts as if it had quorum, fences the others and starts their services",
+            message=(
+                f"no-quorum-policy=ignore with {len(config.members)} nodes: an isolated node acts as if it had "
+                "quorum, fences the others and starts their services"
+            ),
         )
     lock_managers = [resource for resource in config.cib.resources if resource.type in ("controld", "o2cb")]
     if (
@@ -35,5 +38,8 @@ def no_quorum_policy(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         location = setting.location if setting else lock_managers[0].location
         yield diagnostic_at(
             location,
-            message=f"no-quorum-policy={value} with a cluster file system: a node without quorum cannot unmount while DLM is blocked, so its stops time out and it is fenced when quorum returns. DLM needs freeze",
+            message=(
+                f"no-quorum-policy={value} with a cluster file system: a node without quorum cannot unmount while "
+                "DLM is blocked, so its stops time out and it is fenced when quorum returns. DLM needs freeze"
+            ),
         )

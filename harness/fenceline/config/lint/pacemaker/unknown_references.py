@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, SHOWN_BY_STANDBY, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_STANDBY, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import CibConfig, SourceConfig
@@ -60,7 +60,10 @@ def constraint_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic
         yield diagnostic_at(
             *map(cib.at, users),
             *locations,
-            message=f"{', '.join(constraint.get('id') for constraint in users)}: there is no resource {name}{f' (did you mean {intended}?)' if intended else ''}: the constraint has no effect",
+            message=(
+                f"{', '.join(constraint.get('id') for constraint in users)}: there is no resource "
+                f"{name}{f' (did you mean {intended}?)' if intended else ''}: the constraint has no effect"
+            ),
         )
         dangling[name] = users
     for constraint in cib.constraints("rsc_location"):
@@ -74,7 +77,10 @@ def constraint_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic
             yield diagnostic_at(
                 *expressions,
                 cib.at(constraint),
-                message=f"{constraint.get('id')}: there is no node {' and no '.join(nodes)} (nodes: {', '.join(config.members)}): the constraint has no effect",
+                message=(
+                    f"{constraint.get('id')}: there is no node {' and no '.join(nodes)} (nodes: "
+                    f"{', '.join(config.members)}): the constraint has no effect"
+                ),
             )
 
 
@@ -114,7 +120,10 @@ def parameter_missing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         if primitive.tag == "primitive" and primitive.get("template") and primitive.get("template") not in templates:
             yield diagnostic_at(
                 cib.at(primitive),
-                message=f"{primitive.get('id')}: there is no template {primitive.get('template')}{defined}: the resource has no agent",
+                message=(
+                    f"{primitive.get('id')}: there is no template {primitive.get('template')}{defined}: the resource "
+                    "has no agent"
+                ),
             )
     for resource in cib.resources:
         names = [
@@ -129,7 +138,9 @@ def parameter_missing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             yield diagnostic_at(
                 resource.location,
                 *(location for _, location in list(resource.parameters.values())[:1]),
-                message=f"{resource.id} ({resource.agent}) lacks the required parameter {', '.join(names)}: it never starts",
+                message=(
+                    f"{resource.id} ({resource.agent}) lacks the required parameter {', '.join(names)}: it never starts"
+                ),
             )
 
 

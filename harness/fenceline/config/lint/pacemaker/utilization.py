@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.source.cib_view import natural_number
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.values import Settings
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
+from fenceline.config.source.cib_view import natural_number
+from fenceline.config.source.source_config import CibConfig
 
 
 @cib_rule("no-room", "Pacemaker Explained, Utilization and Placement Strategy", SHOWN_BY_POWER_LOSS)
@@ -25,7 +25,10 @@ def check_utilization(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             yield diagnostic_at(
                 *([strategy.location] if strategy else []),
                 *requirement_locations[:1],
-                message=f"placement-strategy is {strategy.value if strategy else 'not set'}: utilization is ignored, so a failover may overload a node",
+                message=(
+                    f"placement-strategy is {strategy.value if strategy else 'not set'}: utilization is ignored, so "
+                    "a failover may overload a node"
+                ),
             )
         return
     nodes: dict[str, Settings] = {name: cib.settings(node, "utilization") for name, node in cib.nodes.items()}
@@ -54,5 +57,8 @@ def check_utilization(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             elif len(eligible) == 1 and len(nodes) > 1 and resource.clone is None:
                 yield diagnostic_at(
                     location,
-                    message=f"{resource.id} needs {attribute}={required}, which only {eligible[0]} has: it cannot run anywhere once that node is lost",
+                    message=(
+                        f"{resource.id} needs {attribute}={required}, which only {eligible[0]} has: it cannot run "
+                        "anywhere once that node is lost"
+                    ),
                 )

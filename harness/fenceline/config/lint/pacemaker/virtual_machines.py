@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import PurePosixPath
 
 from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.lint.paths import is_under
+from fenceline.config.source.source_config import SourceConfig
 
 #: Directories that are local to a node and are not normally copied.
 _LOCAL_DIRECTORY = re.compile(r"/(root|home|tmp|var/tmp|run)/")
@@ -60,7 +60,10 @@ def check_definition_shared(config: SourceConfig, _budget: float) -> Iterator[Di
             contrast = f", while {PurePosixPath(shared_paths[0]).parent} is on all of them" if shared_paths else ""
             yield diagnostic_at(
                 location,
-                message=f"{name}: {path} is on one node's local disk{contrast}: another node has no definition of the virtual machine and cannot start it",
+                message=(
+                    f"{name}: {path} is on one node's local disk{contrast}: another node has no definition of the "
+                    "virtual machine and cannot start it"
+                ),
             )
 
 
@@ -73,7 +76,10 @@ def check_disk_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnost
             if file.basename in known and not _is_in(match[1], shared):
                 yield diagnostic_at(
                     file.source.at(file.source.line_of(match.start())),
-                    message=f"{match[1]} is on one node's local disk, while all nodes share {', '.join(sorted(shared))}: another node cannot start the virtual machine",
+                    message=(
+                        f"{match[1]} is on one node's local disk, while all nodes share {', '.join(sorted(shared))}: "
+                        "another node cannot start the virtual machine"
+                    ),
                 )
 
 
@@ -87,7 +93,9 @@ def check_duplicate_guest(config: SourceConfig, _budget: float) -> Iterator[Diag
             yield diagnostic_at(
                 location,
                 first_location,
-                message=f"{name} and {first} both use {path}: one virtual machine runs on two nodes and corrupts its disk",
+                message=(
+                    f"{name} and {first} both use {path}: one virtual machine runs on two nodes and corrupts its disk"
+                ),
             )
 
 
@@ -108,11 +116,17 @@ def check_guest_definition(config: SourceConfig, _budget: float) -> Iterator[Dia
                 yield diagnostic_at(
                     definition.at(definition.line_of(name_match.start(1))),
                     source.at(element.line),
-                    message=f"the virtual machine is named {name_match[1]}, but rgmanager looks for {name}: it never appears to run, and is started again and again",
+                    message=(
+                        f"the virtual machine is named {name_match[1]}, but rgmanager looks for {name}: it never "
+                        "appears to run, and is started again and again"
+                    ),
                 )
             cached = re.search(r"<driver\b[^>]*\bcache=[\"'](writeback|writethrough)", text)
             if cached and element.get("migrate", "live") == "live":
                 yield diagnostic_at(
                     definition.at(definition.line_of(cached.start())),
-                    message=f"cache={cached[1]}: libvirt of that era refuses to migrate {name} live, because one host does not see the other's cache: use cache=none",
+                    message=(
+                        f"cache={cached[1]}: libvirt of that era refuses to migrate {name} live, because one host "
+                        "does not see the other's cache: use cache=none"
+                    ),
                 )

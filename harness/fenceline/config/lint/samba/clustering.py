@@ -11,10 +11,10 @@ from fenceline.config.formats.cib.values import is_true
 from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_MOVE,
     SHOWN_BY_PARTITION,
     SHOWN_BY_POWER_LOSS,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
@@ -95,7 +95,10 @@ def samba_not_clustered(config: SourceConfig, _budget: float) -> Iterator[Diagno
         if uses_ctdb and not is_on and not agent_enables_it:
             yield diagnostic_at(
                 location,
-                message="clustering is off, but the nodes use CTDB: each Samba knows only its own locks and users, so two clients can write to one file",
+                message=(
+                    "clustering is off, but the nodes use CTDB: each Samba knows only its own locks and users, so "
+                    "two clients can write to one file"
+                ),
             )
         elif (
             is_on
@@ -122,7 +125,10 @@ def check_samba_interfaces(config: SourceConfig, _budget: float) -> Iterator[Dia
         if fixed_addresses or not any(_is_in_network(address, entry) for address in vips for entry in entries):
             yield diagnostic_at(
                 location,
-                message=f"Samba listens only on {interfaces}, not on the VIP {', '.join(sorted(vips))}: clients cannot reach it after a failover",
+                message=(
+                    f"Samba listens only on {interfaces}, not on the VIP {', '.join(sorted(vips))}: clients cannot "
+                    "reach it after a failover"
+                ),
             )
 
 
@@ -173,13 +179,18 @@ def ctdb_lock_missing(config: SourceConfig, _budget: float) -> Iterator[Diagnost
         if not locks:
             yield diagnostic_at(
                 ctdb_conf.sections.get("cluster", ctdb_conf.file.source.at(1)),
-                message="CTDB has no recovery lock: in a network partition each side recovers on its own, and both write",
+                message=(
+                    "CTDB has no recovery lock: in a network partition each side recovers on its own, and both write"
+                ),
             )
         for path, location in locks[:1]:
             if path.startswith("/") and shared and not any(is_under(path, directory) for directory in shared):
                 yield diagnostic_at(
                     location,
-                    message=f"the recovery lock {path} is not on a file system that all nodes share ({', '.join(shared)}): each node takes its own lock and acts as the recovery master",
+                    message=(
+                        f"the recovery lock {path} is not on a file system that all nodes share "
+                        f"({', '.join(shared)}): each node takes its own lock and acts as the recovery master"
+                    ),
                 )
 
 
@@ -196,12 +207,18 @@ def ctdb_nodes(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if unknown and len(unknown) < len(lines):  # if none is known, CTDB may have its own network
             yield diagnostic_at(
                 *(location for _, location in unknown),
-                message=f"{' '.join(text for text, _ in unknown)} is not the address of a node: ctdbd does not find its own address and does not start",
+                message=(
+                    f"{' '.join(text for text, _ in unknown)} is not the address of a node: ctdbd does not find its "
+                    "own address and does not start"
+                ),
             )
         elif fixed_addresses and not unknown and len(seen) == len(lines) < len(config.members):
             yield diagnostic_at(
                 lines[-1][1],
-                message=f"{len(lines)} nodes are listed, but the cluster has {len(config.members)}: CTDB does not start on an unlisted node",
+                message=(
+                    f"{len(lines)} nodes are listed, but the cluster has {len(config.members)}: CTDB does not start "
+                    "on an unlisted node"
+                ),
             )
 
 
@@ -229,7 +246,9 @@ def ctdb_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
                 )
                 yield diagnostic_at(
                     location,
-                    message=f"{address} is {description}: two nodes answer for it, and CTDB removes it from the interface",
+                    message=(
+                        f"{address} is {description}: two nodes answer for it, and CTDB removes it from the interface"
+                    ),
                 )
             network = str(ipaddress.IPv4Network(f"{address}/{bits}", strict=False))
             by_interface.setdefault(interface or "", []).append((address, network, location))
@@ -253,7 +272,10 @@ def ctdb_addresses(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]
                 ):
                     yield diagnostic_at(
                         location,
-                        message=f"{address} is in {network}, but the other addresses of {interface or 'the interface'} are in {' '.join(sorted(set(networks) - {network}))}: clients cannot reach it",
+                        message=(
+                            f"{address} is in {network}, but the other addresses of {interface or 'the interface'} "
+                            f"are in {' '.join(sorted(set(networks) - {network}))}: clients cannot reach it"
+                        ),
                     )
 
 
@@ -277,5 +299,8 @@ def share_not_shared(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             ):
                 yield diagnostic_at(
                     location,
-                    message=f"[{section}]: {path} is not on a file system of the cluster ({', '.join(mounts)}): after a failover clients see a different directory, or none",
+                    message=(
+                        f"[{section}]: {path} is not on a file system of the cluster ({', '.join(mounts)}): after a "
+                        "failover clients see a different directory, or none"
+                    ),
                 )

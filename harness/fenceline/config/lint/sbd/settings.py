@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import parse_seconds
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_HANG, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.source.fence_devices import is_sbd
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 
@@ -30,7 +30,11 @@ def sbd_msgwait(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         locations = [values[key].location for _, values in short for key in ("watchdog", "msgwait")]
         yield diagnostic_at(
             *locations,
-            message=f"msgwait {msgwait} s is less than 2 x watchdog {watchdog} s: the survivor takes over {msgwait} s after it writes the poison pill, but a node that cannot read the disk may take {watchdog} s to reset",
+            message=(
+                f"msgwait {msgwait} s is less than 2 x watchdog {watchdog} s: the survivor takes over {msgwait} s "
+                f"after it writes the poison pill, but a node that cannot read the disk may take {watchdog} s to "
+                "reset"
+            ),
         )
 
 
@@ -74,7 +78,10 @@ def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     if malformed:
         yield diagnostic_at(
             sysconfig.at(malformed[0][0]),
-            message=f"{malformed[0][1].strip()} is read as one device name, because only semicolons separate devices: sbd does not start",
+            message=(
+                f"{malformed[0][1].strip()} is read as one device name, because only semicolons separate devices: "
+                "sbd does not start"
+            ),
         )
     elif repeated := sorted({disk for disk in sbd_devices if sbd_devices.count(disk) > 1}):
         yield diagnostic_at(
@@ -88,7 +95,10 @@ def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
     elif not sbd_devices and uses_sbd and config.is_two_node:
         yield diagnostic_at(
             sysconfig.at(sysconfig.lines[0][0] if sysconfig.lines else 1),
-            message="SBD has no disk, and the cluster has two nodes without a quorum device: neither node can know that it must reset",
+            message=(
+                "SBD has no disk, and the cluster has two nodes without a quorum device: neither node can know that "
+                "it must reset"
+            ),
         )
     for resource in config.cib.resources if config.cib is not None else ():
         if parameter := next(
@@ -97,7 +107,10 @@ def sbd_disks(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(
                 sysconfig.at(lines[0][0]),
                 resource.parameters[parameter][1],
-                message=f"{resource.value(parameter)} is an SBD device, but {resource.id} keeps its data on it: they overwrite each other",
+                message=(
+                    f"{resource.value(parameter)} is an SBD device, but {resource.id} keeps its data on it: they "
+                    "overwrite each other"
+                ),
             )
 
 
@@ -118,18 +131,27 @@ def sbd_watchdog_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnost
         yield diagnostic_at(
             sysconfig.at(lines[-1][0]),
             *([sync_timeout.location] if sync_timeout else []),
-            message=f"SBD_WATCHDOG_TIMEOUT {watchdog_s:g} s is not longer than the {sync_timeout_s:g} s that the quorum device may take to confirm a new membership (sync_timeout): nodes reset themselves while they wait",
+            message=(
+                f"SBD_WATCHDOG_TIMEOUT {watchdog_s:g} s is not longer than the {sync_timeout_s:g} s that the quorum "
+                "device may take to confirm a new membership (sync_timeout): nodes reset themselves while they wait"
+            ),
         )
     if option is not None and 0 < wait_s <= watchdog_s:
         yield diagnostic_at(
             option.location,
             *(sysconfig.at(line) for line, _ in lines[-1:]),
-            message=f"stonith-watchdog-timeout {wait_s:g} s is not longer than the watchdog timeout of {watchdog_s:g} s: a lost node counts as reset too early. Use twice the watchdog timeout",
+            message=(
+                f"stonith-watchdog-timeout {wait_s:g} s is not longer than the watchdog timeout of {watchdog_s:g} s: "
+                "a lost node counts as reset too early. Use twice the watchdog timeout"
+            ),
         )
     elif config.cib.has_watchdog and not wait_s:
         yield diagnostic_at(
             option.location if option else config.cib.source.at(1),
-            message="SBD has no disk, and stonith-watchdog-timeout is not set: no node is fenced and no service is recovered",
+            message=(
+                "SBD has no disk, and stonith-watchdog-timeout is not set: no node is fenced and no service is "
+                "recovered"
+            ),
         )
 
 
@@ -145,14 +167,20 @@ def sbd_not_running(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(
                 timeout.location,
                 have_watchdog.location,
-                message=f"stonith-watchdog-timeout is {timeout.value}, but sbd does not run (have-watchdog is false): Pacemaker shuts down on every node",
+                message=(
+                    f"stonith-watchdog-timeout is {timeout.value}, but sbd does not run (have-watchdog is false): "
+                    "Pacemaker shuts down on every node"
+                ),
             )
         for device in config.cib.devices:
             if is_sbd(device):
                 yield diagnostic_at(
                     have_watchdog.location,
                     device.location,
-                    message=f"{device.id} writes poison pills, but have-watchdog is false: sbd does not run on the nodes, so no node reads them",
+                    message=(
+                        f"{device.id} writes poison pills, but have-watchdog is false: sbd does not run on the "
+                        "nodes, so no node reads them"
+                    ),
                 )
 
 
@@ -171,7 +199,10 @@ def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if uninitialized and len(uninitialized) < len(initialized):
             yield diagnostic_at(
                 sysconfig.at(line),
-                message=f"{', '.join(uninitialized)} has no header in the sbd dump (it has {', '.join(sorted(initialized))}): sbd does not start, or runs with one disk fewer",
+                message=(
+                    f"{', '.join(uninitialized)} has no header in the sbd dump (it has "
+                    f"{', '.join(sorted(initialized))}): sbd does not start, or runs with one disk fewer"
+                ),
             )
         unstable = [
             path
@@ -181,7 +212,10 @@ def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if unstable:
             yield diagnostic_at(
                 sysconfig.at(line),
-                message=f"{', '.join(unstable)}: disks get these names in the order of discovery, so after a reboot this may be a different disk. Use a name in /dev/disk/by-id",
+                message=(
+                    f"{', '.join(unstable)}: disks get these names in the order of discovery, so after a reboot this "
+                    "may be a different disk. Use a name in /dev/disk/by-id"
+                ),
             )
         watched = {path for path in re.split(_DEVICE_SEPARATORS, " ".join(values)) if path}
         for device in config.cib.devices if config.cib else ():
@@ -196,11 +230,17 @@ def sbd_settings(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
                         if parameter in device.parameters
                     ),
                     sysconfig.at(line),
-                    message=f"{device.id} writes to {' '.join(sorted(written))}, but the nodes read {' '.join(sorted(watched))}: no node sees the poison pill",
+                    message=(
+                        f"{device.id} writes to {' '.join(sorted(written))}, but the nodes read "
+                        f"{' '.join(sorted(watched))}: no node sees the poison pill"
+                    ),
                 )
     for line, values in sysconfig.all("sbd_pacemaker"):
         if values and booleans.SBD.is_false(values[0]):
             yield diagnostic_at(
                 sysconfig.at(line),
-                message="SBD_PACEMAKER is off, so sbd ignores the cluster's state: a healthy node that loses its disk resets itself, and a node that loses quorum keeps running",
+                message=(
+                    "SBD_PACEMAKER is off, so sbd ignores the cluster's state: a healthy node that loses its disk "
+                    "resets itself, and a node that loses quorum keeps running"
+                ),
             )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.mounts import mounted_devices
 from fenceline.config.source.source_config import SourceConfig
 from fenceline.config.source.typos import intended_name
@@ -62,7 +62,9 @@ def disk_misspelt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if intended:
             yield diagnostic_at(
                 location,
-                message=f"{device}: there is no file system type {fstype} (did you mean {intended}?): it cannot be mounted",
+                message=(
+                    f"{device}: there is no file system type {fstype} (did you mean {intended}?): it cannot be mounted"
+                ),
             )
         if fstype in _DISK_FILESYSTEMS and re.match(r"(?!/dev)([\w.-]+:|/)/", device):
             yield diagnostic_at(
@@ -79,7 +81,10 @@ def disk_misspelt(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if resource.type in ("iscsi", "iSCSITarget") and re.match(r"(?!iqn)\w{2,4}\.\d{4}-\d\d\.", target):
             yield diagnostic_at(
                 resource.parameters["target" if "target" in resource.parameters else "iqn"][1],
-                message=f"{resource.id}: {target} is not a valid iSCSI name (iqn.YYYY-MM.domain:name): no target answers to it",
+                message=(
+                    f"{resource.id}: {target} is not a valid iSCSI name (iqn.YYYY-MM.domain:name): no target answers "
+                    "to it"
+                ),
             )
         port = resource.value("portal").rpartition(":")[2]
         if resource.type == "iscsi" and port != "3260" and sorted(port) == sorted("3260"):

@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
-from fenceline.config.source.input_files import numbered_lines
-from fenceline.config.source.source_config import SourceConfig, has_cib
 from fenceline.config.formats.cluster_conf import service_resources, shared_resources
 from fenceline.config.formats.lvm_paths import parse_lvm_path
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
+from fenceline.config.lint.mounts import mounted_devices
 from fenceline.config.lint.pacemaker.resources.data_directories import data_directories
 from fenceline.config.lint.paths import is_under
-from fenceline.config.lint.mounts import mounted_devices
+from fenceline.config.source.input_files import numbered_lines
+from fenceline.config.source.source_config import SourceConfig, has_cib
 
 #: Applications that write to their service's disk, by their names in Heartbeat and cman.
 _WRITING_APPLICATION = re.compile(r"mysqld?|mariadb|postgres\S*|postfix|dovecot|oracledb|orainstance|mongod")
@@ -103,5 +103,8 @@ def check_read_only_mount(config: SourceConfig, _budget: float) -> Iterator[Diag
         if writers:
             yield diagnostic_at(
                 resource.parameters["options"][1],
-                message=f"{resource.id} is mounted read-only, but {writers[0]} writes to it: the application does not start, or clients cannot write",
+                message=(
+                    f"{resource.id} is mounted read-only, but {writers[0]} writes to it: the application does not "
+                    "start, or clients cannot write"
+                ),
             )

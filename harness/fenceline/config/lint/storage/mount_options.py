@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.lint.addresses import floating_addresses
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.lint.mounts import haresources_tokens, mounted_devices
 from fenceline.config.source.source_config import SourceConfig
 
@@ -40,12 +40,18 @@ def mount_loses_writes(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         if {"nobarrier", "barrier=0"} & set(flags):
             yield diagnostic_at(
                 location,
-                message=f"{text}: without barriers, a power cut loses acknowledged writes unless the disk cache is battery-backed",
+                message=(
+                    f"{text}: without barriers, a power cut loses acknowledged writes unless the disk cache is "
+                    "battery-backed"
+                ),
             )
         if "soft" in flags and "ro" not in flags and fstype.startswith(("nfs", "netfs")):
             yield diagnostic_at(
                 location,
-                message=f"{text}: a soft mount abandons writes when the server is briefly down, for example during its own failover, which corrupts files",
+                message=(
+                    f"{text}: a soft mount abandons writes when the server is briefly down, for example during its "
+                    "own failover, which corrupts files"
+                ),
             )
 
 
@@ -68,5 +74,8 @@ def mounted_from_itself(config: SourceConfig, _budget: float) -> Iterator[Diagno
         if ":" in device and host in vips:
             yield diagnostic_at(
                 location,
-                message=f"{device} is mounted from a VIP of this cluster: in a failover the mount waits for the server, and the server waits for the mount",
+                message=(
+                    f"{device} is mounted from a VIP of this cluster: in a failover the mount waits for the server, "
+                    "and the server waits for the mount"
+                ),
             )

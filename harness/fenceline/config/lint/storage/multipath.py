@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats import booleans
 from fenceline.config.formats.blocks import Directive, parse_blocks
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.mounts import mounted_devices
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import BlockFile, CibConfig, SourceConfig
@@ -41,7 +41,10 @@ def paths_queue_for_ever(config: SourceConfig, _budget: float) -> Iterator[Diagn
         if re.match(r"\s*(no_path_retry\s+\"?queue|features\s+\"1 queue_if_no_path)", line):
             yield diagnostic_at(
                 source.at(number),
-                message=f"{' '.join(line.split())}: when all paths are lost, writes block for ever, so no monitor fails in time and the file system cannot be unmounted",
+                message=(
+                    f"{' '.join(line.split())}: when all paths are lost, writes block for ever, so no monitor fails "
+                    "in time and the file system cannot be unmounted"
+                ),
             )
 
 
@@ -81,7 +84,10 @@ def check_blacklisted_disk(config: SourceConfig, _budget: float) -> Iterator[Dia
                     yield diagnostic_at(
                         file.at(entry),
                         *map(file.at, blacklisted),
-                        message=f"{entry.name} {entry.value} is on the blacklist: multipath ignores a disk that has a multipath entry, so the disk has one path at most",
+                        message=(
+                            f"{entry.name} {entry.value} is on the blacklist: multipath ignores a disk that has a "
+                            "multipath entry, so the disk has one path at most"
+                        ),
                     )
 
 
@@ -117,13 +123,19 @@ def alias_unknown(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(
                     location,
                     aliases[similar],
-                    message=f"{resource.id}: {parameter} is {value}, but multipath.conf names the disk {similar}: the device does not exist",
+                    message=(
+                        f"{resource.id}: {parameter} is {value}, but multipath.conf names the disk {similar}: the "
+                        "device does not exist"
+                    ),
                 )
             elif is_friendly_name and friendly_settings and booleans.MULTIPATH.is_false(friendly_settings[-1].value):
                 yield diagnostic_at(
                     location,
                     friendly_settings[-1].location,
-                    message=f"{resource.id}: {parameter} is {value}, but user_friendly_names is off: multipath creates no device with that name",
+                    message=(
+                        f"{resource.id}: {parameter} is {value}, but user_friendly_names is off: multipath creates "
+                        "no device with that name"
+                    ),
                 )
 
 
@@ -144,5 +156,8 @@ def check_alias_on_all_nodes(config: SourceConfig, _budget: float) -> Iterator[D
             yield diagnostic_at(
                 *(file.at(next(iter(aliases.values()), None) or file.root) for file, aliases in missing),
                 location,
-                message=f"{' and '.join(str(file.node) for file, _ in missing)}: no disk has the alias {name} there, but the disk is mounted by that name",
+                message=(
+                    f"{' and '.join(str(file.node) for file, _ in missing)}: no disk has the alias {name} there, but "
+                    "the disk is mounted by that name"
+                ),
             )

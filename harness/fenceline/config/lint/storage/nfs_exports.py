@@ -7,20 +7,20 @@ import ipaddress
 import re
 from collections.abc import Iterator
 
-from fenceline.config.source.typos import intended_name
+from fenceline.config.lint.addresses import floating_addresses, network_24
 from fenceline.config.lint.diagnostic import (
-    cib_rule,
-    SHOWN_BY_POWER_LOSS,
     SHOWN_BY_MOVE,
+    SHOWN_BY_POWER_LOSS,
     Diagnostic,
+    cib_rule,
     diagnostic_at,
     rule,
 )
+from fenceline.config.lint.mounts import mounted_devices
+from fenceline.config.lint.paths import is_under
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.lint.addresses import floating_addresses, network_24
-from fenceline.config.lint.paths import is_under
-from fenceline.config.lint.mounts import mounted_devices
+from fenceline.config.source.typos import intended_name
 
 
 def _failover_mount_points(config: SourceConfig) -> set[str]:
@@ -65,7 +65,10 @@ def check_async_export(config: SourceConfig, _budget: float) -> Iterator[Diagnos
         if re.search(r"[(,]async[,)]", options):
             yield diagnostic_at(
                 location,
-                message=f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk, so a power loss discards it without the client noticing",
+                message=(
+                    f"{folder or 'an export'} is async: a write is acknowledged before it is on the disk, so a power "
+                    "loss discards it without the client noticing"
+                ),
             )
 
 
@@ -86,7 +89,10 @@ def check_export_on_shared_storage(config: SourceConfig, _budget: float) -> Iter
             ):
                 yield diagnostic_at(
                     location,
-                    message=f"{folder} is not on a file system that fails over ({', '.join(sorted(folders))}): the other node has different data there, or none",
+                    message=(
+                        f"{folder} is not on a file system that fails over ({', '.join(sorted(folders))}): the other "
+                        "node has different data there, or none"
+                    ),
                 )
 
 
@@ -102,7 +108,10 @@ def check_duplicate_export(config: SourceConfig, _budget: float) -> Iterator[Dia
         if (resource := resources.get(folder.rstrip("/"))) is not None:
             yield diagnostic_at(
                 location,
-                message=f"{folder} is exported by {resource.id} and also by each node's exports file: the NFS server exports it before it is mounted and after the agent has stopped, so the mount stays busy",
+                message=(
+                    f"{folder} is exported by {resource.id} and also by each node's exports file: the NFS server "
+                    "exports it before it is mounted and after the agent has stopped, so the mount stays busy"
+                ),
             )
 
 
@@ -142,7 +151,10 @@ def check_export_clients(config: SourceConfig, _budget: float) -> Iterator[Diagn
         ):
             yield diagnostic_at(
                 location,
-                message=f"{name} is exported to {spec}, but the floating address is in {intended}: clients in that network are refused",
+                message=(
+                    f"{name} is exported to {spec}, but the floating address is in {intended}: clients in that "
+                    "network are refused"
+                ),
             )
 
 
@@ -161,5 +173,8 @@ def check_nfs_state_directory(config: CibConfig, _budget: float) -> Iterator[Dia
         ):
             yield diagnostic_at(
                 resource.location,
-                message=f"{resource.id} has no nfs_shared_infodir: its client state (locks, sessions) stays on the lost node",
+                message=(
+                    f"{resource.id} has no nfs_shared_infodir: its client state (locks, sessions) stays on the lost "
+                    "node"
+                ),
             )

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from fenceline.config.formats import booleans
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.addresses import floating_addresses
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.line_files import read_ini
 from fenceline.config.source.source_config import SourceConfig
@@ -26,7 +26,10 @@ def check_nfs_server_settings(config: SourceConfig, _budget: float) -> Iterator[
         if (parse_seconds(value) or 0.0) > _DEFAULT_GRACE_S:
             yield diagnostic_at(
                 location,
-                message=f"grace-time is {value} s: clients cannot open or lock files for that long after a failover. The default is {_DEFAULT_GRACE_S:g} s",
+                message=(
+                    f"grace-time is {value} s: clients cannot open or lock files for that long after a failover. The "
+                    f"default is {_DEFAULT_GRACE_S:g} s"
+                ),
             )
         disabled_versions = {
             key.removeprefix("vers"): setting_location
@@ -60,5 +63,8 @@ def check_nfs_server_settings(config: SourceConfig, _budget: float) -> Iterator[
         if value and vips and value not in vips and re.match(r"127\.|localhost|[\d.]+$", value):
             yield diagnostic_at(
                 location,
-                message=f"the server listens on {value}, not on its VIP ({', '.join(sorted(vips))}): clients cannot reach it after a failover",
+                message=(
+                    f"the server listens on {value}, not on its VIP ({', '.join(sorted(vips))}): clients cannot "
+                    "reach it after a failover"
+                ),
             )

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import is_true
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REJOIN,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
@@ -89,7 +89,10 @@ def volume_group_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnost
         if section and not re.search(r"^\s*volume_list\s*=", file.source.text, re.MULTILINE):
             yield diagnostic_at(
                 file.source.at(file.source.line_of(section.end() - 1)),
-                message=f"volume_list is not set: every booting node activates {' '.join(sorted(tagged))} regardless of its tag, so it is active on two nodes at once",
+                message=(
+                    f"volume_list is not set: every booting node activates {' '.join(sorted(tagged))} regardless of "
+                    "its tag, so it is active on two nodes at once"
+                ),
             )
     for source, number, line in numbered_lines(config.service_files if groups else ()):
         match = re.match(r"\s*(?:activation/)?(auto_activation_volume_list|volume_list)\s*=\s*\[([^]]*)\]", line)
@@ -97,12 +100,18 @@ def volume_group_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnost
         if match and match[1].startswith("auto") and groups & listed:
             yield diagnostic_at(
                 source.at(number),
-                message=f"{' '.join(sorted(groups & listed))} is managed by the cluster, but every booting node activates it: it is active on two nodes at once",
+                message=(
+                    f"{' '.join(sorted(groups & listed))} is managed by the cluster, but every booting node "
+                    "activates it: it is active on two nodes at once"
+                ),
             )
         elif match and match[1] == "volume_list" and tagged & listed:
             yield diagnostic_at(
                 source.at(number),
-                message=f"{' '.join(sorted(tagged & listed))} is in volume_list: every booting node activates it regardless of its tag, so it is active on two nodes at once",
+                message=(
+                    f"{' '.join(sorted(tagged & listed))} is in volume_list: every booting node activates it "
+                    "regardless of its tag, so it is active on two nodes at once"
+                ),
             )
         elif (
             match
@@ -138,7 +147,10 @@ def check_lvm_locking_type(config: SourceConfig, _budget: float) -> Iterator[Dia
         if re.match(r"\s*(?:global/)?locking_type\s*=\s*1\b", line):
             yield diagnostic_at(
                 lvm_conf.at(number),
-                message=f"locking_type is 1, but all nodes use {shared.get('device')}: LVM does not lock through clvmd (locking_type 3), so two nodes can change the volume group at once",
+                message=(
+                    f"locking_type is 1, but all nodes use {shared.get('device')}: LVM does not lock through clvmd "
+                    "(locking_type 3), so two nodes can change the volume group at once"
+                ),
             )
 
 
@@ -157,7 +169,10 @@ def array_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         if match and match[1] in arrays:
             yield diagnostic_at(
                 source.at(number),
-                message=f"{match[1]} is managed by the cluster ({arrays[match[1]].id}), but every booting node assembles it: two nodes write to its disks",
+                message=(
+                    f"{match[1]} is managed by the cluster ({arrays[match[1]].id}), but every booting node assembles "
+                    "it: two nodes write to its disks"
+                ),
             )
 
 
@@ -178,12 +193,18 @@ def check_cluster_filesystem_creation(config: SourceConfig, _budget: float) -> I
             yield diagnostic_at(
                 source.at(number),
                 cluster_name.location,
-                message=f"the file system is created for the cluster {lock_table[1] or lock_table[2]}, but this cluster is {cluster_name.value}: it cannot be mounted",
+                message=(
+                    f"the file system is created for the cluster {lock_table[1] or lock_table[2]}, but this cluster "
+                    f"is {cluster_name.value}: it cannot be mounted"
+                ),
             )
         node_count = len(nodes_of(config.corosync)) if config.corosync else len(config.members)
         # OCFS2 defaults to 4 to 8 slots
         if command and node_count > int(journals[1] if journals else 1 if is_gfs else node_count):
             yield diagnostic_at(
                 source.at(number),
-                message=f"{journals[1] if journals else 1} journals for {node_count} nodes: the last node cannot mount the file system",
+                message=(
+                    f"{journals[1] if journals else 1} journals for {node_count} nodes: the last node cannot mount "
+                    "the file system"
+                ),
             )

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from fenceline.config.formats.keepalived.vrrp import ADDRESS_BLOCKS
 from fenceline.config.formats.names import is_address
 from fenceline.config.lint.addresses import ipv4_network
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
 from fenceline.config.source.input_files import SERVICE_FILE, numbered_lines
 from fenceline.config.source.source_config import SourceConfig
@@ -45,12 +45,18 @@ def address_wrong(config: SourceConfig, _budget: float) -> Iterator[Diagnostic]:
         elif ":" not in ip and mask.isdigit() and int(mask) < 8:
             yield diagnostic_at(
                 resource.parameters["cidr_netmask"][1],
-                message=f"{resource.id}: cidr_netmask {mask} is implausibly short: the node with the VIP treats remote hosts as local and cannot answer them",
+                message=(
+                    f"{resource.id}: cidr_netmask {mask} is implausibly short: the node with the VIP treats remote "
+                    "hosts as local and cannot answer them"
+                ),
             )
         if "/" in ip and "$" not in ip:
             yield diagnostic_at(
                 resource.parameters["ip"][1],
-                message=f"{resource.id}: ip {ip} includes a mask, which belongs in cidr_netmask: the agent rejects the address and never starts",
+                message=(
+                    f"{resource.id}: ip {ip} includes a mask, which belongs in cidr_netmask: the agent rejects the "
+                    "address and never starts"
+                ),
             )
     for text, location in vips:
         if not is_address(text.partition("/")[0]):

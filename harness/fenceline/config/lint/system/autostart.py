@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
+from fenceline.config.lint.addresses import floating_addresses
+from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.source.cib_view import Primitive
-from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_REJOIN, Diagnostic, diagnostic_at, cib_rule, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.lint.addresses import floating_addresses
 
 #: The systemd units that start the same application as each agent.
 _UNITS_BY_AGENT = {
@@ -63,7 +63,10 @@ def check_enabled_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnos
     for name, location in enabled_at.items():
         yield diagnostic_at(
             location,
-            message=f"{name} starts at boot on every node, but the cluster manages it ({units[name]}): it also runs where it must not",
+            message=(
+                f"{name} starts at boot on every node, but the cluster manages it ({units[name]}): it also runs "
+                "where it must not"
+            ),
         )
 
 
@@ -79,7 +82,10 @@ def check_started_outside_cluster(config: CibConfig, _budget: float) -> Iterator
             if name in units:
                 yield diagnostic_at(
                     source.at(number),
-                    message=f"{match[0]}: this also starts {name} ({units[name]}) on nodes where it must not run: use try-restart or reload",
+                    message=(
+                        f"{match[0]}: this also starts {name} ({units[name]}) on nodes where it must not run: use "
+                        "try-restart or reload"
+                    ),
                 )
 
 
@@ -98,7 +104,10 @@ def check_address_at_boot(config: SourceConfig, _budget: float) -> Iterator[Diag
         if configured and not re.search(r"\blo\b", f"{line} {source.name}"):
             yield diagnostic_at(
                 source.at(number),
-                message=f"{configured.pop()} is a floating address, but every node that boots with this file configures it: two nodes hold it at once",
+                message=(
+                    f"{configured.pop()} is a floating address, but every node that boots with this file configures "
+                    "it: two nodes hold it at once"
+                ),
             )
 
 
@@ -110,7 +119,10 @@ def check_container_restart_policy(config: CibConfig, _budget: float) -> Iterato
         if resource.type in ("docker", "podman") and match:
             yield diagnostic_at(
                 resource.parameters["run_opts"][1],
-                message=f"{resource.id}: {match[0]}: a booting node starts the container outside the cluster, so it runs on two nodes",
+                message=(
+                    f"{resource.id}: {match[0]}: a booting node starts the container outside the cluster, so it runs "
+                    "on two nodes"
+                ),
             )
 
 
@@ -134,5 +146,8 @@ def check_mounted_at_boot(config: CibConfig, _budget: float) -> Iterator[Diagnos
         ):
             yield diagnostic_at(
                 source.at(number),
-                message=f"{match[1]} is mounted at boot on every node (fstab without noauto), but the cluster manages it ({resource.id}): two nodes mount it at once",
+                message=(
+                    f"{match[1]} is mounted at boot on every node (fstab without noauto), but the cluster manages it "
+                    f"({resource.id}): two nodes mount it at once"
+                ),
             )

@@ -71,5 +71,8 @@ def check_cluster_ports(config: SourceConfig, _budget: float) -> Iterator[Diagno
             if not any(_accepts(file, name, port) for name in names):
                 yield diagnostic_at(
                     drops[0],
-                    message=f"the firewall does not accept {product} ({protocol}{f' {port}' if port else ''}): the nodes cannot reach each other",
+                    message=(
+                        f"the firewall does not accept {product} ({protocol}{f' {port}' if port else ''}): the nodes "
+                        "cannot reach each other"
+                    ),
                 )

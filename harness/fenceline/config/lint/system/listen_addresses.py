@@ -16,11 +16,11 @@ from fenceline.config.lint.addresses import (
     node_addresses,
 )
 from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_POWER_LOSS,
     SHOWN_BY_MOVE,
+    SHOWN_BY_POWER_LOSS,
     Diagnostic,
-    diagnostic_at,
     cib_rule,
+    diagnostic_at,
     rule,
 )
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS
@@ -98,7 +98,12 @@ def check_listen_address(config: SourceConfig, _budget: float) -> Iterator[Diagn
                 )
                 yield diagnostic_at(
                     file.source.at(number),
-                    message=f"the application {'is configured with' if _ADVERTISE_DIRECTIVE.match(line) else 'listens on'} {suspect[0]}, {description}: after a failover it does not start, or is unreachable at {', '.join(sorted(floating))}",
+                    message=(
+                        "the application "
+                        f"{'is configured with' if _ADVERTISE_DIRECTIVE.match(line) else 'listens on'} {suspect[0]}, "
+                        f"{description}: after a failover it does not start, or is unreachable at "
+                        f"{', '.join(sorted(floating))}"
+                    ),
                 )
 
 
@@ -131,7 +136,10 @@ def check_listener_start_order(config: CibConfig, _budget: float) -> Iterator[Di
                         early.location,
                         provider.location,
                         source.at(number),
-                        message=f"{early.id} listens on {address}, but {provider.id} adds that address later: {early.id} fails to start",
+                        message=(
+                            f"{early.id} listens on {address}, but {provider.id} adds that address later: {early.id} "
+                            "fails to start"
+                        ),
                     )
 
 

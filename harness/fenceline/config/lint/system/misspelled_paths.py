@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, RULES, Diagnostic, diagnostic_at, cib_rule, rule
+from fenceline.config.lint.diagnostic import RULES, SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at, rule
+from fenceline.config.lint.mounts import mount_points
 from fenceline.config.lint.pacemaker.constraints.prerequisites import mount_point
 from fenceline.config.lint.paths import is_under
-from fenceline.config.lint.mounts import mount_points
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.source.typos import intended_name
@@ -38,7 +38,10 @@ def check_parameter_paths(config: CibConfig, budget: float) -> Iterator[Diagnost
             # If several paths agree, the mount point is probably the mistake, so it comes first.
             yield diagnostic_at(
                 *((location, *locations) if len(wrong) > 1 else (*locations, location)),
-                message=f"{' and '.join(dict.fromkeys(name for name, _, _ in wrong))} uses {wrong[0][1]}, but {provider.id} is mounted on {mount}: that path holds no data",
+                message=(
+                    f"{' and '.join(dict.fromkeys(name for name, _, _ in wrong))} uses {wrong[0][1]}, but "
+                    f"{provider.id} is mounted on {mount}: that path holds no data"
+                ),
             )
 
 
@@ -69,5 +72,8 @@ def check_application_paths(config: SourceConfig, _budget: float) -> Iterator[Di
                 if not mount.startswith("/var") and _is_typo_for_mount(path, mount, shared_folders):
                     yield diagnostic_at(
                         source.at(number),
-                        message=f"{path} is on each node's local disk, but the storage that fails over is mounted on {mount}: the other node has different data there, or none",
+                        message=(
+                            f"{path} is on each node's local disk, but the storage that fails over is mounted on "
+                            f"{mount}: the other node has different data there, or none"
+                        ),
                     )

@@ -15,7 +15,8 @@ _BY_START = "the nodes start"
 _UNIQUE_SETTINGS = (
     (
         re.compile(r"\s*InitiatorName\s*=\s*(\S+)"),
-        "the storage sees one initiator, so each login ends the other node's session and a reservation excludes neither",
+        "the storage sees one initiator, so each login ends the other node's session and a reservation excludes "
+        "neither",
     ),
     (re.compile(r"\s*reservation_key\s+\"?(0x\w+|[\da-f]+)\b"), "fencing one node fences both, or neither"),
     (
@@ -67,11 +68,17 @@ def check_hosts_file(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
             if address.startswith("127.") or address == "::1":
                 yield diagnostic_at(
                     source.at(number),
-                    message=f"{new_names[0]} resolves to {address}: the node talks to itself under that name and never sees the other nodes",
+                    message=(
+                        f"{new_names[0]} resolves to {address}: the node talks to itself under that name and never "
+                        "sees the other nodes"
+                    ),
                 )
             elif first_name != new_names[0]:
                 yield diagnostic_at(
                     source.at(number),
                     first_location,
-                    message=f"{new_names[0]} and {first_name} both resolve to {address}: one of them cannot be reached by name",
+                    message=(
+                        f"{new_names[0]} and {first_name} both resolve to {address}: one of them cannot be reached "
+                        "by name"
+                    ),
                 )

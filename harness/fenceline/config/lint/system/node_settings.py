@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 
 from fenceline.config.formats import booleans
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, diagnostic_at, rule
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, rule
 from fenceline.config.source.input_files import numbered_lines
 from fenceline.config.source.source_config import SourceConfig
 
@@ -113,7 +113,8 @@ _HARMFUL_SETTINGS = (
     (
         r"Restart_Program_\d+\s*=.*\$\(_(EN|ENQ|ER|ENQR)\)",
         _uses_agent("SAPInstance"),
-        "the enqueue server is restarted locally and loses its locks. Use Start_Program to leave restarts to the cluster",
+        "the enqueue server is restarted locally and loses its locks. Use Start_Program to leave restarts to the "
+        "cluster",
     ),
     (
         rf".*\bpc\.ignore_(sb|quorum)\s*=\s*{booleans.GALERA.true_pattern}\b",

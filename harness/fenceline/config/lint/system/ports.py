@@ -8,9 +8,9 @@ from itertools import combinations
 
 from fenceline.config.formats import booleans
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
@@ -81,7 +81,10 @@ def port_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(
                 second_location,
                 first_location,
-                message=f"{second.id} and {first.id} both listen on port {first_port}: when they share a node, the second one does not start"
+                message=(
+                    f"{second.id} and {first.id} both listen on port {first_port}: when they share a node, the "
+                    "second one does not start"
+                )
                 if first is not second
                 else f"{first.id} listens on port {first_port} twice: it does not start completely",
             )

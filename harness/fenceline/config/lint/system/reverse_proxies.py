@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 from fenceline.config.lint.addresses import colocated_units, node_addresses
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_KILL,
     SHOWN_BY_POWER_LOSS,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
@@ -91,7 +91,10 @@ def proxied_to_one_node(config: CibConfig, _budget: float) -> Iterator[Diagnosti
     ):
         yield diagnostic_at(
             *(location for _, location in targets),
-            message=f"{targets[0][0]} is the fixed address of one node, but {backends[0].id} moves with the proxy: after a failover nothing answers there. Use 127.0.0.1",
+            message=(
+                f"{targets[0][0]} is the fixed address of one node, but {backends[0].id} moves with the proxy: after "
+                "a failover nothing answers there. Use 127.0.0.1"
+            ),
         )
 
 

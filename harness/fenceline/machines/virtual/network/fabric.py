@@ -10,8 +10,8 @@ from pathlib import Path
 from fenceline.core.clock import SECOND
 from fenceline.core.errors import HostError
 from fenceline.machines.network.sockets import FrameFilter
-from fenceline.machines.virtual.network.capture import PcapFile
 from fenceline.machines.virtual.clock import VirtualClock
+from fenceline.machines.virtual.network.capture import PcapFile
 from fenceline.machines.virtual.network.frames import Frame
 from fenceline.machines.virtual.network.host import Host
 from fenceline.machines.virtual.network.nic import NetworkCard
@@ -19,8 +19,8 @@ from fenceline.machines.virtual.network.rules import SwitchRules
 from fenceline.machines.virtual.network.sockets import FrameSocket, TcpSocket, UdpSocket
 from fenceline.machines.virtual.network.switch import Port, Switch
 from fenceline.model.addressing import address, bmc_address, harness_address, mac, pdu_address, router_address
-from fenceline.model.topology_fields import LinkQuality
 from fenceline.model.topology import Topology
+from fenceline.model.topology_fields import LinkQuality
 
 _ARP_RETRY_S = 0.1
 _MIN_NODES_FOR_PARALLEL = 12  # fewer machines are seldom busy at the same time

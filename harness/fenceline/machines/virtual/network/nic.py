@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import ClassVar
 
 from fenceline.machines.virtual.calendar import Calendar
+from fenceline.machines.virtual.devices.vhost import Device
 from fenceline.machines.virtual.network.frames import HEADER, Frame
 from fenceline.machines.virtual.network.switch import Port, Switch
-from fenceline.machines.virtual.devices.vhost import Device
 
 # VIRTIO_NET_F_: CSUM, GUEST_CSUM, MAC, GUEST_TSO4, HOST_TSO4, MRG_RXBUF, STATUS
 _FEATURES = sum(1 << bit for bit in (0, 1, 5, 7, 11, 15, 16))
@@ -23,7 +23,8 @@ CARRIER_DELAY = 300_000_000
 
 
 class NetworkCard(Device, Port):
-    """A card with the address ``mac``. ``is_up`` is the state of its cable, which the guest sees after a short delay."""
+    """A card with the address ``mac``. ``is_up`` is the state of its cable, which the guest sees after a short
+    delay."""
 
     virtio_id: ClassVar[int] = 1
     ring_count: ClassVar[int] = 2

@@ -26,7 +26,8 @@ def _matches(drop: Drop, frame: Frame) -> bool:
 
 
 class SwitchRules:
-    """The mixin of ``VirtualFabric`` that manages rules. The first word of a rule's name is the name of its rule set."""
+    """The mixin of ``VirtualFabric`` that manages rules. The first word of a rule's name is the name of its rule
+    set."""
 
     clock: VirtualClock
     switches: dict[str, Switch]

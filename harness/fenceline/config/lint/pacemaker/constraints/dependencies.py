@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
-from fenceline.config.source.cib_view import Cib
-from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule, rule
-from fenceline.config.source.source_config import CibConfig, SourceConfig
 from fenceline.config.formats.cib.values import score_or_zero
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.lint.diagnostic import SHOWN_BY_KILL, SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at, rule
 from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS
+from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
+from fenceline.config.source.cib_view import Cib
+from fenceline.config.source.source_config import CibConfig, SourceConfig
 
 #: Roles that match any instance. A read-only address may follow the unpromoted instances on purpose.
 ANY_ROLE = ("", "started")
@@ -118,7 +118,10 @@ def check_order_without_colocation(config: CibConfig, _budget: float) -> Iterato
             ):
                 yield diagnostic_at(
                     cib.at(constraint),
-                    message=f"{constraint.get('then') or then} starts after {constraint.get('first') or first}, but no colocation keeps it on the same node",
+                    message=(
+                        f"{constraint.get('then') or then} starts after {constraint.get('first') or first}, but no "
+                        "colocation keeps it on the same node"
+                    ),
                 )
                 break
 
@@ -156,7 +159,10 @@ def check_address_without_colocation(config: CibConfig, _budget: float) -> Itera
                 instance = "the promoted instance" if cib.is_promotable(first) else "an instance"
                 yield diagnostic_at(
                     cib.at(constraint),
-                    message=f"{then} starts after {first}, but no colocation binds it to {instance}: if the local instance fails, the address stays and nothing answers",
+                    message=(
+                        f"{then} starts after {first}, but no colocation binds it to {instance}: if the local "
+                        "instance fails, the address stays and nothing answers"
+                    ),
                 )
                 continue
             colocated_types = [
@@ -174,7 +180,10 @@ def check_address_without_colocation(config: CibConfig, _budget: float) -> Itera
             ):
                 yield diagnostic_at(
                     cib.at(constraint),
-                    message=f"{then} starts after {first}, which has no other address, but no colocation keeps the two on one node: the address may be on a node where nothing answers",
+                    message=(
+                        f"{then} starts after {first}, which has no other address, but no colocation keeps the two "
+                        "on one node: the address may be on a node where nothing answers"
+                    ),
                 )
 
 
@@ -206,7 +215,10 @@ def check_unconstrained_address(config: CibConfig, _budget: float) -> Iterator[D
         ):
             yield diagnostic_at(
                 members[0].location,
-                message=f"{unit} has no constraints: it may run on a different node from the promoted instance of {databases[0]}, so that clients cannot write",
+                message=(
+                    f"{unit} has no constraints: it may run on a different node from the promoted instance of "
+                    f"{databases[0]}, so that clients cannot write"
+                ),
             )
 
 
@@ -225,7 +237,8 @@ def check_colocation_score(config: CibConfig, _budget: float) -> Iterator[Diagno
             yield diagnostic_at(
                 cib.at(constraint),
                 is_note=bool(constraint.get("score")),
-                message=f"{constraint.get('id')} has {'the score 0' if constraint.get('score') else 'no score, which is 0'}: "
+                message=f"{constraint.get('id')} has "
+                f"{'the score 0' if constraint.get('score') else 'no score, which is 0'}: "
                 f"Pacemaker ignores it, and {names} may be on different nodes",
             )
 
@@ -273,7 +286,10 @@ def check_colocation_without_order(config: CibConfig, _budget: float) -> Iterato
                 yield diagnostic_at(
                     cib.at(constraint),
                     *serialize_locations,
-                    message=f"{constraint.get('rsc') or dependent} is colocated with {constraint.get('with-rsc') or primary}, but no mandatory order says which starts first",
+                    message=(
+                        f"{constraint.get('rsc') or dependent} is colocated with "
+                        f"{constraint.get('with-rsc') or primary}, but no mandatory order says which starts first"
+                    ),
                 )
                 break
 
@@ -308,7 +324,11 @@ def check_colocation_role(config: CibConfig, _budget: float) -> Iterator[Diagnos
             ):
                 yield diagnostic_at(
                     cib.at(constraint),
-                    message=f"{constraint.get('rsc') or unit} is colocated with any instance of {constraint.get('with-rsc') or clone}, not with the promoted one: it may be placed on an unpromoted node; an order does not prevent that",
+                    message=(
+                        f"{constraint.get('rsc') or unit} is colocated with any instance of "
+                        f"{constraint.get('with-rsc') or clone}, not with the promoted one: it may be placed on an "
+                        "unpromoted node; an order does not prevent that"
+                    ),
                 )
                 break
 
@@ -336,7 +356,10 @@ def check_address_on_replica(config: CibConfig, _budget: float) -> Iterator[Diag
         if all(role in ("slave", "unpromoted") for role, _ in colocations):
             yield diagnostic_at(
                 *(cib.at(constraint) for _, constraint in colocations),
-                message=f"the address is colocated with an unpromoted instance of {clone}, and no address is with the promoted one: clients cannot write",
+                message=(
+                    f"the address is colocated with an unpromoted instance of {clone}, and no address is with the "
+                    "promoted one: clients cannot write"
+                ),
             )
 
 

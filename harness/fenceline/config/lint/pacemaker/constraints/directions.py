@@ -6,14 +6,15 @@ import re
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, cib_rule, diagnostic_at
-from fenceline.config.lint.pacemaker.constraints.prerequisites import dependencies
+from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.dependencies import ANY_ROLE, is_node_local, is_storage
+from fenceline.config.lint.pacemaker.constraints.prerequisites import dependencies
 from fenceline.config.source.source_config import CibConfig
 
 
 def _unit_dependencies(config: CibConfig) -> set[tuple[str, str]]:
-    """Return (unit, unit that it needs on the same node) pairs, from paths, devices and orders after local resources."""
+    """Return (unit, unit that it needs on the same node) pairs, from paths, devices and orders after local
+    resources."""
     cib = config.cib
     pairs = {(resource.top_level_id, prerequisite.top_level_id) for resource, prerequisite in dependencies(cib)}
     for order in cib.constraints("rsc_order"):
@@ -36,7 +37,11 @@ def check_negative_storage_colocation(config: CibConfig, _budget: float) -> Iter
                 if {(unit, other_unit), (other_unit, unit)} & needed:
                     yield diagnostic_at(
                         cib.at(colocation),
-                        message=f"{colocation.get('id')}: {unit} is kept away from {other_unit} (score {colocation.get('score')}), but the two must run on the same node: the service never works",
+                        message=(
+                            f"{colocation.get('id')}: {unit} is kept away from {other_unit} (score "
+                            f"{colocation.get('score')}), but the two must run on the same node: the service never "
+                            "works"
+                        ),
                     )
 
 
@@ -61,7 +66,10 @@ def check_reversed_colocation(config: CibConfig, _budget: float) -> Iterator[Dia
         ):
             yield diagnostic_at(
                 cib.at(colocation),
-                message=f"{colocation.get('id')}: {unit} is promoted where {with_unit} runs, instead of the other way round: {with_unit} is placed first, whether or not the data on that node is up to date",
+                message=(
+                    f"{colocation.get('id')}: {unit} is promoted where {with_unit} runs, instead of the other way "
+                    f"round: {with_unit} is placed first, whether or not the data on that node is up to date"
+                ),
             )
 
 
@@ -82,7 +90,10 @@ def check_clone_colocated_with_primitive(config: CibConfig, _budget: float) -> I
             ):
                 yield diagnostic_at(
                     cib.at(colocation),
-                    message=f"{colocation.get('id')}: {unit} may run only where {with_unit} runs, so only one instance starts. Reverse the colocation",
+                    message=(
+                        f"{colocation.get('id')}: {unit} may run only where {with_unit} runs, so only one instance "
+                        "starts. Reverse the colocation"
+                    ),
                 )
 
 
@@ -130,7 +141,11 @@ def check_missing_then_action(config: CibConfig, _budget: float) -> Iterator[Dia
         ):
             yield diagnostic_at(
                 cib.at(order),
-                message=f"{order.get('id')}: {order.get('then')} has no action, so it defaults to {action}, which {order.get('then')} never does: the order has no effect, and {order.get('then')} starts before {order.get('first')} is promoted. Add :start",
+                message=(
+                    f"{order.get('id')}: {order.get('then')} has no action, so it defaults to {action}, which "
+                    f"{order.get('then')} never does: the order has no effect, and {order.get('then')} starts before "
+                    f"{order.get('first')} is promoted. Add :start"
+                ),
             )
 
 
@@ -165,6 +180,9 @@ def order_against_colocation(config: CibConfig, _budget: float) -> Iterator[Diag
             ):
                 yield diagnostic_at(
                     cib.at(order),
-                    message=f"{order.get('id')}: {then} starts after {first}, but {first} is colocated with {then}: the order is the wrong way round, so {first} starts without it",
+                    message=(
+                        f"{order.get('id')}: {then} starts after {first}, but {first} is colocated with {then}: the "
+                        f"order is the wrong way round, so {first} starts without it"
+                    ),
                 )
                 break

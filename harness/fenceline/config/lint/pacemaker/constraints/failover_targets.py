@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.xml_tree import Element
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at
-from fenceline.config.lint.pacemaker.constraints.dependencies import is_storage
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.drbd.resource_view import drbd_resources
+from fenceline.config.lint.pacemaker.constraints.dependencies import is_storage
 from fenceline.config.source.placement import allowed_nodes, is_leftover, nothing_may_run
 from fenceline.config.source.source_config import CibConfig
 
@@ -24,7 +24,9 @@ def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     if nothing_may_run(config):
         yield diagnostic_at(
             config.option_location("symmetric-cluster"),
-            message="symmetric-cluster is off, and no location constraint allows any resource on any node: nothing starts",
+            message=(
+                "symmetric-cluster is off, and no location constraint allows any resource on any node: nothing starts"
+            ),
         )
         return
     for name, clone in cib.clones.items():
@@ -40,7 +42,9 @@ def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if clone_max[0] == "1" and cib.is_promotable(name) and len(config.members) > 1 and not is_stacked:
             yield diagnostic_at(
                 clone_max[1],
-                message=f"{name} has only one instance (clone-max=1): there is no other instance to promote when it is lost",
+                message=(
+                    f"{name} has only one instance (clone-max=1): there is no other instance to promote when it is lost"
+                ),
             )
         dependents = {
             dependent
@@ -59,7 +63,10 @@ def no_other_node(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         ):
             yield diagnostic_at(
                 clone_max[1],
-                message=f"{name} has clone-max={clone_max[0]}, but {len(nodes)} nodes may run it: {', '.join(sorted(dependents))} cannot move to the other nodes",
+                message=(
+                    f"{name} has clone-max={clone_max[0]}, but {len(nodes)} nodes may run it: "
+                    f"{', '.join(sorted(dependents))} cannot move to the other nodes"
+                ),
             )
     units = dict.fromkeys(
         resource.top_level_id

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
-from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
+from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
+from fenceline.config.source.agent_catalog import ADDRESS_AGENTS
+from fenceline.config.source.source_config import CibConfig
 
 _CONSEQUENCES = {
     "ordered": "its members start at the same time, so one that needs a disk may start before it is mounted",
@@ -65,7 +65,10 @@ def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterato
         ):
             yield diagnostic_at(
                 cib.at(constraint),
-                message=f"{constraint.get('id')}: {dependent} waits for {primary}, but one of them contains the other: neither finishes starting",
+                message=(
+                    f"{constraint.get('id')}: {dependent} waits for {primary}, but one of them contains the other: "
+                    "neither finishes starting"
+                ),
             )
         if group is None or dependent == primary:
             continue
@@ -85,5 +88,8 @@ def check_constraints_within_group(config: CibConfig, _budget: float) -> Iterato
         elif not is_order and score_or_zero(constraint.get("score", "INFINITY")) <= -INFINITY:
             yield diagnostic_at(
                 cib.at(constraint),
-                message=f"{constraint.get('id')}: {dependent} must not run with {primary}, but both are in one group: {names[max(names.index(dependent), names.index(primary))]} never starts",
+                message=(
+                    f"{constraint.get('id')}: {dependent} must not run with {primary}, but both are in one group: "
+                    f"{names[max(names.index(dependent), names.index(primary))]} never starts"
+                ),
             )

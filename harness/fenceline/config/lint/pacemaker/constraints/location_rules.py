@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.source.cib_view import Cib, Primitive, natural_number
-from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import CibConfig
-from fenceline.config.source.placement import allowed_nodes
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.lint.addresses import floating_addresses, node_addresses
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
+from fenceline.config.source.cib_view import Cib, Primitive, natural_number
+from fenceline.config.source.placement import allowed_nodes
+from fenceline.config.source.source_config import CibConfig
 
 #: Agents that set a node attribute: {type: (the parameter that names the attribute, its default)}.
 _ATTRIBUTE_AGENTS = {
@@ -113,7 +113,10 @@ def check_undefined_attribute(config: CibConfig, _budget: float) -> Iterator[Dia
                 yield diagnostic_at(
                     cib.at(expression),
                     cib.at(constraint),
-                    message=f"{constraint.get('id')}: no node has {name} = {value} (found: {', '.join(sorted(values[name]))}): the rule never matches",
+                    message=(
+                        f"{constraint.get('id')}: no node has {name} = {value} (found: "
+                        f"{', '.join(sorted(values[name]))}): the rule never matches"
+                    ),
                 )
 
 
@@ -159,12 +162,18 @@ def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnost
         if floating_targets:
             yield diagnostic_at(
                 resource.parameters["host_list"][1],
-                message=f"{resource.id} pings {', '.join(floating_targets)}, a floating address: the node that holds it always reaches it",
+                message=(
+                    f"{resource.id} pings {', '.join(floating_targets)}, a floating address: the node that holds it "
+                    "always reaches it"
+                ),
             )
         elif targets and set(targets) <= node_addresses(config) | set(config.members):
             yield diagnostic_at(
                 resource.parameters["host_list"][1],
-                message=f"{resource.id} pings {', '.join(targets)}, a cluster node: a node always reaches itself, so this does not test the network",
+                message=(
+                    f"{resource.id} pings {', '.join(targets)}, a cluster node: a node always reaches itself, so "
+                    "this does not test the network"
+                ),
             )
         maximum = natural_number(resource.value("multiplier", "1")) * len(targets)
         for constraint, condition in uses:
@@ -179,7 +188,10 @@ def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnost
                     cib.at(condition),
                     cib.at(constraint),
                     resource.location,
-                    message=f"{constraint.get('id')}: the rule tests {name} {operation} {threshold}, but {resource.id} never sets more than {maximum} ({len(targets)} hosts): no node ever counts as connected",
+                    message=(
+                        f"{constraint.get('id')}: the rule tests {name} {operation} {threshold}, but {resource.id} "
+                        f"never sets more than {maximum} ({len(targets)} hosts): no node ever counts as connected"
+                    ),
                 )
             rule = next(block for block in constraint.walk() if any(child is condition for child in block.children))
             tests_connected = operation in ("gt", "gte") or (operation == "eq" and threshold > 0)
@@ -192,7 +204,10 @@ def check_ping_attribute(config: CibConfig, _budget: float) -> Iterator[Diagnost
                 yield diagnostic_at(
                     cib.at(condition),
                     cib.at(constraint),
-                    message=f"{constraint.get('id')}: the rule bans the nodes where {name} is {operation} {threshold}, which are the connected ones",
+                    message=(
+                        f"{constraint.get('id')}: the rule bans the nodes where {name} is {operation} {threshold}, "
+                        "which are the connected ones"
+                    ),
                 )
 
 
@@ -220,7 +235,10 @@ def check_unused_ping(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         ):
             yield diagnostic_at(
                 resource.location,
-                message=f"{resource.id} sets {name}, but no location rule tests it: the service stays on an active node that has lost its network",
+                message=(
+                    f"{resource.id} sets {name}, but no location rule tests it: the service stays on an active node "
+                    "that has lost its network"
+                ),
             )
 
 

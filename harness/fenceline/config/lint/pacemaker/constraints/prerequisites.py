@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.lvm_paths import parse_lvm_path
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_TAKEOVER, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, CLUSTER_FILESYSTEMS, STORAGE_AGENTS
 from fenceline.config.source.cib_view import Cib, Primitive
 from fenceline.config.source.source_config import CibConfig
@@ -216,7 +216,10 @@ def group_out_of_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic
             *(dependent.location for dependent in dependents),
             prerequisite.location,
             *(cib.at(group) for group in prerequisite.parents[:1]),
-            message=f"{' and '.join(dependent.id for dependent in dependents)} {verb} before {prerequisite_id}, which it needs",
+            message=(
+                f"{' and '.join(dependent.id for dependent in dependents)} {verb} before {prerequisite_id}, which it "
+                "needs"
+            ),
         )
     for group in (element for element in cib.root.walk() if element.tag == "group"):
         members = cib.primitives_in.get(group.get("id"), [])
@@ -233,7 +236,10 @@ def group_out_of_order(config: CibConfig, _budget: float) -> Iterator[Diagnostic
             yield diagnostic_at(
                 *(members[index].location for index in services),
                 members[mounts[0]].location,
-                message=f"{' and '.join(members[index].id for index in services)} starts before {members[mounts[0]].id} is mounted, and no application starts after the mount",
+                message=(
+                    f"{' and '.join(members[index].id for index in services)} starts before {members[mounts[0]].id} "
+                    "is mounted, and no application starts after the mount"
+                ),
             )
 
 
@@ -252,7 +258,10 @@ def address_before_exports(config: CibConfig, _budget: float) -> Iterator[Diagno
             yield diagnostic_at(
                 *(member.location for member in addresses),
                 members[exports[0]].location,
-                message=f"{' and '.join(member.id for member in addresses)} starts before {members[exports[0]].id}: during a failover, clients connect before anything is exported and get a stale file handle",
+                message=(
+                    f"{' and '.join(member.id for member in addresses)} starts before {members[exports[0]].id}: "
+                    "during a failover, clients connect before anything is exported and get a stale file handle"
+                ),
             )
 
 
@@ -297,7 +306,10 @@ def check_misspelled_group(config: CibConfig, _budget: float) -> Iterator[Diagno
         members = cib.primitives_in[name]
         yield diagnostic_at(
             *(member.location for member in members),
-            message=f"{', '.join(member.id for member in members)} is in the group {name}, but the other resources are in {intended}: it may run on a different node",
+            message=(
+                f"{', '.join(member.id for member in members)} is in the group {name}, but the other resources are "
+                f"in {intended}: it may run on a different node"
+            ),
         )
 
 
@@ -331,7 +343,10 @@ def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Itera
             )
             yield diagnostic_at(
                 location,
-                message=f"{prerequisite.id} starts after {resource.id}, which needs it: the order is the wrong way round, so {resource.id} starts without it or fails",
+                message=(
+                    f"{prerequisite.id} starts after {resource.id}, which needs it: the order is the wrong way "
+                    f"round, so {resource.id} starts without it or fails"
+                ),
             )
         elif not any(
             is_constrained_to(cib, tag, resource.top_level_id, prerequisite.top_level_id)
@@ -345,7 +360,10 @@ def check_missing_storage_constraint(config: CibConfig, _budget: float) -> Itera
                 resource.location
                 for resource in ((prerequisite, *dependents) if len(dependents) > 1 else (*dependents, prerequisite))
             ),
-            message=f"{' and '.join(resource.id for resource in dependents)} needs {prerequisite.id}, but no constraint says so: it may run on another node or start too early",
+            message=(
+                f"{' and '.join(resource.id for resource in dependents)} needs {prerequisite.id}, but no constraint "
+                "says so: it may run on another node or start too early"
+            ),
         )
 
 
@@ -367,7 +385,10 @@ def colocation_not_mandatory(config: CibConfig, _budget: float) -> Iterator[Diag
             if 0 < score < INFINITY and (pair in required or pair[1] in drbd_units) and pair not in mandatory:
                 yield diagnostic_at(
                     cib.at(colocation),
-                    message=f"{pair[0]} needs {pair[1]}, but the colocation has the score {score}: a higher score can place it on a node without its disk",
+                    message=(
+                        f"{pair[0]} needs {pair[1]}, but the colocation has the score {score}: a higher score can "
+                        "place it on a node without its disk"
+                    ),
                 )
                 continue
             members = cib.primitives_in.get(pair[0], ())
@@ -384,5 +405,9 @@ def colocation_not_mandatory(config: CibConfig, _budget: float) -> Iterator[Diag
             ):
                 yield diagnostic_at(
                     cib.at(colocation),
-                    message=f"{pair[0]} is colocated with the promoted {pair[1]} with a score of {score}, but its stickiness is {min(stickiness, INFINITY)}: after a promotion on another node, the address stays with a replica",
+                    message=(
+                        f"{pair[0]} is colocated with the promoted {pair[1]} with a score of {score}, but its "
+                        f"stickiness is {min(stickiness, INFINITY)}: after a promotion on another node, the address "
+                        "stays with a replica"
+                    ),
                 )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import is_true, score_or_zero
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_MOVE, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import SHOWN_BY_MOVE, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.source_config import CibConfig
 
 
@@ -35,5 +35,8 @@ def check_ineffective_set(config: CibConfig, _budget: float) -> Iterator[Diagnos
         )
         yield diagnostic_at(
             cib.at(constraint),
-            message=f"{constraint.get('id')}: {' and '.join(names)} are in the only set, which is not sequential (in crm syntax: in brackets): the constraint has no effect, and {consequence}",
+            message=(
+                f"{constraint.get('id')}: {' and '.join(names)} are in the only set, which is not sequential (in crm "
+                f"syntax: in brackets): the constraint has no effect, and {consequence}"
+            ),
         )

@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, cib_rule, diagnostic_at
+from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, misspelled_groups
 from fenceline.config.source.agent_catalog import ADDRESS_AGENTS, STORAGE_AGENTS, WEB_SERVER
 from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.lint.diagnostic import SHOWN_BY_TAKEOVER, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.source.source_config import CibConfig
-from fenceline.config.lint.pacemaker.constraints.prerequisites import HELPER_AGENTS, misspelled_groups
 
 #: ``crm cluster init`` creates an admin-ip, which depends on nothing.
 _ADMIN_ADDRESS_ID = re.compile("adm|mgmt|manag|hawk|monitor", re.IGNORECASE)
@@ -87,7 +87,10 @@ def check_ungrouped_resource(config: CibConfig, _budget: float) -> Iterator[Diag
     ):
         yield diagnostic_at(
             unconstrained[0].location,
-            message=f"{unconstrained[0].id} has no constraints, and {groups[0][0].top_level_id} lacks {missing}: the two may run on different nodes",
+            message=(
+                f"{unconstrained[0].id} has no constraints, and {groups[0][0].top_level_id} lacks {missing}: the two "
+                "may run on different nodes"
+            ),
         )
 
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.source.cib_view import Primitive
-from fenceline.config.source.fence_devices import fence_targets, single_member
-from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.values import parse_seconds
 from fenceline.config.lint.addresses import floating_addresses
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
+from fenceline.config.source.cib_view import Primitive
+from fenceline.config.source.fence_devices import fence_targets, single_member
+from fenceline.config.source.source_config import CibConfig
 
 #: The names that different agents use for each connection setting.
 _PARAMETER_ALIASES = {
@@ -58,7 +58,11 @@ def check_missing_parameters(config: CibConfig, _budget: float) -> Iterator[Diag
                 device.location,
                 *locations,
                 node=single_member(config, fence_targets(device)),
-                message=f"{device.id} ({device.type}) does not set {', '.join(missing)}{', unlike the other devices' if peers else ''}: it cannot fence {' or '.join(fence_targets(device))}",
+                message=(
+                    f"{device.id} ({device.type}) does not set "
+                    f"{', '.join(missing)}{', unlike the other devices' if peers else ''}: it cannot fence "
+                    f"{' or '.join(fence_targets(device))}"
+                ),
             )
 
 
@@ -72,19 +76,28 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
         if device.value("privlvl").lower() in ("user", "callback"):
             yield diagnostic_at(
                 device.parameters["privlvl"][1],
-                message=f"{device.id}: privlvl is {device.value('privlvl')}: this level may read the power state, but not change it",
+                message=(
+                    f"{device.id}: privlvl is {device.value('privlvl')}: this level may read the power state, but "
+                    "not change it"
+                ),
             )
         if address_parameter and device.value(address_parameter) in floating:
             yield diagnostic_at(
                 device.parameters[address_parameter][1],
-                message=f"{device.id} connects to {device.value(address_parameter)}, a floating address: it reaches the active node, or nothing",
+                message=(
+                    f"{device.id} connects to {device.value(address_parameter)}, a floating address: it reaches the "
+                    "active node, or nothing"
+                ),
             )
         base_s, max_s = (parse_seconds(device.value(f"pcmk_delay_{suffix}")) or 0.0 for suffix in ("base", "max"))
         if 0 < max_s < base_s:
             yield diagnostic_at(
                 device.parameters["pcmk_delay_max"][1],
                 device.parameters["pcmk_delay_base"][1],
-                message=f"{device.id}: pcmk_delay_max is {max_s:g} s, but pcmk_delay_base is {base_s:g} s: Pacemaker always waits {max_s:g} s, with no random part",
+                message=(
+                    f"{device.id}: pcmk_delay_max is {max_s:g} s, but pcmk_delay_base is {base_s:g} s: Pacemaker "
+                    f"always waits {max_s:g} s, with no random part"
+                ),
             )
         if (
             device.value("pcmk_host_check") == "none"
@@ -94,5 +107,8 @@ def check_parameter_values(config: CibConfig, _budget: float) -> Iterator[Diagno
         ):
             yield diagnostic_at(
                 device.parameters["pcmk_host_check"][1],
-                message=f"{device.id}: with pcmk_host_check=none it is used for every node, but it powers off only {fence_targets(device)[0]}",
+                message=(
+                    f"{device.id}: with pcmk_host_check=none it is used for every node, but it powers off only "
+                    f"{fence_targets(device)[0]}"
+                ),
             )

@@ -5,23 +5,21 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.source.cib_view import Cib, Primitive
-from fenceline.config.source.fence_devices import RESERVATION_AGENTS, fence_targets, is_sbd, single_member
+from fenceline.config.formats.cib.fencing import IPMI_AGENTS, level_devices
+from fenceline.config.formats.cib.values import is_true
+from fenceline.config.lint.addresses import address_resources
 from fenceline.config.lint.diagnostic import (
     SHOWN_BY_HANG,
-    SHOWN_BY_REJOIN,
     SHOWN_BY_PARTITION,
+    SHOWN_BY_REJOIN,
     Diagnostic,
-    diagnostic_at,
     cib_rule,
+    diagnostic_at,
 )
-from fenceline.config.source.source_config import CibConfig, nodes_of
-from fenceline.config.source.fence_devices import PDU_AGENTS
-from fenceline.config.formats.cib.values import is_true
-from fenceline.config.formats.cib.fencing import IPMI_AGENTS
-from fenceline.config.formats.cib.fencing import level_devices
-from fenceline.config.lint.addresses import address_resources
 from fenceline.config.lint.pacemaker.fencing.levels import level_targets
+from fenceline.config.source.cib_view import Cib, Primitive
+from fenceline.config.source.fence_devices import PDU_AGENTS, RESERVATION_AGENTS, fence_targets, is_sbd, single_member
+from fenceline.config.source.source_config import CibConfig, nodes_of
 
 #: Agents for a BMC, which controls only the machine that it is built into.
 BMC_AGENTS = (
@@ -93,13 +91,19 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                 next(
                     device.parameters[parameter][1] for parameter in ("ip", "ipaddr") if parameter in device.parameters
                 ),
-                message=f"{device.id} ({device.type}) connects to {_endpoint(device)[0]}, a node's own address: a BMC has a separate address, and a lost node does not answer at this one",
+                message=(
+                    f"{device.id} ({device.type}) connects to {_endpoint(device)[0]}, a node's own address: a BMC "
+                    "has a separate address, and a lost node does not answer at this one"
+                ),
             )
         if len(targets) > 1:
             yield diagnostic_at(
                 device.parameters.get("pcmk_host_list", ("", device.location))[1],
                 device.location,
-                message=f"{device.id} ({device.type}) has one address, but is meant to fence {' and '.join(targets)}: a BMC always powers off its own machine, whichever node is the target",
+                message=(
+                    f"{device.id} ({device.type}) has one address, but is meant to fence {' and '.join(targets)}: a "
+                    "BMC always powers off its own machine, whichever node is the target"
+                ),
             )
         elif (
             not targets
@@ -110,7 +114,10 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         ):
             yield diagnostic_at(
                 device.location,
-                message=f"{device.id} ({device.type}) does not name its target (pcmk_host_list): it answers every status query with the power state of its own machine, so Pacemaker uses it for all nodes",
+                message=(
+                    f"{device.id} ({device.type}) does not name its target (pcmk_host_list): it answers every status "
+                    "query with the power state of its own machine, so Pacemaker uses it for all nodes"
+                ),
             )
         first = seen.setdefault(_endpoint(device), device)
         if first is not device and targets and set(targets) != set(fence_targets(first)):
@@ -119,7 +126,10 @@ def check_bmc_targets(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                     duplicate.parameters.get("ip", duplicate.parameters.get("ipaddr", ("", duplicate.location)))[1]
                     for duplicate in (device, first)
                 ),
-                message=f"{device.id} and {first.id} have the same address: fencing one of {' and '.join(targets + fence_targets(first))} powers off the other",
+                message=(
+                    f"{device.id} and {first.id} have the same address: fencing one of "
+                    f"{' and '.join(targets + fence_targets(first))} powers off the other"
+                ),
             )
 
 
@@ -152,7 +162,10 @@ def check_redundant_power(config: CibConfig, _budget: float) -> Iterator[Diagnos
                     [location for location, _ in node_levels]
                     or [pdus[device_id].location for device_id in sorted(supply_ids)]
                 ),
-                message=f"{name} has {len(supply_ids)} power supplies ({', '.join(sorted(supply_ids))}), but no fencing level includes all of them: one supply stays on, so a node that counts as fenced keeps running",
+                message=(
+                    f"{name} has {len(supply_ids)} power supplies ({', '.join(sorted(supply_ids))}), but no fencing "
+                    "level includes all of them: one supply stays on, so a node that counts as fenced keeps running"
+                ),
             )
 
 
@@ -167,12 +180,18 @@ def check_startup_options(config: CibConfig, _budget: float) -> Iterator[Diagnos
     ):
         yield diagnostic_at(
             option.location,
-            message="startup-fencing is off: at startup an unseen node is assumed to be down, and its services are started although they may still run there",
+            message=(
+                "startup-fencing is off: at startup an unseen node is assumed to be down, and its services are "
+                "started although they may still run there"
+            ),
         )
     if config.cib.is_on("enable-startup-probes", True) is False:
         yield diagnostic_at(
             config.option_location("enable-startup-probes"),
-            message="enable-startup-probes is off: resources that already run on a joining node are not detected, and are started a second time elsewhere",
+            message=(
+                "enable-startup-probes is off: resources that already run on a joining node are not detected, and "
+                "are started a second time elsewhere"
+            ),
         )
 
 
@@ -183,7 +202,10 @@ def check_power_cycle(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
         if device.value("method").lower() == "cycle":
             yield diagnostic_at(
                 device.parameters["method"][1],
-                message=f"{device.id}: method=cycle: the agent reports success without confirming that the node was ever off",
+                message=(
+                    f"{device.id}: method=cycle: the agent reports success without confirming that the node was ever "
+                    "off"
+                ),
             )
 
 
@@ -199,7 +221,10 @@ def check_unfencing(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if device.type in RESERVATION_AGENTS and device.meta.get("provides", ("", ""))[0] != "unfencing":
             yield diagnostic_at(
                 device.location,
-                message=f"{device.id} ({device.type}) has no provides=unfencing: nodes do not register their keys at boot, so a fenced node never regains access to the disk",
+                message=(
+                    f"{device.id} ({device.type}) has no provides=unfencing: nodes do not register their keys at "
+                    "boot, so a fenced node never regains access to the disk"
+                ),
             )
 
 
@@ -231,7 +256,10 @@ def check_fenced_disks(config: CibConfig, _budget: float) -> Iterator[Diagnostic
             yield diagnostic_at(
                 *(device.parameters["devices"][1] for device in reservation_devices),
                 resource.parameters["device"][1],
-                message=f"{resource.id} is on {disk}, but {reservation_devices[0].id} fences only {', '.join(sorted(fenced_disks))}: a lost node and its successor may both write to it",
+                message=(
+                    f"{resource.id} is on {disk}, but {reservation_devices[0].id} fences only "
+                    f"{', '.join(sorted(fenced_disks))}: a lost node and its successor may both write to it"
+                ),
             )
 
 
@@ -253,7 +281,11 @@ def check_storage_only_fencing(config: CibConfig, _budget: float) -> Iterator[Di
     ):
         yield diagnostic_at(
             *(resource.location for resources in by_address.values() for resource in resources),
-            message=f"{cib.devices[0].id} cuts a lost node off from the disks, but leaves it powered on: a node that only hung or was isolated keeps {', '.join(by_address)}, unless its watchdog checks its key (fence_scsi_check)",
+            message=(
+                f"{cib.devices[0].id} cuts a lost node off from the disks, but leaves it powered on: a node that "
+                f"only hung or was isolated keeps {', '.join(by_address)}, unless its watchdog checks its key "
+                "(fence_scsi_check)"
+            ),
         )
 
 
@@ -266,7 +298,10 @@ def check_device_stopped(config: CibConfig, _budget: float) -> Iterator[Diagnost
             targets = fence_targets(device)
             yield diagnostic_at(
                 location,
-                message=f"{device.id} is stopped (target-role): it cannot be used to fence {' and '.join(targets) or 'any node'}",
+                message=(
+                    f"{device.id} is stopped (target-role): it cannot be used to fence "
+                    f"{' and '.join(targets) or 'any node'}"
+                ),
                 node=single_member(config, targets),
             )
 
@@ -282,5 +317,8 @@ def check_device_monitored(config: CibConfig, _budget: float) -> Iterator[Diagno
     if missing and not is_true(config.cib.properties, "maintenance-mode", False):
         yield diagnostic_at(
             *(device.location for device in missing),
-            message=f"{', '.join(device.id for device in missing)}: no monitor: a failed device goes unnoticed until it is needed",
+            message=(
+                f"{', '.join(device.id for device in missing)}: no monitor: a failed device goes unnoticed until it "
+                "is needed"
+            ),
         )

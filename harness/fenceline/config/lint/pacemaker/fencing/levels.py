@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.source.cib_view import Cib, natural_number, short_name
-from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, fence_targets, single_member
-from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
-from fenceline.config.source.source_config import CibConfig
 from fenceline.config.formats.cib.fencing import level_devices
 from fenceline.config.formats.xml_tree import Element
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at
+from fenceline.config.source.cib_view import Cib, natural_number, short_name
+from fenceline.config.source.fence_devices import NON_ISOLATING_AGENTS, fence_targets, single_member
+from fenceline.config.source.source_config import CibConfig
 
 
 def level_targets(cib: Cib, members: list[str], level: Element) -> tuple[str, list[str], list[str]]:
@@ -65,7 +65,10 @@ def check_isolating_device(config: CibConfig, _budget: float) -> Iterator[Diagno
             yield diagnostic_at(
                 *(map(cib.at, node_levels) if node_levels else [device.location for device in devices]),
                 node=single_member(config, [node]),
-                message=f"{node} has only {' and '.join(device.id for device in devices)}, which cannot isolate it: if it loses power or hangs, it is never fenced and no node takes over",
+                message=(
+                    f"{node} has only {' and '.join(device.id for device in devices)}, which cannot isolate it: if "
+                    "it loses power or hangs, it is never fenced and no node takes over"
+                ),
             )
 
 
@@ -94,7 +97,10 @@ def check_kdump_level(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             yield diagnostic_at(
                 cib.at(level),
                 cib.at(first),
-                message=f"{' and '.join(sorted(names))} is tried only after {first.get('devices')} has failed: the node is powered off while it writes its dump",
+                message=(
+                    f"{' and '.join(sorted(names))} is tried only after {first.get('devices')} has failed: the node "
+                    "is powered off while it writes its dump"
+                ),
             )
 
 
@@ -127,7 +133,10 @@ def check_level_references(config: CibConfig, _budget: float) -> Iterator[Diagno
             yield diagnostic_at(
                 cib.at(level),
                 is_note=True,
-                message=f"{subject} is never tried: {', '.join(nodes)} have levels under their own names, and Pacemaker uses only those",
+                message=(
+                    f"{subject} is never tried: {', '.join(nodes)} have levels under their own names, and Pacemaker "
+                    "uses only those"
+                ),
             )
         wrong = [
             (name, index)

@@ -5,33 +5,33 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
+from fenceline.config.formats.cib.values import parse_seconds, score_or_zero
+from fenceline.config.lint.diagnostic import (
+    RULES,
+    SHOWN_BY_HANG,
+    SHOWN_BY_PARTITION,
+    Diagnostic,
+    cib_rule,
+    diagnostic_at,
+    rule,
+)
+from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
+from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
+from fenceline.config.lint.pacemaker.unknown_references import unknown_nodes
 from fenceline.config.source.cib_view import short_name
 from fenceline.config.source.fence_devices import (
     NON_ISOLATING_AGENTS,
     RESERVATION_AGENTS,
-    fencing_delays_s,
-    minimum_fencing_s,
     fence_targets,
+    fencing_delays_s,
     is_sbd,
-    single_member,
+    minimum_fencing_s,
     power_timeout_s,
+    single_member,
 )
-from fenceline.config.lint.diagnostic import (
-    SHOWN_BY_HANG,
-    SHOWN_BY_PARTITION,
-    RULES,
-    Diagnostic,
-    diagnostic_at,
-    cib_rule,
-    rule,
-)
+from fenceline.config.source.placement import allowed_nodes, location_scores, nothing_may_run
 from fenceline.config.source.source_config import CibConfig, SourceConfig
-from fenceline.config.source.placement import allowed_nodes, nothing_may_run, location_scores
-from fenceline.config.formats.cib.values import score_or_zero, parse_seconds
-from fenceline.config.formats.cib.fencing import TEST_ONLY_AGENTS
-from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing
-from fenceline.config.lint.pacemaker.misspelled_options import misspelled_options
-from fenceline.config.lint.pacemaker.unknown_references import unknown_nodes
 
 _EXCESSIVE_DELAY_S = 60.0  # Delays of 5 to 30 s are usual.
 #: Agents that do not wait for the power to go off.
@@ -53,7 +53,10 @@ def check_fencing_enabled(config: CibConfig, _budget: float) -> Iterator[Diagnos
         location = config.option_location("stonith-enabled")
         yield diagnostic_at(
             location,
-            message="stonith-enabled is false: a lost node is assumed to be down without being fenced, so both sides of a partition run the services",
+            message=(
+                "stonith-enabled is false: a lost node is assumed to be down without being fenced, so both sides of "
+                "a partition run the services"
+            ),
         )
     elif (
         not config.cib.devices
@@ -78,7 +81,10 @@ def check_requires_fencing(config: CibConfig, _budget: float) -> Iterator[Diagno
     for (location, value), names in locations.items():
         yield diagnostic_at(
             location,
-            message=f"requires={value} ({', '.join(names)}): the resource is started before the lost node is fenced, although that node may still run it",
+            message=(
+                f"requires={value} ({', '.join(names)}): the resource is started before the lost node is fenced, "
+                "although that node may still run it"
+            ),
         )
 
 
@@ -128,7 +134,10 @@ def check_fence_race(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     ):
         yield diagnostic_at(
             *(device.location for device in cib.devices),
-            message=f"{'neither' if len(cib.devices) == 2 else 'no'} device has a delay, and there is no priority-fencing-delay: when the two nodes lose contact, both are fenced",
+            message=(
+                f"{'neither' if len(cib.devices) == 2 else 'no'} device has a delay, and there is no "
+                "priority-fencing-delay: when the two nodes lose contact, both are fenced"
+            ),
         )
     elif (
         len(delay_by_node) == 2
@@ -137,7 +146,10 @@ def check_fence_race(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
     ):
         yield diagnostic_at(
             *(device.location for device in cib.devices),
-            message=f"both nodes have the same delay of {next(iter(delay_by_node.values())):g} s: they still fence each other, only later",
+            message=(
+                f"both nodes have the same delay of {next(iter(delay_by_node.values())):g} s: they still fence each "
+                "other, only later"
+            ),
         )
 
 
@@ -182,7 +194,9 @@ def check_delay_direction(config: CibConfig, budget: float) -> Iterator[Diagnost
         )
         yield diagnostic_at(
             *locations,
-            message=f"the delay protects {other}, but the services prefer {home}: in a partition the active node is fenced",
+            message=(
+                f"the delay protects {other}, but the services prefer {home}: in a partition the active node is fenced"
+            ),
         )
 
 
@@ -228,7 +242,10 @@ def check_device_on_target(config: CibConfig, _budget: float) -> Iterator[Diagno
                 *misplaced_bans,
                 device.location,
                 is_note=not any(banned.values()),
-                message=f"{device.id} fences {targets[0]} and may run there: its monitor then does not show whether the other nodes can reach the device",
+                message=(
+                    f"{device.id} fences {targets[0]} and may run there: its monitor then does not show whether the "
+                    "other nodes can reach the device"
+                ),
             )
 
 
@@ -259,7 +276,10 @@ def check_device_usable(config: CibConfig, budget: float) -> Iterator[Diagnostic
         if usable_on:
             problem = f"may be used only by {usable_on[0]}, which is its target: no other node can fence it"
         else:
-            problem = f"is banned from every node, so no node can use it: {', '.join(targets) or 'its target'} cannot be fenced"
+            problem = (
+                f"is banned from every node, so no node can use it: {', '.join(targets) or 'its target'} cannot be "
+                "fenced"
+            )
         yield diagnostic_at(
             *locations, message=f"{device.id} {problem}", node=single_member(config, usable_on or targets)
         )
@@ -288,7 +308,10 @@ def check_excessive_delay(config: CibConfig, _budget: float) -> Iterator[Diagnos
         if delay_s >= _EXCESSIVE_DELAY_S:
             yield diagnostic_at(
                 location,
-                message=f"{option} is {value}: a lost node is fenced {delay_s:g} s later, and no node takes over before that; the delay only needs to exceed the time that fencing takes to begin",
+                message=(
+                    f"{option} is {value}: a lost node is fenced {delay_s:g} s later, and no node takes over before "
+                    "that; the delay only needs to exceed the time that fencing takes to begin"
+                ),
             )
 
 
@@ -331,7 +354,9 @@ def check_all_nodes_covered(config: CibConfig, _budget: float) -> Iterator[Diagn
         if not targets_by_device[device.id] and device.value("pcmk_host_check") == "static-list":
             yield diagnostic_at(
                 device.parameters["pcmk_host_check"][1],
-                message=f"{device.id}: pcmk_host_check is static-list, but there is no host list: the device fences no node",
+                message=(
+                    f"{device.id}: pcmk_host_check is static-list, but there is no host list: the device fences no node"
+                ),
             )
         unknown_targets = [host for host in targets_by_device[device.id] if host in unknown]
         if unknown_targets:
@@ -372,7 +397,8 @@ def check_fencing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnos
             locations, messages = problems.setdefault(location, ([], []))
             locations += related
             messages.append(
-                f"{timeout_parameter or 'stonith-timeout'} is {timeout_s:g} s, but {device.id} ({device.type}) needs {required_s:g} s: {breakdown}: its fencing always fails"
+                f"{timeout_parameter or 'stonith-timeout'} is {timeout_s:g} s, but {device.id} ({device.type}) needs "
+                f"{required_s:g} s: {breakdown}: its fencing always fails"
             )
             continue
         if device.type == "fence_kdump" and timeout_s < (
@@ -385,7 +411,11 @@ def check_fencing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 if option
                 else device.location,
                 device.location,
-                message=f"{timeout_parameter or 'stonith-timeout'} is {timeout_s:g} s, but {device.id} waits for up to {dump_wait_s:g} s for a node that writes a crash dump: the timeout expires first, and the dump is cut short",
+                message=(
+                    f"{timeout_parameter or 'stonith-timeout'} is {timeout_s:g} s, but {device.id} waits for up to "
+                    f"{dump_wait_s:g} s for a node that writes a crash dump: the timeout expires first, and the dump "
+                    "is cut short"
+                ),
             )
         if (
             timeout_s < power_timeout_s(device)
@@ -398,7 +428,11 @@ def check_fencing_timeout(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 else option.location
                 if option
                 else device.location,
-                message=f"{timeout_parameter or 'stonith-timeout'} is {timeout_s:g} s, but {device.id} ({device.type}) waits for up to {power_timeout_s(device):g} s until the node is off (power_timeout): the timeout expires first",
+                message=(
+                    f"{timeout_parameter or 'stonith-timeout'} is {timeout_s:g} s, but {device.id} ({device.type}) "
+                    f"waits for up to {power_timeout_s(device):g} s until the node is off (power_timeout): the "
+                    "timeout expires first"
+                ),
             )
     for location, (locations, messages) in problems.items():
         yield diagnostic_at(location, *locations, message="; ".join(messages))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, diagnostic_at, cib_rule
 from fenceline.config.lint.bmc_numbering import SWAPPED_BMCS_MESSAGE, swapped_nodes
+from fenceline.config.lint.diagnostic import SHOWN_BY_HANG, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.fencing.devices import BMC_AGENTS, has_fencing, is_pdu
 from fenceline.config.source.cib_view import Primitive, short_name
 from fenceline.config.source.fence_devices import fence_targets, is_sbd
@@ -111,5 +111,8 @@ def check_shared_outlet(config: CibConfig, _budget: float) -> Iterator[Diagnosti
                 yield diagnostic_at(
                     location,
                     first_location,
-                    message=f"{device.id}: {plug} is mapped to both {first} and {host}: fencing one of them powers off the other, or both",
+                    message=(
+                        f"{device.id}: {plug} is mapped to both {first} and {host}: fencing one of them powers off "
+                        "the other, or both"
+                    ),
                 )

@@ -13,10 +13,10 @@ from pathlib import PurePosixPath
 from fenceline.config.formats.source import Source
 from fenceline.config.lint.addresses import node_addresses
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_KILL,
     SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
@@ -94,7 +94,10 @@ def agent_and_file_differ(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 yield diagnostic_at(
                     location,
                     settings[-1][1],
-                    message=f"{resource.id}: {parameter} is {value}, but the application's own file has {key} {settings[-1][0]}: {consequence}",
+                    message=(
+                        f"{resource.id}: {parameter} is {value}, but the application's own file has {key} "
+                        f"{settings[-1][0]}: {consequence}"
+                    ),
                 )
 
 
@@ -141,7 +144,11 @@ def check_config_file_parameter(config: CibConfig, _budget: float) -> Iterator[D
         if len(candidates) == 1:
             yield diagnostic_at(
                 resource.parameters[parameter][1],
-                message=f"{resource.id}: {parameter} is {path}, but the file is {candidates[0]} ({unreferenced[candidates[0]].name}): the application does not start, or starts with the wrong configuration",
+                message=(
+                    f"{resource.id}: {parameter} is {path}, but the file is {candidates[0]} "
+                    f"({unreferenced[candidates[0]].name}): the application does not start, or starts with the wrong "
+                    "configuration"
+                ),
             )
 
 
@@ -305,7 +312,10 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             yield diagnostic_at(
                 resource.parameters[parameter][1],
                 *server.ports.values(),
-                message=f"{resource.id}: {parameter} is {resource.value(parameter)}, but the server listens on {port_list}: {_MONITOR_FAILS}",
+                message=(
+                    f"{resource.id}: {parameter} is {resource.value(parameter)}, but the server listens on "
+                    f"{port_list}: {_MONITOR_FAILS}"
+                ),
             )
         for parameter, host, port, path in _monitored_urls(resource):
             location = resource.parameters.get(parameter, ("", resource.location))[1]
@@ -319,7 +329,10 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                 yield diagnostic_at(
                     location,
                     *server.ports.values(),
-                    message=f"{resource.id}: {parameter} uses port {port}, but the server listens on {port_list}: {_MONITOR_FAILS}, so a healthy service is stopped",
+                    message=(
+                        f"{resource.id}: {parameter} uses port {port}, but the server listens on {port_list}: "
+                        f"{_MONITOR_FAILS}, so a healthy service is stopped"
+                    ),
                 )
                 continue
             if not server.pages or not parameter.startswith("status"):
@@ -337,13 +350,19 @@ def check_monitor_url(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
                 yield diagnostic_at(
                     location,
                     *(status_page.location for status_page in server.pages),
-                    message=f"{resource.id}: {parameter} requests {path} on port {port}, but the status page is at {available}: the monitor fails although the service is running",
+                    message=(
+                        f"{resource.id}: {parameter} requests {path} on port {port}, but the status page is at "
+                        f"{available}: the monitor fails although the service is running"
+                    ),
                 )
             elif _ALLOWS_LOCALHOST.match(host) and all(status_page.denied_at for status_page in matching):
                 yield diagnostic_at(
                     matching[0].denied_at,
                     location,
-                    message=f"{path} denies access from the node itself, where the monitor of {resource.id} runs: the monitor fails although the service is running",
+                    message=(
+                        f"{path} denies access from the node itself, where the monitor of {resource.id} runs: the "
+                        "monitor fails although the service is running"
+                    ),
                 )
 
 
@@ -356,5 +375,8 @@ def check_virtual_host_port(config: SourceConfig, _budget: float) -> Iterator[Di
             yield diagnostic_at(
                 location,
                 *server.ports.values(),
-                message=f"a virtual host uses port {port}, but the server listens on {' '.join(map(str, sorted(server.ports)))}: clients cannot reach it",
+                message=(
+                    f"a virtual host uses port {port}, but the server listens on "
+                    f"{' '.join(map(str, sorted(server.ports)))}: clients cannot reach it"
+                ),
             )

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from difflib import get_close_matches
 
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, SHOWN_BY_REJOIN, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.custom_agents import custom_agents
 from fenceline.config.source.source_config import CibConfig
 
@@ -70,14 +70,16 @@ def check_custom_agent_exit_codes(config: CibConfig, _budget: float) -> Iterator
                     yield diagnostic_at(
                         script.file.source.at(number),
                         message=(
-                            f"{match[1]} must return OCF_NOT_RUNNING (7) when {users[0]} is stopped: otherwise the probe on a joining node reports a failure"
+                            f"{match[1]} must return OCF_NOT_RUNNING (7) when {users[0]} is stopped: otherwise the "
+                            "probe on a joining node reports a failure"
                         ),
                     )
                 elif is_stop and (_ERROR_IF_NO_PROCESS.search(line) or _ERROR_IF_NOT_RUNNING.search(line)):
                     yield diagnostic_at(
                         script.file.source.at(number),
                         message=(
-                            f"{match[1]} must succeed when the service is already stopped: otherwise Pacemaker sees a failed stop of {users[0]} and fences the node"
+                            f"{match[1]} must succeed when the service is already stopped: otherwise Pacemaker sees "
+                            f"a failed stop of {users[0]} and fences the node"
                         ),
                     )
 
@@ -130,5 +132,8 @@ def check_misspelled_agent(config: CibConfig, _budget: float) -> Iterator[Diagno
         if similar and not any(agents[similar[0]].runs(other) for other in cib.resources):
             yield diagnostic_at(
                 resource.location,
-                message=f"{resource.id}: there is no agent ocf:{name} (did you mean ocf:{similar[0]}, in {agents[similar[0]].file.name}?): it never starts",
+                message=(
+                    f"{resource.id}: there is no agent ocf:{name} (did you mean ocf:{similar[0]}, in "
+                    f"{agents[similar[0]].file.name}?): it never starts"
+                ),
             )

@@ -9,7 +9,7 @@ from difflib import get_close_matches
 from fenceline.config.formats.cib.values import INFINITY, score_or_zero
 from fenceline.config.formats.lvm_paths import parse_lvm_path
 from fenceline.config.lint.addresses import DATABASES, address_resources, colocated_units, listen_addresses
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.lint.pacemaker.constraints.prerequisites import (
     HELPER_AGENTS,
     dependencies,
@@ -63,7 +63,8 @@ _DOCUMENT_ROOT = re.compile(r"^\s*(?:DocumentRoot|root|server\.document-root\s*=
 
 
 def _colocated_mount_points(cib: Cib, resource: Primitive) -> list[str]:
-    """Return the mount points of the file systems that always run with ``resource``, or [] if they are not all known."""
+    """Return the mount points of the file systems that always run with ``resource``, or [] if they are not all
+    known."""
     colocated_ids = colocated_units(cib, resource)
     colocated = [other for other in cib.resources if other.top_level_id in colocated_ids and other is not resource]
     if any(other.type in ("symlink", "ocf_heartbeat_symlink", "ZFS") for other in colocated):
@@ -132,7 +133,10 @@ def check_data_on_local_disk(config: CibConfig, _budget: float) -> Iterator[Diag
                     resource.location,
                     location,
                     disk.location,
-                    message=f"{resource.id}: {key}={directory} is on {disk.id}, but no constraint keeps the two together: on another node the directory is empty",
+                    message=(
+                        f"{resource.id}: {key}={directory} is on {disk.id}, but no constraint keeps the two "
+                        "together: on another node the directory is empty"
+                    ),
                 )
             continue
         if any(is_under(directory, mount) for mount in mounts):
@@ -149,7 +153,10 @@ def check_data_on_local_disk(config: CibConfig, _budget: float) -> Iterator[Diag
         yield diagnostic_at(
             location,
             *similar_mounts,
-            message=f"{resource.id}: {key}={directory} is not on a file system that moves with it ({', '.join(mounts)}): on the other node it is different or missing",
+            message=(
+                f"{resource.id}: {key}={directory} is not on a file system that moves with it ({', '.join(mounts)}): "
+                "on the other node it is different or missing"
+            ),
         )
 
 
@@ -239,7 +246,10 @@ def check_document_root(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         ):
             yield diagnostic_at(
                 *(location for location, _ in roots),
-                message=f"{resource.id} serves {' and '.join(dict.fromkeys(path for _, path in roots))}, but its disk is mounted on {', '.join(mounts)}: each node serves its own local pages, or none",
+                message=(
+                    f"{resource.id} serves {' and '.join(dict.fromkeys(path for _, path in roots))}, but its disk is "
+                    f"mounted on {', '.join(mounts)}: each node serves its own local pages, or none"
+                ),
             )
 
 
@@ -274,7 +284,10 @@ def check_listen_address_of_other_service(config: CibConfig, _budget: float) -> 
             ):
                 yield diagnostic_at(
                     source.at(number),
-                    message=f"the application listens on {listened_vips[0]}, which moves with a different service than its disk: it is unreachable when the two run on different nodes",
+                    message=(
+                        f"the application listens on {listened_vips[0]}, which moves with a different service than "
+                        "its disk: it is unreachable when the two run on different nodes"
+                    ),
                 )
 
 
@@ -310,7 +323,10 @@ def lock_not_shared(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         ):
             yield diagnostic_at(
                 resource.parameters["ctdb_recovery_lock"][1],
-                message=f"{resource.id}: {lock} is not on a file system that all nodes share ({', '.join(shared)}): each node takes its own lock and acts as the recovery master",
+                message=(
+                    f"{resource.id}: {lock} is not on a file system that all nodes share ({', '.join(shared)}): each "
+                    "node takes its own lock and acts as the recovery master"
+                ),
             )
 
 
@@ -368,13 +384,19 @@ def volume_not_active(config: CibConfig, _budget: float) -> Iterator[Diagnostic]
             yield diagnostic_at(
                 *(activator.parameters["lvname"][1] for activator in same_group),
                 resource.location,
-                message=f"{resource.id} needs the volume {volume}, but {same_group[0].id} activates only {same_group[0].value('lvname')}: it cannot be mounted",
+                message=(
+                    f"{resource.id} needs the volume {volume}, but {same_group[0].id} activates only "
+                    f"{same_group[0].value('lvname')}: it cannot be mounted"
+                ),
             )
         elif not same_group and same_unit and activated <= used:
             parameter = "device" if "device" in resource.parameters else "path"
             yield diagnostic_at(
                 resource.parameters[parameter][1],
-                message=f"{resource.id} needs the volume group {group}, but the cluster activates {', '.join(sorted(activated))}: it cannot be mounted",
+                message=(
+                    f"{resource.id} needs the volume group {group}, but the cluster activates "
+                    f"{', '.join(sorted(activated))}: it cannot be mounted"
+                ),
             )
 
 
@@ -386,7 +408,10 @@ def check_unstable_device_name(config: CibConfig, _budget: float) -> Iterator[Di
         if re.match(r"/dev/sd[a-z]+\d*$", device) and any(other.type == "iscsi" for other in members):
             yield diagnostic_at(
                 resource.parameters["device"][1],
-                message=f"{resource.id}: {device}: iSCSI disks get these names in the order of discovery, so on another node this may be a different disk. Use a name in /dev/disk/by-path",
+                message=(
+                    f"{resource.id}: {device}: iSCSI disks get these names in the order of discovery, so on another "
+                    "node this may be a different disk. Use a name in /dev/disk/by-path"
+                ),
             )
 
 
@@ -424,6 +449,9 @@ def check_wrong_volume_group(config: CibConfig, _budget: float) -> Iterator[Diag
                 yield diagnostic_at(
                     activator.parameters[group_parameter][1],
                     resource.parameters[device_parameter][1],
-                    message=f"{activator.id} activates {name}, which nothing uses, but {resource.id} needs {resource.value(device_parameter)}, which nothing activates",
+                    message=(
+                        f"{activator.id} activates {name}, which nothing uses, but {resource.id} needs "
+                        f"{resource.value(device_parameter)}, which nothing activates"
+                    ),
                 )
                 break

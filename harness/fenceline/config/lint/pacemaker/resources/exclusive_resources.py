@@ -6,10 +6,10 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import INFINITY, is_true, score_or_zero
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_MOVE,
     SHOWN_BY_POWER_LOSS,
     SHOWN_BY_REJOIN,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
 )
@@ -64,7 +64,10 @@ def disk_mounted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic
                 resource.location,
                 cib.at(resource.clone),
                 resource.parameters["fstype"][1],
-                message=f"{resource.id}: all nodes mount {resource.value('fstype')} on {resource.value('device')} at once: it is not a cluster file system and will be corrupted",
+                message=(
+                    f"{resource.id}: all nodes mount {resource.value('fstype')} on {resource.value('device')} at "
+                    "once: it is not a cluster file system and will be corrupted"
+                ),
             )
     for resource in cib.resources:
         if (
@@ -76,7 +79,10 @@ def disk_mounted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic
             yield diagnostic_at(
                 resource.parameters.get("activation_mode", resource.parameters["vg_access_mode"])[1],
                 cib.at(resource.clone),
-                message=f"{resource.id} is cloned, but activates the volume group exclusively (activation_mode): the second node cannot activate it",
+                message=(
+                    f"{resource.id} is cloned, but activates the volume group exclusively (activation_mode): the "
+                    "second node cannot activate it"
+                ),
             )
     for index, resource in enumerate(mounts):
         for other in mounts[:index]:
@@ -90,13 +96,20 @@ def disk_mounted_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic
                 yield diagnostic_at(
                     resource.parameters["device"][1],
                     other.parameters["device"][1],
-                    message=f"{resource.id} and {other.id} both mount {resource.value('device')}: {resource.value('directory')} and {other.value('directory')} show the same files, and the data meant for one of them is missing",
+                    message=(
+                        f"{resource.id} and {other.id} both mount {resource.value('device')}: "
+                        f"{resource.value('directory')} and {other.value('directory')} show the same files, and the "
+                        "data meant for one of them is missing"
+                    ),
                 )
             elif _may_run_apart(cib, resource, other):
                 yield diagnostic_at(
                     resource.parameters["device"][1],
                     other.parameters["device"][1],
-                    message=f"{resource.id} and {other.id} both mount {resource.value('device')} and may run on different nodes: the file system will be corrupted",
+                    message=(
+                        f"{resource.id} and {other.id} both mount {resource.value('device')} and may run on "
+                        "different nodes: the file system will be corrupted"
+                    ),
                 )
 
 
@@ -114,7 +127,10 @@ def address_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(
                 resource.parameters["ip"][1],
                 config.corosync.at(nodes_by_address[resource.value("ip")]),
-                message=f"{resource.id}: {resource.value('ip')} is the fixed address of a node: two nodes have it when the service runs elsewhere",
+                message=(
+                    f"{resource.id}: {resource.value('ip')} is the fixed address of a node: two nodes have it when "
+                    "the service runs elsewhere"
+                ),
             )
         if (
             resource.type == "IPaddr2"
@@ -126,7 +142,10 @@ def address_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         ):
             yield diagnostic_at(
                 config.cib.at(resource.clone),
-                message=f"{resource.id} is in a clone that is not globally unique: all nodes have the address {resource.value('ip')} at once",
+                message=(
+                    f"{resource.id} is in a clone that is not globally unique: all nodes have the address "
+                    f"{resource.value('ip')} at once"
+                ),
             )
         address = resource.value("ip").split("/")[0]
         if resource.type in ADDRESS_AGENTS and address and resource.clone is None and resource.value("nic") != "lo":
@@ -134,13 +153,19 @@ def address_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(
                     resource.parameters["ip"][1],
                     seen[address].parameters["ip"][1],
-                    message=f"{resource.id} and {seen[address].id} both have the address {address}: two nodes may answer for it",
+                    message=(
+                        f"{resource.id} and {seen[address].id} both have the address {address}: two nodes may answer "
+                        "for it"
+                    ),
                 )
             elif address in seen and resource.top_level_id == seen[address].top_level_id:
                 yield diagnostic_at(
                     resource.parameters["ip"][1],
                     seen[address].parameters["ip"][1],
-                    message=f"{resource.id} and {seen[address].id} both have the address {address}: the address meant for one of them is missing",
+                    message=(
+                        f"{resource.id} and {seen[address].id} both have the address {address}: the address meant "
+                        "for one of them is missing"
+                    ),
                 )
             seen.setdefault(address, resource)
 
@@ -163,5 +188,8 @@ def unit_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(
                 resource.location,
                 first.location,
-                message=f"{resource.id} and {first.id} manage the same unit {resource.type}: when they share a node, stopping one stops the other",
+                message=(
+                    f"{resource.id} and {first.id} manage the same unit {resource.type}: when they share a node, "
+                    "stopping one stops the other"
+                ),
             )

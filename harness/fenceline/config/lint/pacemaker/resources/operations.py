@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fenceline.config.formats.xml_tree import Element
 from fenceline.config.formats.cib.agent_defaults import advised_monitor_intervals, advised_timeout_s
 from fenceline.config.formats.cib.values import is_true, parse_seconds, score_or_zero
+from fenceline.config.formats.xml_tree import Element
 from fenceline.config.lint.diagnostic import (
-    Diagnostic,
     SHOWN_BY_KILL,
     SHOWN_BY_REJOIN,
     SHOWN_BY_STANDBY,
     SHOWN_BY_TAKEOVER,
+    Diagnostic,
     cib_rule,
     diagnostic_at,
     rule,
@@ -107,7 +107,10 @@ def promoted_not_monitored(config: CibConfig, _budget: float) -> Iterator[Diagno
         if monitors and not promoted_monitors:
             yield diagnostic_at(
                 monitors[0].location,
-                message=f"{resource.id}: the promoted role has no monitor: a failure of the promoted instance goes unnoticed",
+                message=(
+                    f"{resource.id}: the promoted role has no monitor: a failure of the promoted instance goes "
+                    "unnoticed"
+                ),
             )
         elif promoted_monitors and all(op.interval in other_intervals for op in promoted_monitors):
             yield diagnostic_at(
@@ -117,7 +120,10 @@ def promoted_not_monitored(config: CibConfig, _budget: float) -> Iterator[Diagno
                     for op in monitors
                     if op not in promoted_monitors and op.interval == promoted_monitors[0].interval
                 ),
-                message=f"{resource.id}: both roles are monitored every {promoted_monitors[0].interval:g} s: Pacemaker runs only one of two monitors with the same interval. Use different intervals",
+                message=(
+                    f"{resource.id}: both roles are monitored every {promoted_monitors[0].interval:g} s: Pacemaker "
+                    "runs only one of two monitors with the same interval. Use different intervals"
+                ),
             )
 
 
@@ -136,7 +142,10 @@ def slow_monitor(config: SourceConfig, budget: float) -> Iterator[Diagnostic]:
             op = min(monitors, key=lambda op: op.interval)
             yield diagnostic_at(
                 op.location,
-                message=f"{resource.id}: the monitor runs every {op.interval:g} s, but the budget is {budget:g} s: a failure can go unnoticed for {op.interval:g} s",
+                message=(
+                    f"{resource.id}: the monitor runs every {op.interval:g} s, but the budget is {budget:g} s: a "
+                    f"failure can go unnoticed for {op.interval:g} s"
+                ),
             )
 
 
@@ -148,7 +157,10 @@ def ignored_failure(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
             if op.on_fail == "ignore" and op.name in ("monitor", "start", "stop", "promote", "demote"):
                 yield diagnostic_at(
                     op.on_fail_location,
-                    message=f"{resource.id}: {op.name} with on-fail=ignore: a failed resource is not recovered, and the others keep running as if it worked",
+                    message=(
+                        f"{resource.id}: {op.name} with on-fail=ignore: a failed resource is not recovered, and the "
+                        "others keep running as if it worked"
+                    ),
                 )
             elif op.on_fail in ("block", "stop") and op.name in ("monitor", "start"):
                 consequence = (
@@ -158,7 +170,10 @@ def ignored_failure(config: SourceConfig, _budget: float) -> Iterator[Diagnostic
                 )
                 yield diagnostic_at(
                     op.on_fail_location,
-                    message=f"{resource.id}: {op.name} with on-fail={op.on_fail}: {consequence} until an administrator runs a cleanup",
+                    message=(
+                        f"{resource.id}: {op.name} with on-fail={op.on_fail}: {consequence} until an administrator "
+                        "runs a cleanup"
+                    ),
                 )
 
 
@@ -174,7 +189,10 @@ def stop_blocks(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             if op.on_fail == "block" and config.cib.is_on("stonith-enabled", True):
                 yield diagnostic_at(
                     op.on_fail_location,
-                    message=f"{resource.id}: stop with on-fail=block: after a failed stop the service stays half stopped, and the node is not fenced",
+                    message=(
+                        f"{resource.id}: stop with on-fail=block: after a failed stop the service stays half "
+                        "stopped, and the node is not fenced"
+                    ),
                 )
 
 
@@ -256,7 +274,10 @@ def threshold_without_expiry(config: CibConfig, _budget: float) -> Iterator[Diag
     for location, names in ids_by_location.items():
         yield diagnostic_at(
             location,
-            message=f"migration-threshold without failure-timeout ({', '.join(names)}): failures never expire. When every node has reached the threshold, the service stays down until an administrator runs a cleanup",
+            message=(
+                f"migration-threshold without failure-timeout ({', '.join(names)}): failures never expire. When "
+                "every node has reached the threshold, the service stays down until an administrator runs a cleanup"
+            ),
         )
 
 
@@ -276,7 +297,10 @@ def threshold_never_reached(config: SourceConfig, _budget: float) -> Iterator[Di
     for location, names in ids_by_location.items():
         yield diagnostic_at(
             location,
-            message=f"failure-timeout is not longer than the monitor interval of {', '.join(names)}: each failure expires before the next is detected, so migration-threshold is never reached",
+            message=(
+                f"failure-timeout is not longer than the monitor interval of {', '.join(names)}: each failure "
+                "expires before the next is detected, so migration-threshold is never reached"
+            ),
         )
 
 
@@ -293,7 +317,9 @@ def first_monitor_late(config: CibConfig, budget: float) -> Iterator[Diagnostic]
             ):
                 yield diagnostic_at(
                     config.cib.at(op),
-                    message=f"{resource.id}: start-delay is {delay_s:g} s: no monitor runs for that long after each start",
+                    message=(
+                        f"{resource.id}: start-delay is {delay_s:g} s: no monitor runs for that long after each start"
+                    ),
                 )
 
 
@@ -312,7 +338,10 @@ def start_tried_for_ever(config: CibConfig, _budget: float) -> Iterator[Diagnost
     for location, names in unlimited.items():
         yield diagnostic_at(
             location,
-            message=f"migration-threshold is 0 ({', '.join(names)}), which disables it: a failed start is retried on the same node for ever",
+            message=(
+                f"migration-threshold is 0 ({', '.join(names)}), which disables it: a failed start is retried on the "
+                "same node for ever"
+            ),
         )
     setting = config.option("start-failure-is-fatal")
     if setting is None or config.cib.is_on("start-failure-is-fatal", True):
@@ -326,7 +355,10 @@ def start_tried_for_ever(config: CibConfig, _budget: float) -> Iterator[Diagnost
     if names:
         yield diagnostic_at(
             setting.location,
-            message=f"start-failure-is-fatal is off, and {', '.join(names)} has no migration-threshold: a failed start is retried on the same node for ever",
+            message=(
+                f"start-failure-is-fatal is off, and {', '.join(names)} has no migration-threshold: a failed start "
+                "is retried on the same node for ever"
+            ),
         )
 
 
@@ -353,7 +385,9 @@ def clone_not_interleaved(config: CibConfig, _budget: float) -> Iterator[Diagnos
                 yield diagnostic_at(
                     cib.at(cib.clones[then]),
                     message=(
-                        f"the clone of {_cloned_resource_id(cib.clones[then])} starts after {first} and has no interleave=true: each instance waits for {first} on all nodes, so it is restarted on every node when one node returns"
+                        f"the clone of {_cloned_resource_id(cib.clones[then])} starts after {first} and has no "
+                        f"interleave=true: each instance waits for {first} on all nodes, so it is restarted on every "
+                        "node when one node returns"
                     ),
                 )
 
@@ -374,7 +408,10 @@ def locks_not_fenced(config: SourceConfig, _budget: float) -> Iterator[Diagnosti
                 if op.on_fail in ("restart", "stop"):
                     yield diagnostic_at(
                         op.location,
-                        message=f"{resource.id}: monitor with on-fail={op.on_fail}: only fencing the node releases the locks of a failed DLM",
+                        message=(
+                            f"{resource.id}: monitor with on-fail={op.on_fail}: only fencing the node releases the "
+                            "locks of a failed DLM"
+                        ),
                     )
 
 
@@ -396,6 +433,9 @@ def operation_twice(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
                 yield diagnostic_at(
                     op.location,
                     seen[key],
-                    message=f"{resource.id}: two {op.name} operations have the interval {op.interval:g} s: Pacemaker runs only one of them",
+                    message=(
+                        f"{resource.id}: two {op.name} operations have the interval {op.interval:g} s: Pacemaker "
+                        "runs only one of them"
+                    ),
                 )
             seen.setdefault(key, op.location)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from fenceline.config.formats.cib.values import is_true, score_or_zero
 from fenceline.config.lint.addresses import colocated_units, network_24, node_addresses
-from fenceline.config.lint.diagnostic import Diagnostic, SHOWN_BY_POWER_LOSS, cib_rule, diagnostic_at
+from fenceline.config.lint.diagnostic import SHOWN_BY_POWER_LOSS, Diagnostic, cib_rule, diagnostic_at
 from fenceline.config.source.cib_view import Primitive
 from fenceline.config.source.source_config import CibConfig
 
@@ -27,14 +27,20 @@ def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(
                 resource.parameters["InstanceNumber"][1],
                 first.parameters.get("InstanceNumber", ("", first.location))[1],
-                message=f"{resource.id} has the instance number {resource.value('InstanceNumber')}, but {first.id} has {first.value('InstanceNumber')}: one of them manages an instance that does not exist",
+                message=(
+                    f"{resource.id} has the instance number {resource.value('InstanceNumber')}, but {first.id} has "
+                    f"{first.value('InstanceNumber')}: one of them manages an instance that does not exist"
+                ),
             )
     systems = {resource.value("SID") for resource in hana if resource.type.startswith("SAPHanaTopology")}
     for resource in hana if systems else ():
         if resource.value("SID") not in systems:
             yield diagnostic_at(
                 resource.parameters["SID"][1],
-                message=f"{resource.id} has the SID {resource.value('SID')}, but SAPHanaTopology has {', '.join(sorted(systems))}: it gets no topology information and is never promoted",
+                message=(
+                    f"{resource.id} has the SID {resource.value('SID')}, but SAPHanaTopology has "
+                    f"{', '.join(sorted(systems))}: it gets no topology information and is never promoted"
+                ),
             )
     units = {resource.top_level_id for resource in hana}
     topology_units = {resource.top_level_id for resource in hana if resource.type.startswith("SAPHanaTopology")}
@@ -44,7 +50,10 @@ def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         ):
             yield diagnostic_at(
                 config.cib.at(order),
-                message=f"{order.get('id')}: SAPHanaTopology starts after the database, which needs its information: the order is the wrong way round",
+                message=(
+                    f"{order.get('id')}: SAPHanaTopology starts after the database, which needs its information: the "
+                    "order is the wrong way round"
+                ),
             )
     targets = {resource.value("iqn"): resource for resource in config.cib.resources if resource.type == "iSCSITarget"}
     for resource in config.cib.resources:
@@ -52,7 +61,10 @@ def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if profile and name and profile.removeprefix("START_").partition("_")[2] != name.partition("_")[2]:
             yield diagnostic_at(
                 resource.parameters["START_PROFILE"][1],
-                message=f"{resource.id} is the instance {name}, but is started with {profile}, the profile of another instance",
+                message=(
+                    f"{resource.id} is the instance {name}, but is started with {profile}, the profile of another "
+                    "instance"
+                ),
             )
         # For example, the instance QAS_ASCS00_host uses /usr/sap/QAS/ASCS00.
         directory = f"/usr/sap/{'/'.join(name.split('_')[:2])}"
@@ -70,7 +82,11 @@ def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(
                 instance_mounts[0].parameters["directory"][1],
                 resource.location,
-                message=f"{resource.id} is the instance {name}, whose directory is {directory}, but {instance_mounts[0].id} is mounted on {instance_mounts[0].value('directory')}: the instance does not start",
+                message=(
+                    f"{resource.id} is the instance {name}, whose directory is {directory}, but "
+                    f"{instance_mounts[0].id} is mounted on {instance_mounts[0].value('directory')}: the instance "
+                    "does not start"
+                ),
             )
         disk = (
             re.search(
@@ -83,7 +99,10 @@ def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
         if disk and resource.value("target") and resource.value("target") != disk[1]:
             yield diagnostic_at(
                 resource.parameters["target"][1],
-                message=f"{resource.id} logs in to {resource.value('target')}, but the mounted disk belongs to {disk[1]}: the disk does not appear",
+                message=(
+                    f"{resource.id} logs in to {resource.value('target')}, but the mounted disk belongs to "
+                    f"{disk[1]}: the disk does not appear"
+                ),
             )
         name = resource.value("target_iqn")
         implementation = targets[name].value("implementation") if name in targets else ""
@@ -91,7 +110,10 @@ def partners_differ(config: CibConfig, _budget: float) -> Iterator[Diagnostic]:
             yield diagnostic_at(
                 resource.parameters["implementation"][1],
                 targets[name].parameters["implementation"][1],
-                message=f"{resource.id} uses the implementation {resource.value('implementation')}, but its target uses {implementation}: it does not start",
+                message=(
+                    f"{resource.id} uses the implementation {resource.value('implementation')}, but its target uses "
+                    f"{implementation}: it does not start"
+                ),
             )
         if resource.type == "iSCSILogicalUnit" and targets and name not in targets:
             yield diagnostic_at(
@@ -131,7 +153,10 @@ def port_stays_blocked(config: CibConfig, _budget: float) -> Iterator[Diagnostic
             yield diagnostic_at(
                 blocker.location,
                 *(other.location for other in matching or unblockers),
-                message=f"{blocker.id}: {blocker.value('protocol')} {blocker.value('portno')} at {blocker.value('ip')} {problem}: clients stay locked out",
+                message=(
+                    f"{blocker.id}: {blocker.value('protocol')} {blocker.value('portno')} at {blocker.value('ip')} "
+                    f"{problem}: clients stay locked out"
+                ),
             )
 
 
@@ -154,7 +179,10 @@ def check_probe_colocation(config: CibConfig, _budget: float) -> Iterator[Diagno
         ):
             yield diagnostic_at(
                 resource.location,
-                message=f"{resource.id} is not colocated with anything: the load balancer sends clients to its node, wherever the service runs",
+                message=(
+                    f"{resource.id} is not colocated with anything: the load balancer sends clients to its node, "
+                    "wherever the service runs"
+                ),
             )
 
 
@@ -177,12 +205,18 @@ def check_cloud_vip_routing(config: CibConfig, _budget: float) -> Iterator[Diagn
         ):
             yield diagnostic_at(
                 resource.location,
-                message=f"no azure-lb is colocated with {resource.id}, unlike the other VIP: the load balancer does not know which node has it",
+                message=(
+                    f"no azure-lb is colocated with {resource.id}, unlike the other VIP: the load balancer does not "
+                    "know which node has it"
+                ),
             )
         elif resource.type == "aws-vpc-move-ip" and network_24(resource.value("ip")) in node_networks:
             yield diagnostic_at(
                 resource.parameters["ip"][1],
-                message=f"{resource.id}: {resource.value('ip')} is in the network of a node, so no route can point to it. Use an address outside the VPC's range",
+                message=(
+                    f"{resource.id}: {resource.value('ip')} is in the network of a node, so no route can point to "
+                    "it. Use an address outside the VPC's range"
+                ),
             )
 
 
@@ -222,7 +256,10 @@ def check_ers_placement(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         ):
             yield diagnostic_at(
                 resource.location,
-                message=f"{resource.id} is an enqueue replication server, but IS_ERS is not set: the central services cannot take over its locks",
+                message=(
+                    f"{resource.id} is an enqueue replication server, but IS_ERS is not set: the central services "
+                    "cannot take over its locks"
+                ),
             )
     for colocation in cib.constraints("rsc_colocation"):
         if score_or_zero(colocation.get("score", "INFINITY")) > 0 and any(
@@ -231,5 +268,8 @@ def check_ers_placement(config: CibConfig, _budget: float) -> Iterator[Diagnosti
         ):
             yield diagnostic_at(
                 cib.at(colocation),
-                message=f"{colocation.get('id')}: the enqueue replication server is colocated with the enqueue server: when that node is lost, all locks are lost",
+                message=(
+                    f"{colocation.get('id')}: the enqueue replication server is colocated with the enqueue server: "
+                    "when that node is lost, all locks are lost"
+                ),
             )
