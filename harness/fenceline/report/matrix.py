@@ -73,7 +73,7 @@ def matrix(folders: Iterable[Path]) -> list[Row]:
 def matrix_markdown(rows: list[Row], command: str) -> str:
     """Return the matrix as a Markdown page that names the ``command`` that generated it."""
     lines = [
-        "# What catches what",
+        "# Seeded defects",
         "",
         f"Printed by `{command}`: runs of real clusters, judged again without what their scenarios expected.",
         "A number says in how many of the runs a check failed.",
