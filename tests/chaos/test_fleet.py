@@ -18,6 +18,7 @@ from fenceline.chaos.campaign_store import CampaignStore
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.plan import Plan
 from fenceline.chaos.profile import load_profile
+from fenceline.chaos.workers.archive import packed, unpack
 from fenceline.chaos.workers.pool import Job
 from fenceline.core.errors import HostError
 from fenceline.journal.journal import open_entries
@@ -30,7 +31,7 @@ from tests.fakecluster import ROOT
 pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not installed")
 
 from fenceline.chaos.workers import fleet as fleet_module
-from fenceline.chaos.workers.fleet import CLUSTER, Fleet, identity_mismatch, packed, unpack  # noqa: E402
+from fenceline.chaos.workers.fleet import CLUSTER, Fleet, identity_mismatch  # noqa: E402
 
 IDENTITY = {"code": "abc", "guest image": "def"}
 #: Does what `fenceline worker` does, but with fake workers that need no cluster.

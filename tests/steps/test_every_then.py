@@ -27,9 +27,9 @@ def test_every_then_step_has_its_tests(colour):
     """A Then step without a ``red(module.step, ...)`` test might be unable to fail."""
     text = "".join(path.read_text() for path in Path(__file__).parent.glob("test_*.py"))
     covered = {
-        *re.findall(rf"\b{colour}\(\w+\.(\w+)", text),
+        *re.findall(rf"\b{colour}\(\s*\w+\.(\w+)", text),
         *BROKEN,
-        *re.findall(rf'\b{colour}\(invariant_holds\("([^"]+)"\)', text),
+        *re.findall(rf'\b{colour}\(\s*invariant_holds\("([^"]+)"\)', text),
     }
     names = then_steps()
     assert len(names) >= 20
