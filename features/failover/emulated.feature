@@ -14,11 +14,11 @@ Feature: Heartbeat loss on libvirt machines
           # boots.
           failover_budget: 240s
           # Frequent monitors would use all of an emulated node's CPU. They also need long timeouts while another node
-          # boots.
+          # boots. Frequent requests slow the node down in the same way.
           group:
-            - {kind: filesystem, lun: www, mountpoint: /srv/www, monitor: 30s, extra: &patient {operations: {monitor: {timeout: 150s}}}}
+            - {kind: filesystem, lun: www, mountpoint: /srv/www, monitor: 30s, extra: &patient {operations: {start: {timeout: 120s}, monitor: {timeout: 150s}}}}
             - {kind: vip, address: 192.168.98.244, monitor: 30s, extra: *patient}
-            - {kind: daemon, name: nginx, monitor: 30s, extra: *patient}
+            - {kind: daemon, name: nginx, monitor: 30s, every: 100ms, extra: *patient}
       """
     When the heartbeat network of the active node is cut
     Then the active node is fenced within 90 seconds
