@@ -78,11 +78,11 @@ def record(args: argparse.Namespace) -> int:
 
 def traces(_: argparse.Namespace) -> int:
     """Run the tour in virtual time and compare its trace hashes. They also depend on the guest's package versions."""
-    saved = {runs.trace_hash(runs.unpack(path)["events.jsonl"]) for path in (runs.RUNS / "tour").iterdir()}
+    saved = {runs.timing_hash(runs.unpack(path)["events.jsonl"]) for path in (runs.RUNS / "tour").iterdir()}
     with tempfile.TemporaryDirectory() as scratch:
         recording.run_scenarios("tour", Path(scratch, "runs"))
         current = {
-            runs.trace_hash(path.read_text()): path.parent.name
+            runs.timing_hash(path.read_text()): path.parent.name
             for path in sorted(Path(scratch).glob("runs/*/events.jsonl"))
         }
     for trace, name in current.items():

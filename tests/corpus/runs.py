@@ -33,7 +33,7 @@ def pack(run_folder: Path, group: str) -> Path:
     files["run.json"] = json.dumps(facts)
     title = f"seed {facts['seed']}" if group == "chaos" else facts["scenario"]
     stem = re.sub(r"[^a-z0-9]+", "-", f"{facts['topology']} {title}".lower())[:90].strip("-")
-    path = RUNS / group / f"{stem}-{trace_hash(files['events.jsonl'])[:6]}.json.xz"
+    path = RUNS / group / f"{stem}-{timing_hash(files['events.jsonl'])[:6]}.json.xz"
     path.parent.mkdir(parents=True, exist_ok=True)
     text = json.dumps(files).replace(str(Path.cwd()), ".").replace(str(run_folder.parent), "runs")
     path.write_bytes(lzma.compress(text.encode()))
@@ -45,7 +45,7 @@ def unpack(archive: Path) -> dict[str, str]:
     return json.loads(lzma.decompress(archive.read_bytes()))
 
 
-def trace_hash(event_log: str) -> str:
+def timing_hash(event_log: str) -> str:
     """Return a hash of when each event happened, on which node, and of which kind it is.
 
     Titles and messages are left out, so that rewording them does not change the hash.

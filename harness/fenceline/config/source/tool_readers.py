@@ -81,7 +81,7 @@ for words in json.load(open("calls.json")):
     after = seen()
     found.append([code, said, sorted(after - before)])
     before = after
-json.dump(found, open("told.json", "w"))
+json.dump(found, open("call_results.json", "w"))
 '''
 
 
@@ -212,11 +212,11 @@ def read_with_pcs(
         {"nodes": nodes, "calls.py": _PCS_DRIVER, "calls.json": json.dumps([list(call.words) for call in submitted])},
     )
     root = _configuration(outputs.get("cib.xml", ""))
-    if root is None or "told.json" not in outputs:
+    if root is None or "call_results.json" not in outputs:
         raise ToolsError("pcs: " + (outputs["said"].strip()[-300:] or "it produced no configuration"))
     lines: dict[str, int] = {}
     refused = []
-    for call, (status, output, new_ids) in zip(submitted, json.loads(outputs["told.json"]), strict=True):
+    for call, (status, output, new_ids) in zip(submitted, json.loads(outputs["call_results.json"]), strict=True):
         for name, _ in new_ids:
             lines[name] = call.line
         if status:

@@ -33,7 +33,7 @@ def exemption_reason(topology: Topology, service: str, impact: Impact, *, stays_
     Set ``stays_in_place`` for a service that keeps running on its node, so that no fencing is needed first.
     """
     if service in impact.stopped:
-        return "no node can run it: its disk, export or address is gone, or it was told to stop"
+        return "no node can run it: its disk, export or address is gone, or it was stopped by hand"
     host = topology.storage_host(service)
     if host is not None and host in impact.lost | impact.left | impact.unfit:
         return f"the storage host {host} is unavailable"

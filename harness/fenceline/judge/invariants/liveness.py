@@ -360,7 +360,7 @@ class _ExemptionTracker:
             (name, node) in impairment.impact.unmanaged_on for node in nodes
         )
         if exemption is None and self.was_affected and is_unmanaged:
-            exemption = "the cluster was told not to manage it"
+            exemption = "it was unmanaged"
         return (
             f"{exemption} (active faults: {', '.join(impairment.faults)})"
             if exemption and impairment.faults
