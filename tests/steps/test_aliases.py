@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from fenceline.reference.steps import load_steps, page
-from fenceline.steps.aliases import ALIASES, current_text
+from fenceline.core.aliases import STEP_TEXTS
+from fenceline.steps.aliases import current_text
 
 #: (keyword, former text, name of the step function, arguments) for every step that was reworded.
 FORMER_STEPS = [
@@ -77,7 +78,7 @@ def test_scheduled_step_passes_a_former_text_on_unchanged():
     }
 
 
-@pytest.mark.parametrize("former", ALIASES)
+@pytest.mark.parametrize("former", STEP_TEXTS)
 def test_alias_is_tested_and_undocumented(former):
     distinctive = max(former.split("{}"), key=len)
     assert any(distinctive in text for _, text, _, _ in FORMER_STEPS)
