@@ -62,20 +62,18 @@ def measure() -> dict[str, float]:
 
         try:
             clock = pool.log.clock
-            start_ns = before = clock.now_ns()
+            start_ns = previous_ns = clock.now_ns()
             cluster = acquire()
             healthy_ns = clock.now_ns()
             for name, kind, data in PHASES:
-                at = next(
+                end_ns = next(
                     event.t_ns
                     for event in pool.log.events()
                     if (event.kind, event.node) == (kind, preferred) and data.items() <= event.data.items()
                 )
-                durations_ns[name], before = at - before, at
-            durations_ns["the cluster reports that it is healthy"], durations_ns["bring-up, total"] = (
-                healthy_ns - before,
-                healthy_ns - start_ns,
-            )
+                durations_ns[name], previous_ns = end_ns - previous_ns, end_ns
+            durations_ns["the cluster reports that it is healthy"] = healthy_ns - previous_ns
+            durations_ns["bring-up, total"] = healthy_ns - start_ns
             relocate(cluster, standby)
             pool.mark_healthy(cluster)
             start_ns = clock.now_ns()

@@ -1,4 +1,4 @@
-"""Measure the overhead of a fleet with 100 workers and 10,000 fake episodes that take no time.
+"""Measure the overhead of a fleet (chaos workers under a dask scheduler): 100 workers, 10,000 instant fake episodes.
 
     python benchmarks/chaos_fleet.py [WORKERS [EPISODES]]
 
@@ -40,11 +40,8 @@ def fake_episode(job: dict[str, Any]) -> dict[str, str]:
 
 def main(arguments: list[str]) -> int:
     """Print the total time and the time per episode."""
-    workers, episodes = (
-        (int(argument) for argument in (*arguments, "100", "10000")[:2])
-        if len(arguments) != 1
-        else (int(arguments[0]), 10000)
-    )
+    workers = int(arguments[0]) if arguments else 100
+    episodes = int(arguments[1]) if len(arguments) > 1 else 10000
     fleet._WORKER["identity"] = IDENTITY
     with (
         tempfile.TemporaryDirectory() as base,

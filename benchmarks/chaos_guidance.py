@@ -2,9 +2,10 @@
 
     python benchmarks/chaos_guidance.py [REPEATS [EPISODES]]
 
-This benchmark uses a model of ``web-iscsi`` instead of a cluster. The model knows the phases of a failover, with the
-times measured on an idle host, and so the state in which each action strikes. Each seeded defect is a predicate over
-those hits. ``chaos_planted`` makes the same comparison on real clusters.
+Blind schedules are random, pairs try every two faults in succession, and guided schedules prefer what is still
+untested. This benchmark uses a model of ``web-iscsi`` instead of a cluster. The model knows the phases of a failover,
+with the times measured on an idle host, and so the cluster's state at each injection. Each seeded defect is a predicate
+over those injections. ``chaos_seeded_defects`` makes the same comparison on real clusters.
 """
 
 from __future__ import annotations
@@ -31,14 +32,14 @@ PHASES = (
     ("taking over: daemon", 4.2),
     ("degraded", 5.2),
 )
-BOOTS_S = 20.0
+BOOT_S = 20.0
 LENGTH_S = 60.0
 NODES = ("rs-01", "rs-02")
 STRATEGIES = ("blind", "pairs", "guided")
 
 
 @dataclass(frozen=True)
-class Hit:
+class Injection:
     """One action in the model: its time, the cluster's state, the target's role and the other active faults."""
 
     at: float
@@ -54,10 +55,10 @@ class Model:
     def __init__(self, generator: ScheduleGenerator) -> None:
         self._generator = generator
 
-    def play(self, schedule: Schedule) -> tuple[list[Hit], list[str]]:
-        """Return the hits of ``schedule`` and the sequence of cluster states."""
+    def run(self, schedule: Schedule) -> tuple[list[Injection], list[str]]:
+        """Return the injections of ``schedule`` and the sequence of cluster states."""
         active_node, lost_at, back_at, lost_node = "rs-01", None, 0.0, None
-        hits: list[Hit] = []
+        injections: list[Injection] = []
         states = ["steady"]
         active_faults: list[tuple[float, str]] = []
         waiting = [action for action in schedule.actions if action.at is None]
@@ -77,16 +78,16 @@ class Model:
                 continue  # the node is off
             running = frozenset(fault for until, fault in active_faults if until > at)
             role = "serves" if target == active_node else "stands by" if target in NODES else "other"
-            hits.append(Hit(at, action.fault, state, role, running))
+            injections.append(Injection(at, action.fault, state, role, running))
             states.append(state)
             footprint = self._generator.footprint(action, schedule.length)
             active_faults.append(
                 (footprint.end_s if action.at is not None else at + (action.lasts or 3.0), action.fault)
             )
-            loses = target in NODES and any(target in impact.lost | impact.victims for impact in footprint.impacts)
-            if loses and lost_at is None:
+            loses_node = target in NODES and any(target in impact.lost | impact.victims for impact in footprint.impacts)
+            if loses_node and lost_at is None:
                 lost_at, lost_node = at, target
-                back_at = at + max(action.lasts or 0.0, PHASES[-1][1]) + BOOTS_S
+                back_at = at + max(action.lasts or 0.0, PHASES[-1][1]) + BOOT_S
                 if target == active_node:
                     active_node = NODES[1 - NODES.index(target)]
                     states += [name for name, _ in PHASES]
@@ -96,22 +97,15 @@ class Model:
                         if self._anchor_offset_s(anchored.after) is not None
                     ]
                     waiting = []
-        return hits, states
+        return injections, states
 
     @staticmethod
     def _anchor_offset_s(anchor: str) -> float | None:
-        return {"fencing starts": 1.2}.get(
-            anchor,
-            2.2
-            if "mount" in anchor
-            else 3.6
-            if "VIP" in anchor
-            else 1.9
-            if "fenced" in anchor
-            else 8.0
-            if "boots" in anchor
-            else None,
-        )
+        """Return the seconds from a node loss to the event ``anchor``, or None if the model lacks that event."""
+        if anchor == "fencing starts":
+            return 1.2
+        offsets_s = {"mount": 2.2, "VIP": 3.6, "fenced": 1.9, "boots": 8.0}
+        return next((offset_s for keyword, offset_s in offsets_s.items() if keyword in anchor), None)
 
     @staticmethod
     def _target(action, active_node: str) -> str:
@@ -119,33 +113,33 @@ class Model:
         return active_node if node == ACTIVE_NODE_NOW else str(node)
 
 
-def _hit(fault: str | None = None, state: str = "", role: str = "", beside: str = "") -> Callable[[list[Hit]], bool]:
-    def rule(hits: list[Hit]) -> bool:
+def _exposed_by(fault: str | None = None, state: str = "", role: str = "", other_fault: str = "") -> Callable[[list[Injection]], bool]:
+    def rule(injections: list[Injection]) -> bool:
         return any(
-            (fault is None or hit.fault == fault)
-            and hit.state.startswith(state)
-            and (not role or hit.role == role)
-            and (not beside or beside in hit.active_faults)
-            for hit in hits
+            (fault is None or injection.fault == fault)
+            and injection.state.startswith(state)
+            and (not role or injection.role == role)
+            and (not other_fault or other_fault in injection.active_faults)
+            for injection in injections
         )
 
     return rule
 
 
 #: The seeded defects. A single fault in a steady cluster exposes none of them.
-DEFECTS: dict[str, Callable[[list[Hit]], bool]] = {
-    "stop of the service hangs only under load": _hit("service-kill", role="serves", beside="cpu-overload"),
-    "fencing device slow while a node is lost": _hit("power-off", beside="fence-device-slow"),
-    "standby can't start it: its log disk is full": _hit("power-off", role="serves", beside="disk-full"),
-    "a stun during the take-over of the file system": _hit("stun", "taking over: filesystem"),
-    "heartbeat trouble while fencing": _hit("network-cut", "fencing"),
-    "a daemon dies while the address is taken over": _hit("daemon-kill", "taking over: vip"),
-    "the session breaks while it is mounted": _hit("session-reset", "taking over"),
-    "an administrator moves the service while degraded": _hit("move", "degraded"),
-    "the clock jumps while detecting": _hit("clock-step", "detecting"),
-    "a second failure of the service while degraded": _hit("service-kill", "degraded", "serves"),
-    "standby while a disk is slow": _hit("standby", role="serves", beside="disk-delay"),
-    "a hang just as the daemon starts": _hit("hang", "taking over: daemon"),
+DEFECTS: dict[str, Callable[[list[Injection]], bool]] = {
+    "stop of the service hangs only under load": _exposed_by("service-kill", role="serves", other_fault="cpu-overload"),
+    "fencing device slow while a node is lost": _exposed_by("power-off", other_fault="fence-device-slow"),
+    "standby can't start it: its log disk is full": _exposed_by("power-off", role="serves", other_fault="disk-full"),
+    "a stun during the take-over of the file system": _exposed_by("stun", "taking over: filesystem"),
+    "heartbeat trouble while fencing": _exposed_by("network-cut", "fencing"),
+    "a daemon dies while the address is taken over": _exposed_by("daemon-kill", "taking over: vip"),
+    "the session breaks while it is mounted": _exposed_by("session-reset", "taking over"),
+    "an administrator moves the service while degraded": _exposed_by("move", "degraded"),
+    "the clock jumps while detecting": _exposed_by("clock-step", "detecting"),
+    "a second failure of the service while degraded": _exposed_by("service-kill", "degraded", "serves"),
+    "standby while a disk is slow": _exposed_by("standby", role="serves", other_fault="disk-delay"),
+    "a hang just as the daemon starts": _exposed_by("hang", "taking over: daemon"),
 }
 
 
@@ -173,18 +167,18 @@ def episodes_needed(
                 episode_seed,
                 LENGTH_S,
             )
-        hits, states = model.play(schedule)
+        injections, states = model.run(schedule)
         if guide:
             guide.learn(
                 schedule,
                 [
-                    (hit.state.partition(":")[0], hit.fault, hit.role, "+".join(sorted(hit.active_faults)))
-                    for hit in hits
+                    (injection.state.partition(":")[0], injection.fault, injection.role, "+".join(sorted(injection.active_faults)))
+                    for injection in injections
                 ],
                 states,
             )
         for name, rule in DEFECTS.items():
-            if name not in first_episodes and rule(hits):
+            if name not in first_episodes and rule(injections):
                 first_episodes[name] = number
     return {name: first_episodes.get(name, episodes + 1) for name in DEFECTS}
 

@@ -89,10 +89,11 @@ class SeededDefect:
 
     def record(self, schedule: Schedule, outcome: Outcome) -> None:
         """Record ``outcome`` if ``schedule`` belongs to this defect's campaign."""
-        if (schedule.topology, schedule.changes) == (
-            self.scenario_schedule.topology,
-            self.scenario_schedule.changes,
-        ) and (schedule == self._episode(number := _SEEDS.index(schedule.seed))):
+        scenario = self.scenario_schedule
+        if (schedule.topology, schedule.changes) != (scenario.topology, scenario.changes):
+            return
+        number = _SEEDS.index(schedule.seed)
+        if schedule == self._episode(number):
             self.outcomes[number] = outcome
 
     def next_episode(self) -> Schedule:
@@ -147,22 +148,24 @@ class SeededDefect:
             )
             return sum(similarity for _, similarity in chosen) + 8 * overlaps - penalty
 
-        return max(map(score, product(*([(-1, 0.0), *matches.items()] for matches in self._matches(schedule)))))
+        choices = [[(-1, 0.0), *matches.items()] for matches in self._matches(schedule)]  # -1: no matching action
+        return max(map(score, product(*choices)))
 
     def _action_similarity(self, wanted: Action, action: Action) -> float:
         """Score two actions. A different fault with a different impact scores 0, or 1 if both are administrative."""
         needed, impact = (self._generator.footprint(candidate, _LENGTH_S).impacts[0] for candidate in (wanted, action))
-        is_named = action.fault == wanted.fault
+        is_same_fault = action.fault == wanted.fault
         if needed == Impact():
-            return 4.0 * is_named
-        if needed != impact and not is_named:
+            return 4.0 * is_same_fault
+        if needed != impact and not is_same_fault:
             return float(family(action.fault) == family(wanted.fault) == "administration")
         lasts = math.inf if action.lasts is None else action.lasts
+        duration_s = math.inf if action.lasts is None else action.lasts
         values = [value for value in wanted.parameters.values() if isinstance(value, str)]
         shared = sum(value in action.parameters.values() for value in values) / max(1, len(values))
-        return (
-            is_named * (4 + 3 * shared) + 6 * (needed == impact) + 3 * min(1.0, lasts / max(1.0, wanted.lasts or 60.0))
-        )
+        duration_ratio = min(1.0, duration_s / max(1.0, wanted.lasts or 60.0))
+        # The weights are heuristic. An equal impact matters most.
+        return is_same_fault * (4 + 3 * shared) + 6 * (needed == impact) + 3 * duration_ratio
 
 
 def seeded_defects(runs: Path) -> Iterator[SeededDefect]:
@@ -181,10 +184,10 @@ def seeded_defects(runs: Path) -> Iterator[SeededDefect]:
         yield SeededDefect(facts["scenario"], schedule, invariants)
 
 
-def run_next_episodes(cases: list[SeededDefect], folder: Path, jobs: int) -> None:
+def run_next_episodes(defects: list[SeededDefect], folder: Path, jobs: int) -> None:
     """Run one more episode for each of ``cases``, as a new campaign under ``folder``."""
     schedules = list(
-        {dump_schedule(schedule): schedule for schedule in (case.next_episode() for case in cases)}.values()
+        {dump_schedule(schedule): schedule for schedule in (defect.next_episode() for defect in defects)}.values()
     )
     plan = replace(_PLAN, episodes=len(schedules))
     campaign_folder = folder / str(len(list(folder.glob(f"*/{NAME}"))))
@@ -203,7 +206,7 @@ def run_next_episodes(cases: list[SeededDefect], folder: Path, jobs: int) -> Non
         ).run()
 
 
-def load_outcomes(cases: list[SeededDefect], folder: Path) -> None:
+def load_outcomes(defects: list[SeededDefect], folder: Path) -> None:
     """Record in ``cases`` the outcomes of all episodes under ``folder``."""
     for path in folder.glob(f"*/{NAME}"):
         with closing(CampaignStore(path.parent, _PLAN)) as store:
@@ -212,19 +215,19 @@ def load_outcomes(cases: list[SeededDefect], folder: Path) -> None:
                 for entry in store.episodes()
                 if entry.outcome is not None
             ]
-        for case, (schedule, outcome) in product(cases, results):
-            case.record(schedule, outcome)
+        for defect, (schedule, outcome) in product(defects, results):
+            defect.record(schedule, outcome)
 
 
-def _result(case: SeededDefect) -> tuple[str, str]:
+def _result(defect: SeededDefect) -> tuple[str, str]:
     """Return the result for ``case`` and its details."""
-    if case.never_generated:
-        return "out of reach", f"never generated: {', '.join(case.never_generated)}"
-    if case.detecting_episode is not None:
-        broken = case.invariants & set(case.outcomes[case.detecting_episode].broken)
-        return "found", f"episode {case.detecting_episode}: {', '.join(sorted(broken))}"
-    others = sorted({name for outcome in case.outcomes.values() for name in outcome.broken})
-    return "not found", f"{len(case.outcomes)} run" + (f"; they violated: {', '.join(others)}" if others else "")
+    if defect.never_generated:
+        return "out of reach", f"never generated: {', '.join(defect.never_generated)}"
+    if defect.detecting_episode is not None:
+        violated = defect.invariants & set(defect.outcomes[defect.detecting_episode].broken)
+        return "found", f"episode {defect.detecting_episode}: {', '.join(sorted(violated))}"
+    others = sorted({name for outcome in defect.outcomes.values() for name in outcome.broken})
+    return "not found", f"{len(defect.outcomes)} run" + (f"; they violated: {', '.join(others)}" if others else "")
 
 
 def main() -> int:
@@ -236,21 +239,21 @@ def main() -> int:
     parser.add_argument("--only", default="", metavar="WORD")
     parser.add_argument("-o", "--output", type=Path, default=Path("reports/chaos/known-bad"), metavar="DIR")
     options = parser.parse_args()
-    cases = [case for case in seeded_defects(options.runs) if options.only in case.title]
-    if not cases:
+    defects = [defect for defect in seeded_defects(options.runs) if options.only in defect.title]
+    if not defects:
         parser.error(f"{options.runs} contains no run of a known-bad scenario")
     try:
         for _ in range(options.most):
-            load_outcomes(cases, options.output)
-            if remaining := [case for case in cases if case.detecting_episode is None and not case.never_generated]:
+            load_outcomes(defects, options.output)
+            if remaining := [defect for defect in defects if defect.detecting_episode is None and not defect.never_generated]:
                 run_next_episodes(remaining, options.output.absolute(), options.jobs)
     except KeyboardInterrupt:
         log_progress("interrupted; these are the results so far")
-    load_outcomes(cases, options.output)
+    load_outcomes(defects, options.output)
     print("| defect | topology | result | details |\n|---|---|---|---|")
-    for case in cases:
-        print(f"| {case.title} | {case.scenario_schedule.topology} | {' | '.join(_result(case))} |")
-    print("\n" + ", ".join(f"{count} {value}" for value, count in Counter(_result(case)[0] for case in cases).items()))
+    for defect in defects:
+        print(f"| {defect.title} | {defect.scenario_schedule.topology} | {' | '.join(_result(defect))} |")
+    print("\n" + ", ".join(f"{count} {value}" for value, count in Counter(_result(defect)[0] for defect in defects).items()))
     return 0
 
 

@@ -2,10 +2,10 @@
 
     .venv/bin/python -m benchmarks.failover_error [--count 100] [--seed 1] [--cluster TOPOLOGY]
 
-The benchmark injects outages of known length by dropping the client's packets in the fabric. It prints the median, p95
-and maximum error, and whether each error is within its reported bound. The target is a plain HTTP server in a temporary
-fabric, or with --cluster the service of a real cluster. The exit status is 1 if p95 is above 20 ms, an error exceeds
-its bound, or an outage was missed.
+The benchmark injects outages of known length by dropping the client's packets in the fabric (the run's virtual
+network). It prints the median, p95 and maximum error, and whether each error is within its reported bound. The target
+is a plain HTTP server in a temporary fabric, or with --cluster the service of a real cluster. The exit status is 1 if
+p95 is above 20 ms, an error exceeds its bound, or an outage was missed.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def main() -> int:
 def measure(count: int, seed: int, cluster: str | None = None) -> list[calibration.Comparison]:
     """Inject ``count`` outages of known length and compare each with the reported one."""
     with contextlib.ExitStack() as stack:
-        log, fabric, topology = stack.enter_context(_cluster(cluster) if cluster else _plain())
+        log, fabric, topology = stack.enter_context(_real_cluster(cluster) if cluster else _plain_http_server())
         service = next(service for service in topology.services.values() if service.vip)
         switch = calibration.Switch(fabric)
         stack.callback(switch.close)
@@ -74,7 +74,7 @@ def measure(count: int, seed: int, cluster: str | None = None) -> list[calibrati
 
 
 @contextlib.contextmanager
-def _plain() -> Iterator[tuple]:
+def _plain_http_server() -> Iterator[tuple]:
     topology = load_topology("web-iscsi")
     identity, log = secrets.token_hex(4), EventLog()
     journal = Journal(state_dir() / "journal" / f"{identity}.jsonl")
@@ -98,7 +98,7 @@ def _plain() -> Iterator[tuple]:
 
 
 @contextlib.contextmanager
-def _cluster(name: str) -> Iterator[tuple]:
+def _real_cluster(name: str) -> Iterator[tuple]:
     from fenceline.cluster.cluster import Cluster, ClusterOptions
     from fenceline.core.progress import Progress
 

@@ -2,6 +2,7 @@
 
     .venv/bin/python -m benchmarks.headline [--runs 3] [--driver uml --driver libvirt]
 
+In the headline scenario, the active node's heartbeat network is cut, the node is fenced and the service fails over.
 Each run is a separate pytest process with a new cluster and a cached guest image. Drivers alternate, so that drift in
 the host's speed affects all of them. Each row shows the minimum, median and maximum.
 """

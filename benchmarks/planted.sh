@@ -1,15 +1,15 @@
-# Defects of a resource agent that no single fault shows; benchmarks/chaos_planted.py has nginx's agent read this first.
-# Each is of a kind that agents have. When one strikes, the service's data need a repair by hand: it starts nowhere.
-# ARMED, set before, names those that are planted.
+# Seeded defects for a resource agent. No single fault exposes them, and each is of a kind that real agents have.
+# benchmarks/chaos_seeded_defects.py makes the nginx agent source this file, with the enabled defects in ARMED.
+# A defect that triggers ("strike") marks the service's data as damaged, and the service then starts on no node.
 DATA=/srv/www/.state LOCK=/var/lib/web.lock STARTED=/run/web.started
-WORK_MS=1500 # that a start recovers, and a stop flushes
+WORK_MS=1500 # how long a start takes to recover the data, and a stop to flush it
 
 strike() {
     case " $ARMED " in *" $1 "*) [ -e $DATA/damaged ] || { echo "<2>planted: $1" >/dev/kmsg; mark damaged; } ;; esac
 }
 mark() { echo "${2:-}" >$DATA/$1; sync -f $DATA; }
 up_ms() { read -r up _ </proc/uptime; echo "${up%.*}${up#*.}0" | sed 's/^0*//'; }
-# Marks the data as being worked on meanwhile; fails where that took much longer than it should.
+# Marks the data as busy for WORK_MS. Fails if that took much longer.
 work() {
     mark "$1"; begun=$(up_ms)
     sleep ${WORK_MS}e-3
@@ -45,7 +45,7 @@ monitor)
     ;;
 stop)
     if [ -e $STARTED ]; then
-        if ! pgrep -f '^nginx: master' >/dev/null; then # not by its name: the agent has the same
+        if ! pgrep -f '^nginx: master' >/dev/null; then # the name alone would match the agent too
             [ ! -e $DATA/crashed ] || strike failures-never-expire
             [ ! -e $STARTED.cold ] || [ $(($(up_ms) - $(cat $STARTED.cold))) -gt 8000 ] || strike killed-after-a-takeover
             mark crashed

@@ -1,10 +1,10 @@
-"""Kill runs on UML clusters with SIGKILL, reap them, and report anything left on the host.
+"""Kill runs on UML clusters with SIGKILL, clean up as ``fenceline reap`` does, and report anything left on the host.
 
     flock /tmp/real-cluster.lock .venv/bin/python -m benchmarks.reap_kill [--runs 30] [--seed 1] [--life 19]
 
-A third of the runs are killed when their journal reaches a random length, and the others at a random time. Each run has
-a separate state folder, so that other runs on the host are not affected. The benchmark looks for leftover processes,
-namespaces (with their taps), mounts, loop devices, sockets and files. The exit status is 1 if it finds any.
+A third of the runs are killed when their undo journal reaches a random length, and the others at a random time. Each
+run has a separate state folder, so that other runs on the host are not affected. The benchmark looks for leftover
+processes, namespaces (with their taps), mounts, loop devices, sockets and files. The exit status is 1 if it finds any.
 """
 
 from __future__ import annotations
@@ -60,26 +60,31 @@ def main() -> int:
     )
     options = parser.parse_args()
     rng = random.Random(options.seed)
-    total: list[str] = []
+    all_leftovers: list[str] = []
     killed = 0
     for number in range(1, options.runs + 1):
-        lines = rng.randint(1, 12) if number % 3 == 0 else None
-        seconds = rng.uniform(0.3, options.life)
+        journal_lines = rng.randint(1, 12) if number % 3 == 0 else None
+        kill_after_s = rng.uniform(0.3, options.life)
         with tempfile.TemporaryDirectory(prefix="reap-kill-") as folder:
-            was_alive, moment, leftovers = kill_and_reap(Path(folder), lines, seconds, options.life)
+            was_alive, moment, leftovers = kill_and_reap(Path(folder), journal_lines, kill_after_s, options.life)
         killed += was_alive
-        total += leftovers
+        all_leftovers += leftovers
         print(
             f"run {number} of {options.runs}: {moment}, {'killed' if was_alive else 'already finished'}; residue: "
             f"{', '.join(leftovers) or 'none'}",
             flush=True,
         )
-    print(f"{options.runs} clusters, {killed} killed while running; residue: {len(total)}")
-    return int(bool(total))
+    print(f"{options.runs} clusters, {killed} killed while running; residue: {len(all_leftovers)}")
+    return int(bool(all_leftovers))
 
 
-def kill_and_reap(folder: Path, lines: int | None, seconds: float, life_s: float) -> tuple[bool, str, list[str]]:
-    """Start, kill and reap one run. Return whether it was still running, when it was killed, and its leftovers."""
+def kill_and_reap(folder: Path, journal_lines: int | None, kill_after_s: float, run_duration_s: float) -> tuple[bool, str, list[str]]:
+    """Start, kill and reap one run. It is killed when its journal has ``journal_lines``, or else after
+    ``kill_after_s``.
+
+    Returns:
+        (whether it was still running, a description of when it was killed, its leftovers)
+    """
     state = folder / "state"
     start = time.monotonic()
     # No terminal and a separate session, as in CI.
@@ -92,8 +97,8 @@ def kill_and_reap(folder: Path, lines: int | None, seconds: float, life_s: float
         stderr=subprocess.DEVNULL,
         env={**os.environ, "FENCELINE_STATE": str(state)},
     )
-    while time.monotonic() - start < (3 * life_s if lines else seconds) and child.poll() is None:
-        if lines and sum(len(path.read_bytes().splitlines()) for path in state.glob("journal/*")) >= lines:
+    while time.monotonic() - start < (3 * run_duration_s if journal_lines else kill_after_s) and child.poll() is None:
+        if journal_lines and sum(len(path.read_bytes().splitlines()) for path in state.glob("journal/*")) >= journal_lines:
             break
         time.sleep(0.002)
     elapsed_s = time.monotonic() - start
@@ -120,7 +125,7 @@ def kill_and_reap(folder: Path, lines: int | None, seconds: float, life_s: float
     leftovers += (
         residue(names, groups) + _loop_devices([*names, str(folder)]) + [str(path) for path in state.glob("journal/*")]
     )
-    return was_alive, f"at {elapsed_s:.1f} s" + (f", {lines} lines of journal" if lines else "") + failed, leftovers
+    return was_alive, f"at {elapsed_s:.1f} s" + (f", {journal_lines} lines of journal" if journal_lines else "") + failed, leftovers
 
 
 def residue(names: list[str], groups: list[tuple[int, int]]) -> list[str]:

@@ -149,15 +149,15 @@ def measure(topology: Topology, driver: str, figures: Figures) -> None:
             text=True,
             check=False,
         )
-        folders = sorted(Path(scratch, "runs").glob("*/verdict.json"))
-        if not folders:
+        verdict_files = sorted(Path(scratch, "runs").glob("*/verdict.json"))
+        if not verdict_files:
             print(process.stdout[-3000:], process.stderr[-3000:], sep="\n", file=sys.stderr)
             figures.failures[BRING_UP]["no run produced a verdict"] += 1
-        for verdict in folders:
-            _read(verdict.parent, figures)
+        for verdict_file in verdict_files:
+            _add_run_figures(verdict_file.parent, figures)
 
 
-def _read(folder: Path, figures: Figures) -> None:
+def _add_run_figures(folder: Path, figures: Figures) -> None:
     name = json.loads((folder / "run.json").read_text())["scenario"]
     judgement = json.loads((folder / "verdict.json").read_text())
     if judgement["verdict"] != "PASS":

@@ -5,7 +5,8 @@
 A run has three phases: power-on until the cluster is healthy, ``--idle`` seconds without faults, and a power cut of the
 active node until a client gets a reply again. Each row shows virtual and real seconds, the CPU seconds of the guests
 and of the harness, and the simulation's share of all CPU time (the harness without its observers). Later runs are
-compared with the first by the calendar's steps, their digest and the event log. The exit status is 1 if they differ.
+compared with the first by the steps of the simulation's event queue (the calendar), their digest and the event log. The
+exit status is 1 if they differ.
 """
 
 from __future__ import annotations
@@ -29,20 +30,20 @@ from fenceline.machines.virtual.calendar import Calendar
 from fenceline.model.load import load_topology
 from fenceline.observe.log import EventLog
 
-_TICKS = os.sysconf("SC_CLK_TCK")
+_TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 
 
 @dataclass
 class Run:
     """The measurements of one run: a row for each phase, and a fingerprint that identical runs share."""
 
+    #: (name, virtual s, real s, guest CPU s, harness CPU s, simulation CPU s)
     phases: list[tuple[str, float, float, float, float, float]] = field(default_factory=list)
     fingerprint: tuple = ()
     simulation_cpu_s: float = 0.0  # seconds so far
 
     def count_steps_of(self, calendar: Calendar) -> None:
-        """Add the CPU time of each calendar step to ``simulation_cpu_s``. All simulation work happens in these
-        steps."""
+        """Add the CPU time of each calendar step, where all simulation work happens, to ``simulation_cpu_s``."""
         step = calendar.step
 
         def timed() -> bool:
@@ -55,26 +56,27 @@ class Run:
         calendar.step = timed
 
 
-def guests_cpu(cluster: Cluster) -> Counter[int]:
+def guest_cpu_seconds(cluster: Cluster) -> Counter[int]:
     """Return the CPU seconds used by each running machine, by process group."""
     groups = {os.getpgid(machine.pid) for machine in cluster.machines.values() if machine.pid}
     cpu_s: Counter[int] = Counter()
     for entry in os.listdir("/proc"):
         with contextlib.suppress(OSError):
             if entry.isdigit():
+                # After the command name, field 2 is the process group and 11 to 14 are the CPU times (proc(5)).
                 stat_fields = Path(f"/proc/{entry}/stat").read_text().rpartition(")")[2].split()
                 if int(stat_fields[2]) in groups:
-                    cpu_s[int(stat_fields[2])] += sum(map(int, stat_fields[11:15])) / _TICKS
+                    cpu_s[int(stat_fields[2])] += sum(map(int, stat_fields[11:15])) / _TICKS_PER_S
     return cpu_s
 
 
 @contextlib.contextmanager
 def measure_phase(run: Run, cluster: Cluster, name: str) -> Iterator[None]:
     """Measure one phase. Guest CPU time counts only machines that still run at its end."""
-    clock, guests, harness = cluster.clock, guests_cpu(cluster), time.process_time()
+    clock, guests, harness = cluster.clock, guest_cpu_seconds(cluster), time.process_time()
     virtual, real, simulation = clock.now(), time.monotonic(), run.simulation_cpu_s
     yield
-    cpu_s = sum(seconds - guests[pid] for pid, seconds in guests_cpu(cluster).items())
+    cpu_s = sum(seconds - guests[pid] for pid, seconds in guest_cpu_seconds(cluster).items())
     run.phases.append(
         (
             name,
@@ -87,7 +89,7 @@ def measure_phase(run: Run, cluster: Cluster, name: str) -> Iterator[None]:
     )
 
 
-def measure(topology_name: str, seed: int, idle: float) -> Run:
+def measure(topology_name: str, seed: int, idle_s: float) -> Run:
     """Run the three phases on a new cluster."""
     run, topology = Run(), load_topology(topology_name)
     with tempfile.TemporaryDirectory() as folder:
@@ -98,16 +100,16 @@ def measure(topology_name: str, seed: int, idle: float) -> Run:
             with measure_phase(run, cluster, "power-on until healthy"):
                 cluster.up()
             with measure_phase(run, cluster, "idle"):
-                cluster.clock.sleep(idle)
+                cluster.clock.sleep(idle_s)
             service = next(iter(topology.services))
-            owner, since = cluster.state().owners(service)[0], cluster.clock.now_ns()
+            owner, cut_ns = cluster.state().owners(service)[0], cluster.clock.now_ns()
             with measure_phase(run, cluster, "power cut until answered"):
                 cluster.machines[owner].power_off()
                 log.wait_for(
                     lambda event: event.kind == "reply" and event.data["ok"] and event.node not in (None, owner),
                     120,
                     "a reply from another node",
-                    since,
+                    cut_ns,
                 )
             calendar = cluster.clock.calendar
             steps = calendar.steps, f"{calendar.digest:08x}"

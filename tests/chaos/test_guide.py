@@ -42,7 +42,7 @@ def test_guided_schedules_hit_more_transient_states(generator):
         return sum(
             hit.state not in ("steady", "degraded")
             for schedule in schedules
-            for hit in Model(generator).play(schedule)[0]
+            for hit in Model(generator).run(schedule)[0]
         )
 
     guide = Guide(Counter({STEADY: 50}))

@@ -47,13 +47,13 @@ def run_episodes(name: str, folder: Path) -> None:
 
     The cluster is reused from one episode to the next, which takes a fraction of the time.
     """
-    repertoire = ScheduleGenerator(load_topology(name), load_profile("everything"), None, "everything")
+    generator = ScheduleGenerator(load_topology(name), load_profile("everything"), None, "everything")
     first_seed = 1000 * (TOPOLOGIES.index(name) + 1)
     schedules = (
-        repertoire.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100)
+        generator.generate(seed, _EPISODE_LENGTH_S, "virtual") for seed in range(first_seed, first_seed + 100)
     )
     wanted = [schedule for schedule in schedules if schedule.actions][: _FEWER_EPISODES.get(name, _EPISODES)]
     folder.mkdir(parents=True, exist_ok=True)
-    with episode_runner(folder, current_project(), "virtual", None, None, lambda _: None, reuse_worlds=True) as stage:
+    with episode_runner(folder, current_project(), "virtual", None, None, lambda _: None, reuse_worlds=True) as runner:
         for schedule in wanted:
-            print(f"{name}, seed {schedule.seed}: {stage.run(schedule, 'corpus').verdict}", flush=True)
+            print(f"{name}, seed {schedule.seed}: {runner.run(schedule, 'corpus').verdict}", flush=True)

@@ -168,9 +168,9 @@ def test_a_disconnected_client_is_noticed():
     handler.request = server_end
     server_end.settimeout(10)  # as while reading a request
     with server_end:
-        assert not handler._has_left()
+        assert not handler._has_disconnected()
         client_end.close()
-        assert handler._has_left()
+        assert handler._has_disconnected()
 
 
 def up_process(tmp_path: Path, behaviour: str) -> tuple[subprocess.Popen, control.ClusterInfo]:

@@ -50,7 +50,7 @@ class ClusterInfo:
     Attributes:
         pid: The supervisor's process id.
         run: The run folder.
-        since: When it was started, as ISO time.
+        since: When the cluster was started, as ISO time.
         namespace: Its network namespace. Empty until it is ready.
         folder: Its scratch folder, which has the SSH key. Empty until it is ready.
         has_own_time: Whether it runs in virtual time, which advances only during a request.
@@ -128,9 +128,9 @@ class NameLock:
 
     def publish(self, info: ClusterInfo) -> None:
         """Write ``info`` where other processes find it."""
-        draft = _file(self.name, ".new")
-        draft.write_text(json.dumps(asdict(info)) + "\n")
-        draft.replace(_file(self.name, ".json"))
+        temporary = _file(self.name, ".new")
+        temporary.write_text(json.dumps(asdict(info)) + "\n")
+        temporary.replace(_file(self.name, ".json"))
 
     def listen(self) -> socket.socket:
         """Return a listening socket for this cluster's requests."""
@@ -170,7 +170,7 @@ def _short_path(name: str) -> Iterator[str]:
 
 
 @contextlib.contextmanager
-def _if_dead(name: str) -> Iterator[bool]:
+def _lock_if_dead(name: str) -> Iterator[bool]:
     """Yield whether no supervisor holds ``name``. If so, none can take it until the block ends."""
     try:
         fd = os.open(_file(name, ".lock"), os.O_RDWR | os.O_CLOEXEC)
@@ -187,7 +187,7 @@ def running_clusters() -> list[ClusterInfo]:
     """Return the clusters whose supervisor is alive, sorted by name. This includes those that are still starting."""
     clusters = []
     for path in sorted(clusters_dir().glob("*.json")):
-        with _if_dead(path.stem) as dead:
+        with _lock_if_dead(path.stem) as dead:
             if not dead:
                 with contextlib.suppress(OSError, ValueError, TypeError):
                     clusters.append(ClusterInfo(**json.loads(path.read_text())))
@@ -198,7 +198,7 @@ def stop_starting_cluster(info: ClusterInfo) -> None:
     """Send SIGTERM to the cluster's supervisor, provided that it still holds the name."""
 
     def is_alive() -> bool:
-        with _if_dead(info.name) as dead:
+        with _lock_if_dead(info.name) as dead:
             return not dead
 
     send(info.pid, signal.SIGTERM, is_alive)
@@ -207,19 +207,19 @@ def stop_starting_cluster(info: ClusterInfo) -> None:
 def dead_names() -> list[str]:
     """Return the names of the clusters whose supervisor was killed."""
     names = {path.stem for suffix in _SUFFIXES for path in clusters_dir().glob(f"*{suffix}")}
-    dead_ones = []
+    unsupervised = []
     for name in sorted(names):
-        with _if_dead(name) as dead:
+        with _lock_if_dead(name) as dead:
             if dead:
-                dead_ones.append(name)
-    return dead_ones
+                unsupervised.append(name)
+    return unsupervised
 
 
 def remove_dead() -> list[str]:
     """Remove the locks and sockets of killed supervisors, and return their names. ``reap`` removes their machines."""
     removed = []
     for name in dead_names():
-        with _if_dead(name) as dead:
+        with _lock_if_dead(name) as dead:
             if dead:
                 _remove(name)
                 removed.append(name)
@@ -245,7 +245,7 @@ def find(name: str | None, node: str | None = None) -> ClusterInfo:
             matches = [info for info in matches if node in nodes_of(info)] or matches
         if len(matches) > 1:
             raise ControlError(
-                f"{len(matches)} clusters are up; name one of them: {', '.join(e.name for e in matches)}"
+                f"{len(matches)} clusters are up; name one of them: {', '.join(info.name for info in matches)}"
             )
     return matches[0]
 

@@ -1,7 +1,7 @@
-"""Starts a supervisor, and implements both ends of the pipe on which it reports its progress.
+"""Starts a supervisor (the background process that owns a cluster), and implements both ends of its progress pipe.
 
-The supervisor writes lines of JSON: {"say": ...}, and finally {"ready": true} or {"error": ..., "detail": ...}. If the
-reader goes away before the cluster is ready, the supervisor removes the cluster.
+The supervisor writes lines of JSON: {"say": progress text}, and finally {"ready": true} or {"error": ..., "detail":
+...}. If the reader goes away before the cluster is ready, the supervisor removes the cluster.
 """
 
 from __future__ import annotations
@@ -20,12 +20,19 @@ from fenceline.core.errors import ClusterError, FencelineError
 from fenceline.host.process import send, signal_child
 from fenceline.lab.control import ClusterInfo, find
 
-SUPERVISOR = (sys.executable, "-c", "import sys; from fenceline.lab.supervisor import main; sys.exit(main())")
+SUPERVISOR_COMMAND = (sys.executable, "-c", "import sys; from fenceline.lab.supervisor import main; sys.exit(main())")
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterSpec:
-    """The cluster to start. ``topology`` is plain data, and ``run`` is an existing run folder."""
+    """The cluster to start.
+
+    Attributes:
+        topology: The topology as plain data.
+        run: An existing run folder.
+        uri: The libvirt connection.
+        debs: Debian packages to add to the guest image.
+    """
 
     name: str
     topology: dict[str, Any]
@@ -75,11 +82,11 @@ class StartupPipe:
             self._fd = -1
 
 
-def launch(spec: ClusterSpec, log_progress: Callable[[str], None], command: Sequence[str] = SUPERVISOR) -> ClusterInfo:
+def launch(spec: ClusterSpec, log_progress: Callable[[str], None], command: Sequence[str] = SUPERVISOR_COMMAND) -> ClusterInfo:
     """Start a cluster in the background, and return when it is ready.
 
     Raises:
-        FencelineError: If it did not start. Nothing is left of it.
+        FencelineError: If the cluster did not start. It leaves nothing behind.
         KeyboardInterrupt: After the cluster has been removed again.
     """
     read_end, write_end = os.pipe()
@@ -100,7 +107,7 @@ def launch(spec: ClusterSpec, log_progress: Callable[[str], None], command: Sequ
         try:
             child.stdin.write(json.dumps(asdict(spec)).encode())
             child.stdin.close()
-            _follow(lines, child, log_progress, log)
+            _wait_until_ready(lines, child, log_progress, log)
         except BrokenPipeError as error:
             raise ClusterError(f"the supervisor ended at once; its log: {log}") from error
         except KeyboardInterrupt:
@@ -109,7 +116,7 @@ def launch(spec: ClusterSpec, log_progress: Callable[[str], None], command: Sequ
     return find(spec.name)
 
 
-def _follow(lines: Iterable[str], child: subprocess.Popen, log_progress: Callable[[str], None], log: Path) -> None:
+def _wait_until_ready(lines: Iterable[str], child: subprocess.Popen, log_progress: Callable[[str], None], log: Path) -> None:
     for line in lines:
         message = json.loads(line)
         if "say" in message:

@@ -12,12 +12,12 @@ from fenceline.core.errors import ClusterError
 
 
 class MainThread:
-    """A queue of work for the main thread. Virtual time stands still while the queue is empty."""
+    """A queue of work for the main thread. Virtual time is paused while the queue is empty."""
 
     def __init__(self) -> None:
         self._queue: SimpleQueue[tuple[Future, Callable[[], Any]] | None] = SimpleQueue()
         self._lock = threading.Lock()
-        self._is_over = False
+        self._is_closed = False
 
     def call(self, work: Callable[[], Any]) -> Any:
         """Run ``work`` in the main thread, and return its result or raise its exception.
@@ -27,8 +27,8 @@ class MainThread:
         """
         future: Future = Future()
         with self._lock:
-            if self._is_over:
-                raise ClusterError("it is being taken down")
+            if self._is_closed:
+                raise ClusterError("the cluster is being taken down")
             self._queue.put((future, work))
         return future.result()
 
@@ -44,6 +44,6 @@ class MainThread:
     def end(self) -> None:
         """Accept no more work. This may be repeated."""
         with self._lock:
-            if not self._is_over:
-                self._is_over = True
+            if not self._is_closed:
+                self._is_closed = True
                 self._queue.put(None)

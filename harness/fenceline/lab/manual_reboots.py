@@ -25,7 +25,7 @@ class ManualRebootWatcher:
         self._cluster, self._log = cluster, log
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
-        self._down_nodes: dict[str, str] = {}  # The id of each node's fault.
+        self._down_nodes: dict[str, str] = {}  # {node: id of its fault}
         log.listeners.append(self._on_event)
 
     def _on_event(self, event: Event) -> None:
@@ -45,7 +45,7 @@ class ManualRebootWatcher:
                 return
             fault_id = self._down_nodes[event.node] = f"by hand {next(self._numbers)}"
         self._record(
-            event.t_ns - 1,
+            event.t_ns - 1,  # the cause must precede the shutdown in the log
             "fault.begin",
             fault_id,
             fault="by-hand",

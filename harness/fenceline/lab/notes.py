@@ -1,4 +1,4 @@
-"""Marks periods in which a person or another tool changes a running cluster.
+"""Implements ``fenceline note``, which marks periods in which a person or another tool changes a running cluster.
 
 Such a period is logged as a fault that may do anything, so only the safety invariants are checked in it.
 """
@@ -49,7 +49,7 @@ class Notes:
                 fault=name,
                 targets=[],
                 params={},
-                outsider=True,
+                outsider=True,  # not injected by Fenceline
                 cost=manual_changes(self._cluster.topology).as_dict(),
             )
             self._record("fault.injected", fault_id)

@@ -58,11 +58,11 @@ class _Handler(socketserver.BaseRequestHandler):
             request = None
         if not isinstance(request, dict):
             return  # The client does not speak this protocol.
-        reply = self.server.answer(request, self._has_left)
+        reply = self.server.answer(request, self._has_disconnected)
         with contextlib.suppress(OSError):  # The client may have disconnected.
             self.request.sendall(json.dumps(reply).encode() + b"\n")
 
-    def _has_left(self) -> bool:
+    def _has_disconnected(self) -> bool:
         """Return whether the client has disconnected. A waiting client sends nothing, so readable means closed."""
         poll = select.poll()
         poll.register(self.request, select.POLLIN)

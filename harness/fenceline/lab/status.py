@@ -18,12 +18,15 @@ from fenceline.stacks.state import ClusterState
 
 
 def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, Any]:
-    """Return the current status. If the cluster software does not answer, its fields are None and ``problem`` says
-    why."""
+    """Return the current status.
+
+    If the cluster software does not answer, its fields are None and ``problem`` says why. ``coordinator`` is
+    Pacemaker's DC, and ``seen_by`` is the node that was queried.
+    """
     state: ClusterState | None = None
     problem = None
     try:
-        state = _best_view(cluster)
+        state = _best_known_state(cluster)
     except FencelineError as error:
         problem = error.message
     downtimes = certain_outages(outages(build_history(log.events(), cluster.topology)))
@@ -35,9 +38,9 @@ def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, 
         "problem": problem,
         "failures": list(state.failures) if state else [],
         "free_addresses": _free_addresses(cluster.topology),
-        "nodes": [_node(cluster, node, state) for node in cluster.topology.nodes],
+        "nodes": [_node_status(cluster, node, state) for node in cluster.topology.nodes],
         "resources": [asdict(resource) for resource in state.resources] if state else [],
-        "services": [_service(cluster, service, state) for service in cluster.topology.services],
+        "services": [_service_status(cluster, service, state) for service in cluster.topology.services],
         "faults": [fault_status(active, cluster.clock.now_ns()) for active in cluster.faults.active],
         "outages": len(downtimes),
         "last_outage": asdict(downtimes[-1]) if downtimes else None,
@@ -45,14 +48,15 @@ def cluster_status(cluster: Any, log: EventLog, info: ClusterInfo) -> dict[str, 
     }
 
 
-def _best_view(cluster: Any) -> ClusterState:
+def _best_known_state(cluster: Any) -> ClusterState:
     """Return the state as a quorate member sees it, if there is one. A node that is booting or cut off knows little."""
     first = cluster.state()
     if first.quorate:
         return first
     for node in cluster.topology.cluster_nodes:
         quorum = cluster.agents.quorum_of(node)
-        if node != first.seen_by and quorum and quorum["quorate"] and cluster.is_running(node):
+        is_quorate = quorum and quorum["quorate"]
+        if node != first.seen_by and is_quorate and cluster.is_running(node):
             with contextlib.suppress(FencelineError):
                 return cluster.stack.state(node)
     return first
@@ -68,8 +72,8 @@ def _free_addresses(topology: Topology) -> dict[str, dict[str, str]]:
     }
 
 
-def _node(cluster: Any, node: str, state: ClusterState | None) -> dict[str, Any]:
-    member = next((m for m in state.members if m.name == node), None) if state else None
+def _node_status(cluster: Any, node: str, state: ClusterState | None) -> dict[str, Any]:
+    member = next((member for member in state.members if member.name == node), None) if state else None
     flags = ("online", "standby", "pending", "unclean", "maintenance")
     return {
         "name": node,
@@ -78,16 +82,20 @@ def _node(cluster: Any, node: str, state: ClusterState | None) -> dict[str, Any]
         "address": str(management_address(cluster.topology, node)),
         "bmc": bmc_settings(cluster.topology, cluster.bmc_password).get(node),
         "coordinator": bool(state and state.coordinator == node),
-        # The node's last report, which is stale if it is not running.
+        # The quorum that the node itself last reported. That report is stale if the node is not running.
         "own_quorum": cluster.agents.quorum_of(node) if cluster.is_running(node) else None,
         **{flag: getattr(member, flag) if member else None for flag in flags},
     }
 
 
-def _service(cluster: Any, service: str, state: ClusterState | None) -> dict[str, Any]:
+def _service_status(cluster: Any, service: str, state: ClusterState | None) -> dict[str, Any]:
     settings = cluster.topology.services[service]
     vip = str(settings.vip.address) if settings.vip else None
     owner = state.owner(service) if state else None
+    if state and settings.active == "all":
+        owners = list(state.owners(service))
+    else:
+        owners = [owner] if owner else []
     # The last report of a node that is off is stale.
     holders = [
         node
@@ -99,7 +107,7 @@ def _service(cluster: Any, service: str, state: ClusterState | None) -> dict[str
     return {
         "name": service,
         "owner": owner,
-        "owners": list(state.owners(service)) if state and settings.active == "all" else [owner] if owner else [],
+        "owners": owners,
         "vip": vip,
         "vip_holders": holders,
         "port": settings.port,

@@ -44,6 +44,7 @@ _FAULT_TIMEOUT_S = 60.0  # How long the shutdown waits for a fault that is being
 _COMMAND_TIMEOUT_S = 600.0  # How long a command in a machine may take.
 _STEP_S = 10.0  # The virtual time between two checks for cancellation.
 _SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+_EXIT_INTERRUPTED = 130  # 128 + SIGINT, as in a shell.
 
 
 class Stopped(BaseException):
@@ -70,10 +71,10 @@ class Supervisor:
         self._cluster: Any = None
         self._fault_lock = threading.Lock()
         self._is_building = True
-        self._end = threading.Event()
+        self._shutdown_requested = threading.Event()
         self._main = MainThread()
-        self._by_request = False
-        self._ended = threading.Event()
+        self._is_down_requested = False
+        self._shutdown_finished = threading.Event()
         self._judgement: Judgement | None = None
         self._problems: list[str] = []
         self.info = ClusterInfo(
@@ -96,7 +97,7 @@ class Supervisor:
             self._bring_up()
         except Stopped:
             self._pipe.error(f"{self.spec.name}: stopped during its start, and taken down again")
-            return 130
+            return _EXIT_INTERRUPTED
         except Exception as error:
             self._pipe.error(*_message_and_detail(error))
             return 1
@@ -120,7 +121,7 @@ class Supervisor:
             raise Stopped("stopped by a signal")
 
     def _request_shutdown(self) -> None:
-        self._end.set()
+        self._shutdown_requested.set()
         self._main.end()
 
     def _bring_up(self) -> None:
@@ -175,7 +176,7 @@ class Supervisor:
             server.shutdown()
             # Release the name before ``down`` gets its reply, so that a following ``up`` can take it.
             self._name_lock.release()
-            self._ended.set()
+            self._shutdown_finished.set()
             server.finish()
 
     def _take_down(self) -> None:
@@ -185,7 +186,7 @@ class Supervisor:
             # Judge first, so that our own shutdown is not taken for a crash.
             self.run.collect_final_evidence(self._cluster)
             self._judgement = self.run.end()
-            if self._judgement.verdict is not Verdict.PASS and self._by_request:
+            if self._judgement.verdict is not Verdict.PASS and self._is_down_requested:
                 self._cluster.guest_logs.collect(self.run.folder / "logs")
         except Exception:
             traceback.print_exc()
@@ -218,14 +219,14 @@ class Supervisor:
         if journal is None or not journal.path.exists():
             return problems
         # The journal exists as long as something is left to undo.
-        done = reap_journal(journal.path)
-        print(f"removed by the journal: {', '.join(done.undone) or 'nothing'}", file=sys.stderr, flush=True)
-        return [*(problems if done.alive else []), *done.problems]
+        reaped = reap_journal(journal.path)
+        print(f"removed by the journal: {', '.join(reaped.undone) or 'nothing'}", file=sys.stderr, flush=True)
+        return [*(problems if reaped.alive else []), *reaped.problems]
 
     # Requests.
 
-    def answer(self, request: dict[str, Any], has_left: Callable[[], bool] = lambda: False) -> dict[str, Any]:
-        """Return the reply to one request. A long operation is cancelled once ``has_left`` returns True."""
+    def answer(self, request: dict[str, Any], has_disconnected: Callable[[], bool] = lambda: False) -> dict[str, Any]:
+        """Return the reply to one request. A long operation is cancelled once ``has_disconnected`` returns True."""
         operations: dict[str, Callable[..., Any]] = {
             "status": self._status,
             "inject": self._inject,
@@ -240,7 +241,7 @@ class Supervisor:
         if operation is None:
             return {"ok": False, "error": f"unknown request: {request.get('op')!r}"}
         if operation in (self._step, self._run):
-            arguments["is_cancelled"] = lambda: has_left() or self._end.is_set()
+            arguments["is_cancelled"] = lambda: has_disconnected() or self._shutdown_requested.is_set()
         try:
             if self.info.has_own_time and operation != self._down:
                 return {"ok": True, "result": self._main.call(lambda: operation(**arguments))}
@@ -308,13 +309,13 @@ class Supervisor:
         return {"status": result.status, "out": result.out, "err": result.err}
 
     def _refuse_if_stopping(self) -> None:
-        if self._end.is_set():
+        if self._shutdown_requested.is_set():
             raise ClusterError(f"{self.spec.name} is being taken down")
 
     def _down(self) -> dict[str, Any]:
-        self._by_request = True
+        self._is_down_requested = True
         self._request_shutdown()
-        self._ended.wait()
+        self._shutdown_finished.wait()
         judgement = json.loads(judgement_to_json(self._judgement)) if self._judgement else None
         return {"run": self.spec.run, "judgement": judgement, "problems": self._problems}
 
@@ -328,7 +329,7 @@ def _message_and_detail(error: Exception) -> tuple[str, str]:
     return f"internal error: {type(error).__name__}: {error}", "the supervisor's log has the details"
 
 
-def _cluster(
+def _make_real_cluster(
     topology: Topology, log: EventLog, consoles: Path, spec: ClusterSpec, log_progress: Callable[[str], None]
 ) -> Any:
     from fenceline.cluster.cluster import Cluster, ClusterOptions
@@ -339,12 +340,14 @@ def _cluster(
     )
 
 
-def main(make_cluster: Callable[..., Any] = _cluster) -> int:
-    """Run as a supervisor. The ClusterSpec is JSON on standard input, and the only argument is the pipe's
-    descriptor."""
+def main(make_cluster: Callable[..., Any] = _make_real_cluster) -> int:
+    """Run as a supervisor.
+
+    The ClusterSpec is JSON on standard input, and the only argument is the descriptor of the startup pipe.
+    """
     pipe = StartupPipe(int(sys.argv[1]))
     for number in _SIGNALS:
-        signal.signal(number, _stop)
+        signal.signal(number, _raise_stopped)
     name_lock = None
     try:
         spec = ClusterSpec(**json.load(sys.stdin))
@@ -355,11 +358,11 @@ def main(make_cluster: Callable[..., Any] = _cluster) -> int:
         return 1
     except Stopped:
         pipe.error("stopped before anything was created")
-        return 130
+        return _EXIT_INTERRUPTED
     finally:
         if name_lock is not None:
             name_lock.release()
 
 
-def _stop(number: int, frame: FrameType | None) -> None:
+def _raise_stopped(number: int, frame: FrameType | None) -> None:
     raise Stopped

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 #: Sequential round trips to the disk in a takeover: journal replay, mount and application start.
 TAKEOVER_TRIPS = 100
-#: CPU seconds that a takeover needs on a machine at normal speed (benchmarks/work.py).
+#: CPU seconds that a takeover needs on a machine at normal speed (benchmarks/work_costs.py).
 TAKEOVER_WORK_S = 0.2
 #: A node that is slowed down by this factor may miss heartbeats.
 STARVATION_FACTOR = 20.0

@@ -40,7 +40,7 @@ class TraceComparison:
         self._digest.update(line.encode() + b"\n")
 
     @property
-    def is_over(self) -> bool:
+    def is_complete(self) -> bool:
         """Whether the replay has reached the end of the saved run."""
         return self.count >= len(self._saved)
 

@@ -1,4 +1,4 @@
-"""Pauses the simulation at a breakpoint, and resumes it until the next one."""
+"""Pauses a replay in virtual time at a breakpoint, and resumes it until the next one."""
 
 from __future__ import annotations
 
@@ -52,18 +52,18 @@ def parse_breakpoint(text: str) -> Breakpoint:
 
 
 class Debugger:
-    """Pauses a replay at ``moment``.
+    """Pauses a replay at ``break_at``.
 
     Args:
         saved: The lines of the saved event log.
-        on_pause: Called while the simulation is paused. It sets the next breakpoint with ``until``, or raises
+        on_pause: Called while the simulation is paused. It sets the next breakpoint with ``set_breakpoint``, or raises
             ``QuitReplay``.
     """
 
-    def __init__(self, saved: Sequence[str], moment: Breakpoint, on_pause: Callable[[Debugger], None]) -> None:
+    def __init__(self, saved: Sequence[str], break_at: Breakpoint, on_pause: Callable[[Debugger], None]) -> None:
         self.comparison = TraceComparison(saved)
         self.pause_count = 0  # How often it has paused.
-        self._moment, self._on_pause = moment, on_pause
+        self._breakpoint, self._on_pause = break_at, on_pause
         self._pool: Any = None
         self._is_armed = False
         self._paused_cluster: PausedCluster | None = None
@@ -80,8 +80,9 @@ class Debugger:
 
     @property
     def machines(self) -> PausedCluster:
-        """The paused machines. Running a command in one takes virtual time, so the replay then differs from the saved
-        run.
+        """The paused machines.
+
+        Running a command in a machine takes virtual time, so the replay then differs from the saved run.
         """
         if self._pool.cluster is None:
             raise FencelineError("no machine exists yet at this moment")
@@ -89,44 +90,45 @@ class Debugger:
             self._paused_cluster = PausedCluster(self._pool.cluster)
         return self._paused_cluster
 
-    def until(self, moment: Breakpoint) -> None:
+    def set_breakpoint(self, break_at: Breakpoint) -> None:
         """Set the next breakpoint.
 
         Raises:
             BreakpointError: If it lies in the past.
         """
-        if (moment.t_ns is not None and moment.t_ns < self.now_ns) or (
-            moment.number is not None and moment.number <= self.comparison.count
-        ):
+        is_time_past = break_at.t_ns is not None and break_at.t_ns < self.now_ns
+        is_event_past = break_at.number is not None and break_at.number <= self.comparison.count
+        if is_time_past or is_event_past:
             raise BreakpointError(
-                f"{moment} is past: it is {self.now_ns / 1e9:.9f} s, after event {self.comparison.count}"
+                f"{break_at} is past: it is {self.now_ns / 1e9:.9f} s, after event {self.comparison.count}"
             )
-        self._moment = moment
+        self._breakpoint = break_at
         self._arm()
 
     def _arm(self) -> None:
-        moment, calendar = self._moment, self._pool.log.clock.calendar
-        if moment.t_ns is not None:
-            calendar.at(moment.t_ns, lambda: self._pause() if self._moment is moment else None)
+        """Schedule the pause for a time breakpoint on the calendar, which is the simulation's event queue."""
+        break_at, calendar = self._breakpoint, self._pool.log.clock.calendar
+        if break_at.t_ns is not None:
+            calendar.at(break_at.t_ns, lambda: self._pause() if self._breakpoint is break_at else None)
 
     def _on_event(self, event: Event) -> None:
         before = self.comparison.count
         self.comparison.add_event(event)
         if self.comparison.count == before:
-            return
+            return  # the event is not part of the compared trace
         if not self._is_armed:
             self._is_armed = True
             self._arm()
-        if self._moment.number == self.comparison.count:
+        if self._breakpoint.number == self.comparison.count:
             clock = self._pool.log.clock
-            if clock.calendar.is_between_turns:
+            if clock.calendar.is_between_turns:  # no machine is executing
                 self._pause()
             else:
                 clock.calendar.at(clock.calendar.now, self._pause)
 
     def _pause(self) -> None:
         self.pause_count += 1
-        self._moment = Breakpoint()
+        self._breakpoint = Breakpoint()
         self._pool.log.clock.visit(self._while_paused)
 
     def _while_paused(self) -> None:

@@ -1,4 +1,4 @@
-"""Runs commands in the machines of a paused simulation. Only the machine that is asked runs meanwhile."""
+"""Runs commands in the machines of a paused simulation. Meanwhile, all other machines stay paused."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class PausedCluster:
 
     def __init__(self, cluster: Any) -> None:
         self.cluster = cluster
-        self._calendar = cluster.clock.calendar
+        self._calendar = cluster.clock.calendar  # the simulation's event queue
         #: The virtual time that commands have taken in total.
         self.spent_ns = 0
 
@@ -55,7 +55,8 @@ class PausedCluster:
         self._calendar.after(round(timeout_s * 1e9), lambda: None)
         with self._running_only(name):
             pending = machine.line.begin(command, text)
-            while pending.answer is None and not pending.lost and self._calendar.now - start_ns < timeout_s * 1e9:
+            deadline_ns = start_ns + timeout_s * 1e9
+            while pending.answer is None and not pending.lost and self._calendar.now < deadline_ns:
                 self._calendar.step()
         self.spent_ns += self._calendar.now - start_ns
         if pending.lost:
@@ -67,7 +68,7 @@ class PausedCluster:
 
     @contextmanager
     def _running_only(self, name: str) -> Iterator[None]:
-        others = [slot for slot in self._calendar.machines.values() if slot.name != name and not slot.is_paused]
+        others = [machine for machine in self._calendar.machines.values() if machine.name != name and not machine.is_paused]
         for slot in others:
             self._calendar.pause(slot)
         try:

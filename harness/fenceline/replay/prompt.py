@@ -147,16 +147,16 @@ class Prompt:
     # Resuming.
 
     def _step(self, debugger: Debugger, arguments: str) -> None:
-        moment = parse_breakpoint(arguments)
-        if moment.t_ns is None:
+        break_at = parse_breakpoint(arguments)
+        if break_at.t_ns is None:
             raise BreakpointError("give a duration, such as: step 1ms; `next` counts events")
-        self._until(debugger, Breakpoint(t_ns=debugger.now_ns + moment.t_ns))
+        self._resume_until(debugger, Breakpoint(t_ns=debugger.now_ns + break_at.t_ns))
 
     def _next(self, debugger: Debugger, arguments: str) -> None:
-        self._until(debugger, Breakpoint(number=debugger.comparison.count + int(arguments or 1)))
+        self._resume_until(debugger, Breakpoint(number=debugger.comparison.count + int(arguments or 1)))
 
     def _go(self, debugger: Debugger, arguments: str) -> None:
-        self._until(debugger, parse_breakpoint(arguments))
+        self._resume_until(debugger, parse_breakpoint(arguments))
 
     def _continue(self, debugger: Debugger, arguments: str) -> None:
         self._is_resumed = True
@@ -164,8 +164,8 @@ class Prompt:
     def _quit(self, debugger: Debugger, arguments: str) -> None:
         raise QuitReplay
 
-    def _until(self, debugger: Debugger, moment: Breakpoint) -> None:
-        debugger.until(moment)
+    def _resume_until(self, debugger: Debugger, break_at: Breakpoint) -> None:
+        debugger.set_breakpoint(break_at)
         self._is_resumed = True
 
 

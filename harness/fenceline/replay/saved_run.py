@@ -83,7 +83,7 @@ def check_trust(saved: SavedRun, project: Project) -> None:
     project.check_outside(saved.folder)
     topology, file = load_run_topology(saved.folder), saved.folder / "topology.yaml"
     check_executable(topology, file, project.topologies, str(file))
-    # stack.config is left out: a replay takes it from the project's topology, wherever the run had it
+    # stack.config is not checked: a replay always takes it from the project's topology.
     check_paths(image_paths(topology), named_folders(saved.folder, project.topologies), str(file))
 
 
@@ -159,8 +159,9 @@ def _trusted_feature(file: str, project: Project, folder: Path) -> Path:
         )
     path = Path(os.path.abspath(path))
     feature_folders = [project.root / name for name in ("features", *ini_paths(project.root, FEATURES_INI))]
-    is_own = any(path.is_relative_to(os.path.abspath(known)) for known in (*feature_folders, shipped("features")))
-    if (not is_own or is_inside(path.parent, [folder])) and not ALLOW_EXECUTABLE.is_given:
+    is_project_feature = any(path.is_relative_to(os.path.abspath(known)) for known in (*feature_folders, shipped("features")))
+    is_trusted = is_project_feature and not is_inside(path.parent, [folder])
+    if not is_trusted and not ALLOW_EXECUTABLE.is_given:
         raise NotReplayableError(
             f"{folder / 'run.json'}: origin: {path} is not among your project's features, and pytest "
             f"would run the conftest.py files above it: if you trust them, give "
@@ -184,8 +185,9 @@ def _run_scenario(saved: SavedRun, project: Project, scratch: Path, watch: Calla
 
     release = load_run_topology(saved.folder).guest.release
     origin, repetition = saved.facts["origin"], saved.facts.get("repetition", 1)
+    # A repeated test has the repetition's number at the end of its id: test_x[2] or test_x[web-2].
     options = [f"--fenceline-repeat={repetition}"] if re.search(rf"[\[-]{repetition}\]$", origin) else []
-    if "point_ns" in saved.facts:
+    if "point_ns" in saved.facts:  # the injection time that a sweep chose
         options.append(f"--fenceline-point={saved.facts['point_ns']}")
     file, _, test = origin.partition("::")
     feature = _trusted_feature(file, project, saved.folder)

@@ -241,11 +241,12 @@ class CibTranslation:
             element.line,
         )
         status = status_action(element, definition)
-        interval = parse_seconds(status.get("interval")) if status else 20 if definition.tag == "ip" else 30
+        default_interval_s = 20 if definition.tag == "ip" else 30
+        interval_s = parse_seconds(status.get("interval")) if status else default_interval_s
         on_fail = ["on-fail=stop"] if service.get("recovery") in ("disable", "restart-disable") else []
         for action in ("start", "stop"):
             add_operation(primitive, [action, "interval=0s", "timeout=120s"], element.line)
-        add_operation(primitive, ["monitor", f"interval={interval:g}s", "timeout=120s", *on_fail], element.line)
+        add_operation(primitive, ["monitor", f"interval={interval_s:g}s", "timeout=120s", *on_fail], element.line)
         return primitive_id
 
     def _add_locations(self, group_id: str, domain: Element) -> None:

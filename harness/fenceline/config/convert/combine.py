@@ -27,9 +27,9 @@ def import_sources(sources: Sequence[Source], name: str) -> Draft:
     Raises:
         FencelineError: If the files do not belong together, one is missing, or one is invalid.
     """
-    known, unknown_notes = resolve_unknown_values(extract_code_blocks(add_written_files(sources)))
+    resolved, unknown_notes = resolve_unknown_values(extract_code_blocks(add_written_files(sources)))
     try:
-        return _convert_files(known, unknown_notes, name)
+        return _convert_files(resolved, unknown_notes, name)
     except FencelineError as error:
         notes = [f"{location}: {text}" for location, text in unknown_notes]
         if any(note in error.message for note in notes) or not notes:
@@ -38,8 +38,11 @@ def import_sources(sources: Sequence[Source], name: str) -> Draft:
 
 
 def _sort_by_kind(sources: Sequence[Source]) -> tuple[dict[str, list[Source]], dict[str, UnrecognisedError]]:
-    """Return {kind name: cluster files} and {file name: error} for the other files. Raise if there is no cluster
-    file."""
+    """Return {kind name: cluster files}, and {file name: error} for the other files.
+
+    Raises:
+        UnrecognisedError: If there is no cluster file.
+    """
     files: dict[str, list[Source]] = {}
     unrecognised: dict[str, UnrecognisedError] = {}
     detected: list[tuple[Source, FileKind]] = []
@@ -55,6 +58,7 @@ def _sort_by_kind(sources: Sequence[Source]) -> tuple[dict[str, list[Source]], d
     expanded = {candidate.name: candidate for candidate in scripts}
     detected = [(expanded.get(source.name, source), kind) for source, kind in detected if source.name not in sourced_by]
     unrecognised = {name: error for name, error in unrecognised.items() if name not in sourced_by}
+    # Whether no file other than a possible ha.cf defines a cluster.
     alone = not any(kind.read and kind.name != "ha.cf" and is_cluster_file(source, kind) for source, kind in detected)
     for source, kind in detected:
         if is_cluster_file(source, kind, alone):
@@ -67,8 +71,9 @@ def _sort_by_kind(sources: Sequence[Source]) -> tuple[dict[str, list[Source]], d
 
 
 def _convert_files(sources: Sequence[Source], unknown_notes: Sequence[tuple[str, str]], name: str) -> Draft:
-    """Sort ``sources`` by kind and convert them. ``unknown_notes`` are (location, text) for values known only at run
-    time.
+    """Sort ``sources`` by kind and convert them.
+
+    ``unknown_notes`` are (location, text) for values that are known only at run time.
     """
     files, unrecognised = _sort_by_kind(sources)
     given = [kind for kind in file_kinds() if kind.name in files]
@@ -96,18 +101,10 @@ def _convert_files(sources: Sequence[Source], unknown_notes: Sequence[tuple[str,
             if writes
             else f"{error.description}: the file is ignored",
         )
-    for page in dict.fromkeys(candidate.page for candidate in sources if isinstance(candidate, DocumentExcerpt)):
-        start_lines = ", ".join(
-            str(line)
-            for line in sorted(
-                {
-                    line
-                    for candidate in sources
-                    if isinstance(candidate, DocumentExcerpt) and candidate.page == page
-                    for line in candidate.start_lines
-                }
-            )
-        )
+    excerpts = [source for source in sources if isinstance(source, DocumentExcerpt)]
+    for page in dict.fromkeys(excerpt.page for excerpt in excerpts):
+        lines = {line for excerpt in excerpts if excerpt.page == page for line in excerpt.start_lines}
+        start_lines = ", ".join(map(str, sorted(lines)))
         draft.note(page, f"a document: only the code blocks that start at these lines are read: {start_lines}")
     if not clusters:
         if len(given) != 1 or given[0].read_alone is None:

@@ -21,7 +21,7 @@ from fenceline.config.formats.source import Source, find_included
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration, parse_size
 
-_AFTER_SPLIT = {
+_SPLIT_BRAIN_POLICIES = {
     "after-sb-0pri": (
         "disconnect",
         "discard-younger-primary",
@@ -34,9 +34,9 @@ _AFTER_SPLIT = {
     "after-sb-1pri": ("disconnect", "consensus", "violently-as0p", "discard-secondary", "call-pri-lost-after-sb"),
     "after-sb-2pri": ("disconnect", "violently-as0p", "call-pri-lost-after-sb"),
 }
-_FENCING = ("dont-care", "resource-only", "resource-and-stonith")
+_FENCING_POLICIES = ("dont-care", "resource-only", "resource-and-stonith")
 #: {option: (topology field, seconds per unit, minimum, maximum)}
-_TIMES = {
+_TIME_OPTIONS = {
     "timeout": ("timeout", 0.1, 0.1, 60.0),
     "connect-int": ("connect_int", 1.0, 1.0, 120.0),
     "ping-int": ("ping_int", 1.0, 1.0, 120.0),
@@ -250,13 +250,13 @@ def _convert_option(draft: Draft, source: Source, section: str, option: Directiv
         return {"dual_primary": booleans.DRBD.is_true(value)}
     if option.name == "shared-secret":
         return {"shared_secret": True}
-    if option.name == "fencing" and section in ("disk", "net") and value in _FENCING:
+    if option.name == "fencing" and section in ("disk", "net") and value in _FENCING_POLICIES:
         return {"fencing": value}
-    words = option.words[1:]
-    if option.name in _AFTER_SPLIT and words and words[0] in _AFTER_SPLIT[option.name]:
-        return {option.name.replace("-", "_"): words[0]}
-    if option.name in _TIMES:
-        name, unit, minimum, maximum = _TIMES[option.name]
+    arguments = option.words[1:]
+    if option.name in _SPLIT_BRAIN_POLICIES and arguments and arguments[0] in _SPLIT_BRAIN_POLICIES[option.name]:
+        return {option.name.replace("-", "_"): arguments[0]}
+    if option.name in _TIME_OPTIONS:
+        name, unit, minimum, maximum = _TIME_OPTIONS[option.name]
         seconds = draft.parse_number(value, location) * unit
         if not minimum <= seconds <= maximum:
             draft.note(location, f"{option.name} {value}: replaced by {min(max(seconds, minimum), maximum):g} s")
@@ -287,26 +287,24 @@ def _note_unknown_options(draft: Draft, source: Source, block: Directive) -> Non
                 if directive.name not in (*_SECTIONS, *_CONNECTIONS, "on", "volume"):
                     draft.note(source.at(directive.line), f"{' '.join(directive.words)}: not expressed")
                 continue
-            known = (
+            is_irrelevant = (
                 directive.name in _IRRELEVANT_OPTIONS
                 and name in ("", "on", "volume", "startup")
-                and directive.value != "both"
+                and directive.value != "both"  # become-primary-on both
             )
-            known = known or bool(_option_is_known(name, directive))
-            if name == "handlers" and any(word in directive.value for word in _BUILT_IN_HANDLERS):
+            if name == "handlers" and any(handler in directive.value for handler in _BUILT_IN_HANDLERS):
                 continue
-            if not known:
-                secret = directive.name in ("shared-secret",)
-                words = directive.name if secret else " ".join(directive.words)
-                draft.note(source.at(directive.line), f"{name + ': ' if name else ''}{words}: not expressed")
+            if not is_irrelevant and not _option_is_known(name, directive):
+                text = directive.name if directive.name == "shared-secret" else " ".join(directive.words)
+                draft.note(source.at(directive.line), f"{name + ': ' if name else ''}{text}: not expressed")
 
 
 def _option_is_known(section: str, option: Directive) -> bool:
-    words = option.words[1:]
-    if option.name in _AFTER_SPLIT:
-        return bool(words) and words[0] in _AFTER_SPLIT[option.name] and len(words) == 1
+    arguments = option.words[1:]
+    if option.name in _SPLIT_BRAIN_POLICIES:
+        return bool(arguments) and arguments[0] in _SPLIT_BRAIN_POLICIES[option.name] and len(arguments) == 1
     if option.name == "fencing":
-        return option.value in _FENCING
+        return option.value in _FENCING_POLICIES
     if option.name == "cram-hmac-alg":
         return option.value == "sha1"
     if option.name == "rate":
@@ -316,7 +314,7 @@ def _option_is_known(section: str, option: Directive) -> bool:
         "allow-two-primaries",
         "shared-secret",
         "resync-rate",
-        *_TIMES,
+        *_TIME_OPTIONS,
     )
 
 

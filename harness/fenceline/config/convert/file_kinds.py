@@ -1,6 +1,7 @@
 """The registry of configuration file kinds, and the detection of a file's kind from its content.
 
-Each converter registers its ``FileKind``. Converters are found through the entry point group ``fenceline.importers``.
+Each converter registers its ``FileKind``, whose functions fill a ``Draft`` (the topology under construction).
+Converters are found through the entry point group ``fenceline.importers``.
 """
 
 from __future__ import annotations
@@ -50,7 +51,8 @@ _WEAK_KINDS = ("ha.cf", "haresources", "authkeys")
 _PROSE_LIKE_KINDS = ("ha.cf", "haresources")
 #: Signs of a shell script: a here-document, echo or printf.
 _SHELL_SYNTAX = re.compile(r"^([^#\n]*<<-?\s*[\"'\\]?[A-Za-z_]|\s*(sudo\s+)?(echo|printf)\s)", re.MULTILINE)
-_TOTEM = re.compile(r"^\s*(totem|nodelist|quorum|interface)\s*\{", re.MULTILINE)
+#: A main section of corosync.conf.
+_COROSYNC_SECTION = re.compile(r"^\s*(totem|nodelist|quorum|interface)\s*\{", re.MULTILINE)
 
 
 #: Suffixes of documents, which may show fragments, alternatives and tool output.
@@ -151,11 +153,7 @@ def detect_kind(source: Source) -> FileKind:
         # The command may be an argument of a wrapper function: run pcs resource create ...
         matches = [(IMPORTERS[match[1]], match.start()) for match in _TOOL_CALL.finditer(joined)][:1] or matches
     if matches:
-        # The earliest match decides, because comments may quote other files.
-        kind = min(
-            matches,
-            key=lambda entry: (-max(0, entry[0].precedence), entry[0].precedence < 0, entry[1], -entry[0].precedence),
-        )[0]
+        kind = min(matches, key=lambda entry: _match_rank(*entry))[0]
         if kind.name == "pcs" and not _PCS_CHANGE.search(joined) and (tool := tool_that_printed(source.text)):
             raise _tool_output_error(source, tool)
         return kind
@@ -172,12 +170,19 @@ def detect_kind(source: Source) -> FileKind:
     raise UnrecognisedError(source.name, "not recognised", f"; the supported formats are: {known}")
 
 
+def _match_rank(kind: FileKind, offset: int) -> tuple[int, bool, int, int]:
+    """Return the sort key of a kind whose pattern matched at ``offset``; see ``FileKind.precedence``.
+
+    An early match is preferred because comments may quote other files.
+    """
+    return -max(0, kind.precedence), kind.precedence < 0, offset, -kind.precedence
+
+
 def is_document(source: Source) -> bool:
     """Return whether ``source`` is a document for people, which may show files and commands."""
     suffix = PurePosixPath(source.name).suffix.lower()
-    return suffix in _DOCUMENT_SUFFIXES or (
-        suffix in ("", ".txt") and not source.text.startswith("#!") and bool(_CODE_BLOCK.search(source.text))
-    )
+    is_plain_text = suffix in ("", ".txt") and not source.text.startswith("#!")
+    return suffix in _DOCUMENT_SUFFIXES or (is_plain_text and bool(_CODE_BLOCK.search(source.text)))
 
 
 def is_script(source: Source) -> bool:
@@ -204,14 +209,11 @@ def is_cluster_file(source: Source, kind: FileKind, alone: bool = False) -> bool
     """
     if is_script(source):
         return kind.name in ("crm", "pcs")
-    if kind.name == "corosync.conf" and not alone and not _TOTEM.search(source.text):
+    if kind.name == "corosync.conf" and not alone and not _COROSYNC_SECTION.search(source.text):
         return False  # e.g. service.d/pcmk, which supplements corosync.conf
-    return (
-        alone
-        or isinstance(source, DocumentExcerpt)
-        or kind.name not in _WEAK_KINDS
-        or kind.name in PurePosixPath(source.name).name.lower()
-    )
+    has_usual_name = kind.name in PurePosixPath(source.name).name.lower()
+    is_convincing = kind.name not in _WEAK_KINDS or has_usual_name
+    return alone or isinstance(source, DocumentExcerpt) or is_convincing
 
 
 def _matches_enough_lines(kind: FileKind, source: Source, text: str) -> bool:

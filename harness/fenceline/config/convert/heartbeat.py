@@ -80,13 +80,9 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
         for entry in entries:
             script, *arguments = entry.split("::")
             volume_groups |= set(arguments[:1]) if script == "LVM" else set()
-            if (
-                script == "Filesystem"
-                and promoted
-                and arguments
-                and arguments[0] not in draft.drbd_devices
-                and (arguments[0].startswith("/dev/drbd") or volume_groups & set(arguments[0].split("/")))
-            ):
+            device = arguments[0] if script == "Filesystem" and arguments else None
+            is_unknown_device = device is not None and device not in draft.drbd_devices
+            if promoted and is_unknown_device and _may_be_on_drbd(arguments[0], volume_groups):
                 # Without drbd.conf, assume a resource promoted earlier in the line, or a volume on it.
                 if len(promoted) > 1:
                     draft.note(
@@ -95,7 +91,7 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
                         "matched in order (give drbd.conf as well)",
                     )
                 draft.drbd_devices[arguments[0]] = promoted[0]
-            mounted = draft.drbd_devices.get(arguments[0]) if script == "Filesystem" and arguments else None
+            mounted = draft.drbd_devices.get(device) if device is not None else None
             promoted = [drbd_name for drbd_name in promoted if drbd_name != mounted]
             resource = _convert_resource(draft, entry, location, group)
             promoted += [draft.drbd_devices[entry]] if entry in draft.drbd_devices else []
@@ -107,6 +103,11 @@ def import_heartbeat(draft: Draft, ha_cf: Source, haresources: Source, authkeys:
     if not draft.raw["services"]:
         raise draft.error_with_notes(f"{haresources.name}: none of its services can be converted")
     return draft.finish(links)
+
+
+def _may_be_on_drbd(device: str, volume_groups: set[str]) -> bool:
+    """Return whether ``device`` is a DRBD device, or a logical volume in one of ``volume_groups``."""
+    return device.startswith("/dev/drbd") or bool(volume_groups & set(device.split("/")))
 
 
 def _fails_back(settings: dict[str, list[HaCfLine]]) -> bool:
@@ -195,16 +196,16 @@ def _convert_stack(draft: Draft, source: Source, settings: dict[str, list[HaCfLi
             source.name,
             "the file names no link (bcast, ucast, mcast), so heartbeat refuses to start: the topology has one link",
         )
-    for word, lines in settings.items():
-        if word not in _KNOWN_DIRECTIVES and word not in IRRELEVANT_DIRECTIVES:
+    for directive, lines in settings.items():
+        if directive not in _KNOWN_DIRECTIVES and directive not in IRRELEVANT_DIRECTIVES:
             for line in lines:
-                draft.note(line.location, f"{word} {line.text}".rstrip() + ": not expressed")
+                draft.note(line.location, f"{directive} {line.text}".rstrip() + ": not expressed")
     return stack
 
 
 def _import_media(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict[str, Any]) -> list[str]:
     """Convert the medium of the first link, and return the network media that ha.cf names."""
-    media = [word for word in settings if word in MEDIA]
+    media = [medium for medium in settings if medium in MEDIA]
     if media:
         stack["media"] = media[0]
         if media[0] == "mcast":
@@ -218,9 +219,9 @@ def _import_media(draft: Draft, settings: dict[str, list[HaCfLine]], stack: dict
             stack["mcast_group"] = words[1]
             if len(words) > 2:
                 stack["udpport"] = draft.parse_number(words[2], settings["mcast"][0].location)
-    for word in media[1:]:
-        for line in settings[word]:
-            draft.note(line.location, f"{word} {line.text}: the topology uses {media[0]}, as on the first link")
+    for medium in media[1:]:
+        for line in settings[medium]:
+            draft.note(line.location, f"{medium} {line.text}: the topology uses {media[0]}, as on the first link")
     for line in settings.get("serial", ()):
         draft.note(line.location, f"serial {line.text}: there are no serial lines between the machines")
     return media
@@ -285,15 +286,16 @@ def _import_authkeys(draft: Draft, source: Source | None) -> None:
         )
         return
     method = lines[chosen][-1]
-    word = (method.text.split() or [""])[0]
-    if word not in ("crc", "md5", "sha1"):
+    algorithm = (method.text.split() or [""])[0]
+    if algorithm not in ("crc", "md5", "sha1"):
         raise FencelineError(
-            f"{method.location}: auth {chosen} chooses {word or 'nothing'}: it must be crc, md5 or sha1"
+            f"{method.location}: auth {chosen} chooses {algorithm or 'nothing'}: it must be crc, md5 or sha1"
         )
-    draft.raw["stack"]["auth"] = word
+    draft.raw["stack"]["auth"] = algorithm
 
 
 def _import_fencing(draft: Draft, settings: dict[str, list[HaCfLine]]) -> None:
+    # (directive, position of the device type among its arguments, line)
     devices = [("stonith_host", 1, line) for line in settings.get("stonith_host", ())]
     devices += [("stonith", 0, line) for line in settings.get("stonith", ())]
     from_hosts = [line for _, type_index, line in devices if type_index]

@@ -61,21 +61,22 @@ def ext4_options(fstype: str, options: str) -> tuple[str, list[str]]:
 
 def nfs_options(options: str) -> tuple[str, dict[str, Any]]:
     """Split NFS mount options into (the remaining options, the settings for ``storage.nfs``)."""
-    rest = []
+    remaining = []
     settings: dict[str, Any] = {}
     for option in options.split(","):
         name, _, value = option.partition("=")
         if name in ("vers", "nfsvers", "minorversion"):
             minor = value if name == "minorversion" else value.partition(".")[2]
-            settings["version"] = (
-                "3" if value[:1] == "3" and name != "minorversion" else "4.2" if minor == "2" else "4.1"
-            )
+            if value[:1] == "3" and name != "minorversion":
+                settings["version"] = "3"
+            else:
+                settings["version"] = "4.2" if minor == "2" else "4.1"
         elif option in ("hard", "soft"):
             settings["hard"] = option == "hard"
         elif name == "timeo" and re.fullmatch(r"[1-9]\d{0,5}", value):
-            settings["timeo"] = format_duration(int(value) / 10)
+            settings["timeo"] = format_duration(int(value) / 10)  # tenths of a second
         elif name == "retrans" and re.fullmatch(r"\d{1,4}", value):
             settings["retrans"] = int(value)
         elif option != "nolock":
-            rest.append(option)
-    return ",".join(rest), settings
+            remaining.append(option)
+    return ",".join(remaining), settings

@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+#: The resources of one service as topology data, in start order.
 Group = list[dict[str, Any]]
 #: Records a note, given its location and text.
 Note = Callable[[str, str], None]
@@ -26,7 +27,7 @@ def convert_export(
     if any(resource["kind"] == "export" for resource in group):
         note(location, f"{directory}: a service can have only one export; left out")
         return None
-    if disk is None or "export" in disk:
+    if disk is None or "export" in disk:  # a file system with an "export" is itself mounted over NFS
         note(location, f"{directory}: not expressed: an export needs a file system on a disk that starts before it")
         return None
     if disk is not disks[0]:

@@ -21,7 +21,7 @@ def validate_topology(raw: dict[str, Any], origin: str, note: Callable[[str], No
         FencelineError: If the topology is invalid for any other reason.
     """
     message = ""
-    for _ in range(2):
+    for _ in range(2):  # the second attempt has the mistakes declared
         try:
             return parse_topology(raw, origin)
         except TopologyError as error:

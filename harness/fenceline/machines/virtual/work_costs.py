@@ -38,7 +38,7 @@ class WorkCosts:
 
 
 #: The values of a topology's ``work`` key. "free" charges just enough for a library that busy-waits for a timer (libqb)
-#: to make progress. "server" is calibrated with benchmarks/work.py, so that failovers take as long as on the uml
+#: to make progress. "server" is calibrated with benchmarks/work_costs.py, so that failovers take as long as on the uml
 #: driver.
 PROFILES = {
     "free": WorkCosts(syscall=10_000, clock=1_000),

@@ -1,5 +1,7 @@
-"""Extract cluster files and commands from the code blocks of Markdown, reStructuredText, AsciiDoc and HTML
-documents."""
+"""Extract cluster files and commands from the code blocks of documents.
+
+A document, or page, is in Markdown, reStructuredText, AsciiDoc or HTML.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +18,12 @@ from fenceline.config.formats.shell.transcripts import Block, strip_session
 from fenceline.config.formats.source import DocumentExcerpt, Source, UnusableDocument
 from fenceline.core.errors import FencelineError
 
-_ITEM = re.compile(r"\s*(?:[-*+]|\d+[.)])\s+")
-_FENCE = re.compile(rf"^(?:{_ITEM.pattern})?\s*(`{{3,}}|~{{3,}}|\{{%\s*(?:codeblock|highlight)\b)[^`]*$")
+_LIST_ITEM = re.compile(r"\s*(?:[-*+]|\d+[.)])\s+")
+_CODE_FENCE = re.compile(rf"^(?:{_LIST_ITEM.pattern})?\s*(`{{3,}}|~{{3,}}|\{{%\s*(?:codeblock|highlight)\b)[^`]*$")
 #: An AsciiDoc block delimiter. In other formats it underlines a heading or separates sections.
 _DELIMITER = re.compile(r"^\s*(-{4,}|\.{4,})\s*$")
 _RST_BLOCK_START = re.compile(r"^(?!\s*\.\.\s+(?!code|sourcecode|parsed-literal)).*::\s*\S*\s*$")
-_PRE = re.compile(r"<(pre|code|syntaxhighlight)\b[^>]*>(.*?)</\1>", re.DOTALL | re.IGNORECASE)
+_HTML_CODE_BLOCK = re.compile(r"<(pre|code|syntaxhighlight)\b[^>]*>(.*?)</\1>", re.DOTALL | re.IGNORECASE)
 
 #: The start of an English sentence, as opposed to a command or configuration.
 _SENTENCE = re.compile(r"\s*[A-Z][a-z]*,?\s+[a-z]+\b(?!\s*[={])")
@@ -87,12 +89,13 @@ def _cluster_excerpts(page: Source, given: Sequence[FileKind]) -> list[Source]:
         return [UnusableDocument(page.name, page.text, f"shows several clusters, {evidence}")]
     cluster = next(iter(clusters))
     shell = cluster if cluster.name in _CONTINUATION else None
-    command_blocks = [
-        excerpt
-        for excerpt, kind in blocks
-        if shell
-        and (kind is shell or (kind is None and any(map(_CONTINUATION[shell.name].match, excerpt.text.splitlines()))))
-    ]
+
+    def has_commands(excerpt: DocumentExcerpt, kind: FileKind | None) -> bool:
+        if shell is None:
+            return False
+        return kind is shell or (kind is None and any(map(_CONTINUATION[shell.name].match, excerpt.text.splitlines())))
+
+    command_blocks = [excerpt for excerpt, kind in blocks if has_commands(excerpt, kind)]
     excerpts = [_merge_excerpts(command_blocks)] if command_blocks else []
     excerpts += [
         excerpt
@@ -130,14 +133,14 @@ def _code_blocks(page: Source) -> Iterator[Block]:
         return
     blocks = list(_html_blocks(page))
     if not PurePosixPath(page.name).suffix.lower().startswith(".htm"):
-        rest = _PRE.sub(lambda match: re.sub(r"[^\n]+", "", match[0]), page.text)
+        rest = _HTML_CODE_BLOCK.sub(lambda match: re.sub(r"[^\n]+", "", match[0]), page.text)
         blocks += _markup_blocks(replace(page, text=rest))
     yield from sorted(filter(None, blocks))
 
 
 def _html_blocks(page: Source) -> Iterator[Block]:
     """Yield the HTML code blocks, which Markdown may also contain."""
-    for match in _PRE.finditer(page.text):
+    for match in _HTML_CODE_BLOCK.finditer(page.text):
         text = html.unescape(re.sub(r"<br\s*/?>", "\n", re.sub(r"</?(?!br)[a-zA-Z][^<>]*>", "", match[2])))
         yield list(enumerate(text.splitlines(), page.line_of(match.start(2))))
 
@@ -154,11 +157,9 @@ def _count_item_code_lines(lines: Block, item_indent: int) -> int:
             continue
         starts_paragraph = index == 0 or not lines[index - 1][1].strip()
         indent = len(line) - len(line.lstrip())
-        if (
-            indent < 4
-            or (starts_paragraph and (_SENTENCE.match(line) or _ITEM.match(line) or _FENCE.match(line)))
-            or (index == 0 and indent >= item_indent + 4)
-        ):
+        starts_prose_or_block = _SENTENCE.match(line) or _LIST_ITEM.match(line) or _CODE_FENCE.match(line)
+        is_regular_code_block = index == 0 and indent >= item_indent + 4  # which the caller handles
+        if indent < 4 or (starts_paragraph and starts_prose_or_block) or is_regular_code_block:
             break
         size = index + 1
     return size
@@ -173,13 +174,18 @@ def _markup_blocks(page: Source) -> Iterator[Block]:
         lines = [(number, "" if number in heading_lines and _DELIMITER.match(line) else line) for number, line in lines]
 
     def fence_of(line: str) -> re.Match[str] | None:
-        return None if is_rst else _FENCE.match(line) or (_DELIMITER.match(line) if is_asciidoc else None)
+        return None if is_rst else _CODE_FENCE.match(line) or (_DELIMITER.match(line) if is_asciidoc else None)
 
     item_indent = 0  # indentation of the text of the current list item
     while lines:
         number, line = lines.pop(0)
-        if (item_start := _ITEM.match(line)) or line[:1].strip():
+        if (item_start := _LIST_ITEM.match(line)) or line[:1].strip():
             item_indent = len(item_start[0]) if item_start else 0
+        if is_rst:
+            may_start_indented_block = bool(_RST_BLOCK_START.match(line))
+        else:
+            may_start_indented_block = not line.strip() or (number == 1 and not item_indent)
+        is_blank_in_list_item = not is_rst and item_indent and not line.strip()
         if fence := fence_of(line):
             closing_fence = re.compile(
                 r"\s*\{%\s*end" if fence[1].startswith("{") else rf"\s*{re.escape(fence[1])}\s*$"
@@ -189,10 +195,10 @@ def _markup_blocks(page: Source) -> Iterator[Block]:
             )
             yield lines[:size]
             del lines[: size + 1]
-        elif not is_rst and item_indent and not line.strip() and (size := _count_item_code_lines(lines, item_indent)):
+        elif is_blank_in_list_item and (size := _count_item_code_lines(lines, item_indent)):
             yield lines[:size]
             del lines[:size]
-        elif _RST_BLOCK_START.match(line) if is_rst else not line.strip() or (number == 1 and not item_indent):
+        elif may_start_indented_block:
             # An indented block. Markdown requires four spaces and a preceding blank line.
             min_indent = len(line) - len(line.lstrip()) + 1 if is_rst else item_indent + 4
             body = []

@@ -20,11 +20,11 @@ _CALLS_A_TOOL = re.compile(r"\b(pcs|crm)\s")
 def without_secrets(sources: Sequence[Source]) -> list[Source]:
     """Return ``sources``, the files of one cluster, with substitutes in the place of their secrets."""
     files = [(source.name, source.text) for source in sources]
-    secrets = Secrets([*files, *(("expanded", _expanded(source)) for source in sources)])
+    secrets = Secrets([*files, *(("expanded", _expanded_tool_input(source)) for source in sources)])
     return [replace(source, text=secrets.substitute(source.text)) for source in sources]
 
 
-def _expanded(source: Source) -> str:
+def _expanded_tool_input(source: Source) -> str:
     """Return what a script passes to pcs and crm. A password may get there as a function's argument, or from a list."""
     if "$" not in source.text or source.text.lstrip().startswith("<") or not _CALLS_A_TOOL.search(source.text):
         return ""
@@ -45,7 +45,7 @@ class _Recorder:
         self.lines: list[str] = []
 
     def command(self, line: int, words: list[str], text: Sequence[tuple[int, str]]) -> Status:
-        """Record one call."""
+        """Record one call, with each name=value also as a CIB ``nvpair``, in which ``Secrets`` recognises passwords."""
         pairs = [word.partition("=") for word in words if re.match(r"[\w.-]+=", word)]
         self.lines += [f'<nvpair name="{name}" value="{html.escape(value)}"/>' for name, _, value in pairs]
         self.lines += [" ".join(("-", *filter(is_known, words))), *(content for _, content in text)]

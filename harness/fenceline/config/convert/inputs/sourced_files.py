@@ -8,6 +8,7 @@ from pathlib import PurePosixPath
 
 from fenceline.config.formats.source import Source, splice_lines
 
+#: A ``source`` or ``.`` command, possibly after another command or a keyword. The group is its arguments.
 _SOURCE_COMMAND = re.compile(r"^(?:[^#]*[;&|]|\s*(?:if|then|do)\s)?\s*(?:\.|source)\s+(\S.*)$")
 
 
@@ -31,22 +32,15 @@ def _expanded_lines(
     """Yield (line, location) for ``script`` with its sourced files inlined. Recursive sourcing is skipped."""
     for number, line in enumerate(script.text.splitlines(), 1):
         match = _SOURCE_COMMAND.match(line)
-        sourced = (
-            next(
-                (
-                    candidate
-                    for candidate in sources
-                    if candidate.name not in ancestors
-                    and re.search(
-                        rf"(?:^|[/\"'\s]){re.escape(PurePosixPath(candidate.name).name)}(?=[\"'\s;&|)]|$)", match[1]
-                    )
-                ),
-                None,
-            )
-            if match
-            else None
-        )
+        candidates = [source for source in sources if source.name not in ancestors] if match else []
+        sourced = next((candidate for candidate in candidates if match and _names_file(match[1], candidate)), None)
         yield "" if sourced else line, script.at(number)
         if sourced is not None:
             sourced_by.setdefault(sourced.name, ancestors[0])
             yield from _expanded_lines(sourced, sources, sourced_by, (*ancestors, sourced.name))
+
+
+def _names_file(arguments: str, file: Source) -> bool:
+    """Return whether the ``arguments`` of a ``source`` command have the name of ``file``, in any folder."""
+    name = re.escape(PurePosixPath(file.name).name)
+    return bool(re.search(rf"(?:^|[/\"'\s]){name}(?=[\"'\s;&|)]|$)", arguments))

@@ -22,13 +22,13 @@ _ATTRIBUTE = re.compile(r"""\s([\w:-]+)=("[^"]*"|'[^']*')""")
 
 def resolve_unknown_values(sources: Sequence[Source]) -> tuple[list[Source], list[tuple[str, str]]]:
     """Remove or replace the unknown values in ``sources``. Return (the sources, [(location, note)])."""
-    known = []
+    resolved = []
     notes: list[tuple[str, str]] = []
     for source in sources:
         if isinstance(source, SplicedSource) and source.unknown:
             source = _UnknownValueFilter(source, notes).source
-        known.append(source)
-    return known, notes
+        resolved.append(source)
+    return resolved, notes
 
 
 class _UnknownValueFilter:
@@ -88,7 +88,8 @@ class _UnknownValueFilter:
             inner = substitute_names(match[1], key) if _NAME_KEYS.match(key) else self._note(number, key, names)
             return f"{text[: match.start()]}{{ {inner} }}{text[match.end() :]}"
         block = self._blocks[-1] if self._blocks else ""
-        if "{" in text or _NAME_KEYS.match(key) or _NAME_KEYS.match(block) and len(text.split()) == 1:
+        is_name_in_list = _NAME_KEYS.match(block) and len(text.split()) == 1
+        if "{" in text or _NAME_KEYS.match(key) or is_name_in_list:
             return substitute_names(text, block if key.startswith("$") else key)
         if key in _SUBSTITUTES:
             self._note(number, key, names, f"replaced by {_SUBSTITUTES[key]}")

@@ -66,16 +66,16 @@ def files_written_by(script: Source) -> Iterator[tuple[str, Source]]:
     """Yield (name, file) for each cluster file that ``script`` writes. Yield nothing if it is not a script."""
     if not is_script(script):
         return
-    writer = _FileCollector()
+    collector = _FileCollector()
     try:
-        interpret_script(script, writer)
+        interpret_script(script, collector)
     except InputLimitError:
         if "<<" in script.text:  # it may write a file of the cluster, which must not be missing unnoticed
             raise
         return
     except FencelineError:
         return  # the pcs or crm parser reports the error
-    for path, lines in writer.files.items():
+    for path, lines in collector.files.items():
         name = PurePosixPath(path).name
         written = Source(f"{script.name}.{name}", "".join(f"{show_unknown(text)}\n" for _, text in lines))
         try:

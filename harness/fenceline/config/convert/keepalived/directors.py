@@ -1,4 +1,7 @@
-"""Convert keepalived.conf, given as one file or one per director, to a topology; see keepalived.conf(5)."""
+"""Convert keepalived.conf to a topology; see keepalived.conf(5).
+
+A director is a machine that runs keepalived. The input is one file, or one for each director.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +23,9 @@ from fenceline.config.formats.source import DocumentExcerpt, Source
 from fenceline.core.errors import FencelineError
 from fenceline.model.units import format_duration
 
+_MAX_PREEMPT_DELAY_S = 1000.0  # keepalived's limit
+#: A topology numbers its VRRP instances consecutively, from ``stack.router_id_first``.
+_DEFAULT_FIRST_ROUTER_ID, _MAX_FIRST_ROUTER_ID = 51, 200
 #: Global definitions that do not affect which director is master.
 _IRRELEVANT_GLOBALS = frozenset(
     {
@@ -140,19 +146,19 @@ def _align_instance_names(draft: Draft, first: _Director, other: _Director) -> N
     """Rename the instances of ``other`` to match ``first``. Only the ``virtual_router_id`` identifies an instance."""
     names = {instance.words[1] for instance in first.instances()}
     ids = {
-        identity.value: instance.words[1]
+        id_directive.value: instance.words[1]
         for instance in first.instances()
-        if (identity := instance.last("virtual_router_id"))
+        if (id_directive := instance.last("virtual_router_id"))
     }
     other_names = {instance.words[1] for instance in other.instances()}
     for instance in other.instances():
-        identity, name = instance.last("virtual_router_id"), instance.words[1]
-        matching_name = ids.get(identity.value) if identity else None
-        if identity and name not in names and matching_name is not None and matching_name not in other_names:
+        id_directive, name = instance.last("virtual_router_id"), instance.words[1]
+        matching_name = ids.get(id_directive.value) if id_directive else None
+        if id_directive and name not in names and matching_name is not None and matching_name not in other_names:
             instance.words = (instance.name, matching_name)
             draft.note(
                 other.source.at(instance.line),
-                f"{name} is {matching_name} of {first.name}: both have the virtual_router_id {identity.value}",
+                f"{name} is {matching_name} of {first.name}: both have the virtual_router_id {id_directive.value}",
             )
 
 
@@ -197,20 +203,21 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
     """Convert the VRRP instance ``name`` of all directors, and return the name of its service."""
     instances: list[_Instance] = []
     for director in directors:
-        definitions = [item for item in director.instances() if item.words[1] == name]
+        definitions = [directive for directive in director.instances() if directive.words[1] == name]
         instances += [_Instance(director.root, first, director) for first in definitions[:1]]
-        for item in definitions[1:]:
+        for directive in definitions[1:]:
             draft.note(
-                director.source.at(item.line), f"vrrp_instance {name} is defined twice: the first definition is used"
+                director.source.at(directive.line), f"vrrp_instance {name} is defined twice: the first definition is used"
             )
     director, instance = instances[0].director, instances[0].block
     location = director.source.at(instance.line)
     group: list[dict[str, Any]] = []
     addresses = list(instance.inside("virtual_ipaddress"))
     servers: dict[str, list[Directive]] = {}
-    for item in virtual_servers(director.root):
-        servers.setdefault(item.words[1], []).append(item)
+    for directive in virtual_servers(director.root):
+        servers.setdefault(directive.words[1], []).append(directive)
     ranks = sorted(
+    # (priority, never preempts) of each director, highest first
         ((configured.priority, configured.effective_nopreempt is not None) for configured in instances), reverse=True
     )
     proxy = import_proxy(
@@ -218,21 +225,21 @@ def _import_instance(draft: Draft, directors: list[_Director], name: str, number
         director.source,
         director.root,
         instance,
-        any(item.name.split("/")[0] in servers for item in addresses),
+        any(directive.name.split("/")[0] in servers for directive in addresses),
         ranks,
     )
     # Load-balanced addresses come first, since a service keeps only one.
-    addresses.sort(key=lambda item: item.name.split("/")[0] not in servers)
-    for item in addresses:
-        vip = draft.vip(item.name, director.source.at(item.line), group)
-        balanced = servers.get(item.name.split("/")[0], [])
+    addresses.sort(key=lambda directive: directive.name.split("/")[0] not in servers)
+    for directive in addresses:
+        vip = draft.vip(directive.name, director.source.at(directive.line), group)
+        balanced = servers.get(directive.name.split("/")[0], [])
         if vip:
             group.append(vip)
             application = import_first_virtual_server(draft, director.source, balanced) if balanced else proxy
             group += [application] if application else []
         for server in balanced if vip is None else ():
             draft.note(director.source.at(server.line), f"{' '.join(server.words)}: left out with its address")
-    if group and len(group) == 1:
+    if len(group) == 1:
         draft.note(location, f"{name}: no application in the topology answers on its address")
     order, failback = _preference_order(draft, instances, [each_director.name for each_director in directors])
     service = draft.service(name, location, group, {"nodes": order, "failback": failback})
@@ -277,64 +284,60 @@ def _members(group: Directive) -> list[str]:
 
 def _preference_order(draft: Draft, instances: list[_Instance], names: list[str]) -> tuple[list[str], bool]:
     """Return (the directors in order of preference, whether the preferred one takes the address back)."""
-    ranks: dict[str, int] = {}
-    for entry in instances:
-        rank, line = entry.priority, entry.block.last("priority")
-        ranks[entry.director.name] = rank
-        if line and draft.parse_number(line.value, entry.at(line)) != rank:
+    priorities: dict[str, int] = {}
+    for instance in instances:
+        priority, line = instance.priority, instance.block.last("priority")
+        priorities[instance.director.name] = priority
+        if line and draft.parse_number(line.value, instance.at(line)) != priority:
             draft.note(
-                entry.at(line), f"priority {line.value}: the range is 1 to {OWNER_PRIORITY}: keepalived uses {rank}"
+                instance.at(line), f"priority {line.value}: the range is 1 to {OWNER_PRIORITY}: keepalived uses {priority}"
             )
     masters = [
-        entry.at(entry.block)
-        for entry in instances
-        if isinstance(entry.director.source, DocumentExcerpt)
-        and any(state.value == "MASTER" for state in entry.block.all("state"))
+        instance.at(instance.block)
+        for instance in instances
+        if isinstance(instance.director.source, DocumentExcerpt)
+        and any(state.value == "MASTER" for state in instance.block.all("state"))
     ]
     if len(instances) > 2 and len(masters) > 1:
         raise FencelineError(
             f"{' and '.join(masters)} are each the MASTER: the document shows several clusters: copy the "
             "configuration of one cluster into separate files"
         )
-    order = sorted(ranks, key=lambda name: -ranks[name])
-    equal = [name for name in order[1:] if ranks[name] == ranks[order[0]]]
+    order = sorted(priorities, key=lambda name: -priorities[name])
+    equal = [name for name in order[1:] if priorities[name] == priorities[order[0]]]
     if equal:
-        other = next(entry for entry in instances if entry.director.name == equal[0])
+        other = next(instance for instance in instances if instance.director.name == equal[0])
         draft.note(
             other.at(other.block.last("priority") or other.block),
-            f"{' and '.join([order[0], *equal])} have the same priority {ranks[order[0]]}: the higher address wins, "
+            f"{' and '.join([order[0], *equal])} have the same priority {priorities[order[0]]}: the higher address wins, "
             f"and neither preempts the other; in the topology {order[0]} is the first, without failback",
         )
     for predecessor, successor in pairwise(order):
-        if ranks[predecessor] == ranks[successor] != ranks[order[0]]:
+        if priorities[predecessor] == priorities[successor] != priorities[order[0]]:
             draft.note(
                 instances[0].at(instances[0].block),
-                f"{predecessor} and {successor} have the same priority {ranks[predecessor]}: the higher address "
+                f"{predecessor} and {successor} have the same priority {priorities[predecessor]}: the higher address "
                 f"wins; in the topology {predecessor} comes first",
             )
-    others = [name for name in draft.cluster_nodes if name not in ranks]
-    best = _preferred(instances)
-    if (
-        len(names) == 1
-        and best.option("state", "MASTER") != "MASTER"
-        and best.effective_nopreempt is None
-        and best.priority != OWNER_PRIORITY
-    ):
+    others = [name for name in draft.cluster_nodes if name not in priorities]
+    preferred = _preferred(instances)
+    is_backup = preferred.option("state", "MASTER") != "MASTER" and preferred.priority != OWNER_PRIORITY
+    if len(names) == 1 and is_backup and preferred.effective_nopreempt is None:  # the only file is that of a backup
         order = [*others, *order]
     else:
         order += others
-    for entry in instances:
-        nopreempt = entry.nopreempt
-        if nopreempt is not None and entry is best and best.effective_nopreempt is None:
-            cause = "the state MASTER" if best.is_master else f"the priority {OWNER_PRIORITY}"
-            draft.note(entry.at(nopreempt), f"nopreempt has no effect with {cause}: it preempts")
-        elif nopreempt is not None and best.nopreempt is None:
+    for instance in instances:
+        nopreempt = instance.nopreempt
+        if nopreempt is not None and instance is preferred and preferred.effective_nopreempt is None:
+            cause = "the state MASTER" if preferred.is_master else f"the priority {OWNER_PRIORITY}"
+            draft.note(instance.at(nopreempt), f"nopreempt has no effect with {cause}: it preempts")
+        elif nopreempt is not None and preferred.nopreempt is None:
             draft.note(
-                entry.at(nopreempt),
-                f"nopreempt of {entry.director.name}: without effect, as {best.director.name} is preferred and "
+                instance.at(nopreempt),
+                f"nopreempt of {instance.director.name}: without effect, as {preferred.director.name} is preferred and "
                 "preempts",
             )
-    return order, best.effective_nopreempt is None and not equal
+    return order, preferred.effective_nopreempt is None and not equal
 
 
 def _preferred(instances: Sequence[_Instance]) -> _Instance:
@@ -344,23 +347,23 @@ def _preferred(instances: Sequence[_Instance]) -> _Instance:
 
 def _import_preempt_delay(draft: Draft, instances: Sequence[_Instance]) -> None:
     """Convert ``preempt_delay``. Only that of the preferred director has an effect."""
-    stack, best = draft.raw["stack"], _preferred(instances)
-    best_delay = best.block.last("preempt_delay")
+    stack, preferred = draft.raw["stack"], _preferred(instances)
+    preferred_delay = preferred.block.last("preempt_delay")
     for instance in instances:
         delay = instance.block.last("preempt_delay")
-        if delay is None or (instance is not best and best_delay is not None and best_delay.value == delay.value):
+        if delay is None or (instance is not preferred and preferred_delay is not None and preferred_delay.value == delay.value):
             continue
         setting = f"preempt_delay {delay.value}"
-        if instance is not best:
+        if instance is not preferred:
             draft.note(
                 instance.at(delay),
-                f"{setting} of {instance.director.name}: without effect, as {best.director.name} is preferred",
+                f"{setting} of {instance.director.name}: without effect, as {preferred.director.name} is preferred",
             )
-        elif best.is_master or best.effective_nopreempt:
-            cause = "the state MASTER" if best.is_master else "nopreempt"
+        elif preferred.is_master or preferred.effective_nopreempt:
+            cause = "the state MASTER" if preferred.is_master else "nopreempt"
             draft.note(instance.at(delay), f"{setting} has no effect with {cause}")
         else:
-            seconds = format_duration(min(draft.parse_seconds(delay.value, instance.at(delay)), 1000.0))
+            seconds = format_duration(min(draft.parse_seconds(delay.value, instance.at(delay)), _MAX_PREEMPT_DELAY_S))
             if stack.setdefault("preempt_delay", seconds) != seconds:
                 draft.note(instance.at(delay), f"{setting}: it is {stack['preempt_delay']} for all instances")
 
@@ -384,16 +387,16 @@ def _import_stack(draft: Draft, director: _Director, instance: Directive, number
     for key, value in settings.items():
         if stack.setdefault(key, value) != value:
             draft.note(source.at(instance.line), f"{key} {value}: it is {stack[key]} for all instances")
-    identity = instance.last("virtual_router_id")
-    if identity is None:
+    id_directive = instance.last("virtual_router_id")
+    if id_directive is None:
         return
-    router_id = draft.parse_number(identity.value, source.at(identity.line))
-    if not number and 1 <= router_id <= 200:
+    router_id = draft.parse_number(id_directive.value, source.at(id_directive.line))
+    if not number and 1 <= router_id <= _MAX_FIRST_ROUTER_ID:
         stack["router_id_first"] = router_id
-    elif stack.get("router_id_first", 51) + number != router_id:
+    elif (first_id := stack.get("router_id_first", _DEFAULT_FIRST_ROUTER_ID)) + number != router_id:
         draft.note(
-            source.at(identity.line),
-            f"virtual_router_id {router_id}: ids are counted from {stack.get('router_id_first', 51)}",
+            source.at(id_directive.line),
+            f"virtual_router_id {router_id}: ids are counted from {first_id}",
         )
 
 
@@ -402,13 +405,13 @@ def _note_differences(draft: Draft, first: _Director, other: _Director) -> None:
     for director, peer in ((first, other), (other, first)):
         known = {path for path, _ in _shared_directives(peer.root, ())}
         for path, directive in _shared_directives(director.root, ()):
-            # otherwise its enclosing block has a note
+            # Note only the outermost block that differs.
             if path not in known and (path[:-1] in known or len(path) == 1):
-                is_read = len(path) < 2 or path[0][0] != "vrrp_instance" or path[1][0] in _KNOWN_OPTIONS
+                is_converted = len(path) < 2 or path[0][0] != "vrrp_instance" or path[1][0] in _KNOWN_OPTIONS
                 draft.note(
                     director.source.at(directive.line),
                     f"{' '.join(directive.words)}: only {director.name} has it"
-                    + (f"; the topology follows {first.name}" if is_read else ""),
+                    + (f"; the topology follows {first.name}" if is_converted else ""),
                 )
 
 

@@ -14,7 +14,7 @@ from fenceline.model.units import format_duration
 #: Blocks that track a process without a script.
 PROCESS_TRACKERS = ("vrrp_track_process", "vrrp_process")
 _BACKENDS = ("www1", "www2")
-_WEB = re.compile(r"haproxy|nginx|tengine|openresty|apache|httpd?\b|http_|caddy|traefik|envoy|varnish|squid")
+_WEB_SERVER_NAME = re.compile(r"haproxy|nginx|tengine|openresty|apache|httpd?\b|http_|caddy|traefik|envoy|varnish|squid")
 
 
 def import_proxy(
@@ -75,16 +75,17 @@ def import_proxy(
 
 def is_web_check(name: str, command: str) -> bool:
     """Return whether the check ``name``, which runs ``command``, monitors a proxy or web server on the director."""
-    return bool(_WEB.search(f"{name} {command}".lower()))
+    return bool(_WEB_SERVER_NAME.search(f"{name} {command}".lower()))
 
 
 def _why_address_stays(ranks: Sequence[tuple[int, bool]], weight: str) -> str:
     """Return why the first director keeps its address when a check with ``weight`` fails, or "" if it does not."""
     if not re.fullmatch(r"[+-]?\d{1,3}", weight) or not int(weight):
         return ""
-    change, (first, _), (other, has_nopreempt) = int(weight), ranks[0], ranks[:2][-1]
-    if len(ranks) > 1 and first + min(change, 0) >= other + max(change, 0):
-        return f"as {first} and {other} are too far apart"
+    change, first_priority = int(weight), ranks[0][0]
+    next_priority, has_nopreempt = ranks[:2][-1]  # with only one file, the first director itself
+    if len(ranks) > 1 and first_priority + min(change, 0) >= next_priority + max(change, 0):
+        return f"as {first_priority} and {next_priority} are too far apart"
     return "as the next one has nopreempt" if has_nopreempt else ""
 
 

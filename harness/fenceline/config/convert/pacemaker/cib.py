@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from fenceline.config.convert.cman import below_pacemaker
+from fenceline.config.convert.cman import convert_cman_under_pacemaker
 from fenceline.config.convert.draft import Draft
 from fenceline.config.convert.file_kinds import FileKind, Files, register_file_kind
 from fenceline.config.convert.pacemaker.corosync import import_corosync
@@ -277,7 +277,7 @@ def find_corosync_conf(draft: Draft, files: Files) -> tuple[Source, Directive] |
     for source in files.get("ha.cf", ()):
         return source, as_corosync_conf(draft, source)
     for source in files.get("cluster.conf", ()):
-        return source, below_pacemaker(draft, source)
+        return source, convert_cman_under_pacemaker(draft, source)
     return None
 
 

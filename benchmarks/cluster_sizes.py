@@ -1,7 +1,7 @@
 """Measure time, CPU and memory by cluster size in virtual time, and extrapolate to a larger cluster.
 
-    .venv/bin/python -m benchmarks.sizes [--members 2 4 8] [--for 100] [--idle 10]
-    .venv/bin/python -m benchmarks.sizes --members 2 --memory 192M 256M 512M     # find the least memory that works
+    .venv/bin/python -m benchmarks.cluster_sizes [--members 2 4 8] [--for 100] [--idle 10]
+    .venv/bin/python -m benchmarks.cluster_sizes --members 2 --memory 192M 256M 512M   # find the least that works
 
 Each size of ``web-iscsi`` runs from power-on until it is healthy, then for ``--idle`` seconds. Memory is the median
 over the members: the host memory that the machine uses, and the resident memory of Corosync (which locks its pages) and
@@ -30,7 +30,7 @@ from fenceline.model.load import load_topology, parse_topology
 from fenceline.model.topology import Topology
 from fenceline.observe.log import EventLog
 
-_MIB = 1024  # KiB, as /proc counts
+_KIB_PER_MIB = 1024
 _RSS_COMMAND = (
     "for name in corosync pacemaker; do ps -eo rss=,comm= | awk -v n=$name '$2 ~ n {s += $1} END {print s + 0}'; done"
 )
@@ -39,7 +39,7 @@ FIGURES = (
     "real s",
     "CPU s",
     "CPU s / s idle",
-    "observers' part",
+    "observer CPU / s",
     "machine MiB",
     "corosync MiB",
     "pacemaker MiB",
@@ -62,10 +62,10 @@ def with_members(count: int, memory: str = "512M") -> Topology:
         {} if count == 2 else {"quorum": {"policy": "majority"}}
     )
     raw["services"]["web"]["domain"]["nodes"] = members[:4]
-    return parse_topology(raw, "benchmarks/sizes.py")
+    return parse_topology(raw, "benchmarks/cluster_sizes.py")
 
 
-def measure(count: int, memory: str, idle: float) -> tuple[float, ...]:
+def measure(count: int, memory: str, idle_s: float) -> tuple[float, ...]:
     """Return the ``FIGURES`` of a cluster with ``count`` members of ``memory`` each."""
     run, topology = Run(), with_members(count, memory)
     with tempfile.TemporaryDirectory() as folder:
@@ -76,9 +76,9 @@ def measure(count: int, memory: str, idle: float) -> tuple[float, ...]:
             with measure_phase(run, cluster, "formed"):
                 cluster.up()
             with measure_phase(run, cluster, "idle"):
-                cluster.clock.sleep(idle)
+                cluster.clock.sleep(idle_s)
             guest_mib = [
-                [int(kib) / _MIB for kib in cluster.session(node).run(_RSS_COMMAND).out.split()]
+                [int(kib) / _KIB_PER_MIB for kib in cluster.session(node).run(_RSS_COMMAND).out.split()]
                 for node in topology.cluster_nodes
             ]
             host_mib = [host_memory_mib(cluster.machines[node].pid) for node in topology.cluster_nodes]
@@ -89,8 +89,8 @@ def measure(count: int, memory: str, idle: float) -> tuple[float, ...]:
         virtual,
         real,
         guests + harness,
-        (idle_guests + idle_harness) / idle,
-        (idle_harness - idle_simulation) / idle,
+        (idle_guests + idle_harness) / idle_s,
+        (idle_harness - idle_simulation) / idle_s,
         statistics.median(host_mib),
         *(statistics.median(column) for column in zip(*guest_mib, strict=True)),
     )

@@ -1,6 +1,6 @@
 """Check whether records are lost when two nodes append to one file on a cluster file system concurrently.
 
-    .venv/bin/python -m benchmarks.appends [--records 1000] [--driver uml] [gfs2-iscsi] [gfs2-drbd] [ocfs2-iscsi]
+    .venv/bin/python -m benchmarks.concurrent_appends [--records 1000] [--driver uml] [gfs2-iscsi] [gfs2-drbd] ...
 
 Every node appends records as fast as it can with the code of the ``ledger`` application: first with O_APPEND alone,
 then with the application's file lock. Each row shows the acknowledged records, those missing from the file, and the

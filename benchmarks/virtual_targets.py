@@ -1,6 +1,6 @@
 """Measure commands in virtual time from start to verdict, and compare them with their targets.
 
-    .venv/bin/python -m benchmarks.virtual_aims [headline site sixteen thirty-two day] [--runs 1] [--seed 1] [-o DIR]
+    .venv/bin/python -m benchmarks.virtual_targets [headline site sixteen thirty-two day] [--runs 1] [--seed 1] [-o DIR]
 
     headline         a heartbeat cut on ``web-iscsi``
     site             the same with production timings (features/failover/production.feature)
@@ -28,7 +28,7 @@ from pathlib import Path
 import yaml
 from pytest_bdd.gherkin_parser import get_gherkin_document
 
-from benchmarks.sizes import with_members
+from benchmarks.cluster_sizes import with_members
 from fenceline.model.load import dump_topology, load_with_overrides
 
 _FEATURES = Path(__file__).resolve().parents[1] / "features/failover"
@@ -41,7 +41,7 @@ Feature: Many members
     And nothing was taken over before the fencing
 """
 #: One fault per episode, shortly before the end of its hour.
-_HOURLY = {
+_HOURLY_PROFILE = {
     "faults": dict.fromkeys(("power-off", "hang", "panic", "service-kill", "standby"), 1),
     "at_once": 1,
     "lasts": ["20s", "60s"],
@@ -74,10 +74,11 @@ def _thirty_two(folder: Path, seed: int) -> list[str]:
 
 
 def _day(folder: Path, seed: int) -> list[str]:
+    """Return the arguments for a soak test, with the timings from the first step of production.feature."""
     given = get_gherkin_document(str(_FEATURES / "production.feature"), "utf-8").feature.children[0].scenario.steps[0]
     site = load_with_overrides("web-iscsi", (), yaml.safe_load(given.docstring.content), "the scenario")
     (folder / "site.yaml").write_text(dump_topology(site))
-    (folder / "hourly.yaml").write_text(yaml.safe_dump(_HOURLY))
+    (folder / "hourly.yaml").write_text(yaml.safe_dump(_HOURLY_PROFILE))
     return [
         "-m",
         "fenceline.cli",

@@ -1,7 +1,7 @@
 """Measure how long CPU work takes in a guest, and fit the virtual driver's work costs to the result.
 
-    .venv/bin/python -m benchmarks.work [--driver uml] [--runs 5]      # time each kind of work
-    .venv/bin/python -m benchmarks.work --fit FIGURES.json             # fit the costs to those times
+    .venv/bin/python -m benchmarks.work_costs [--driver uml] [--runs 5]      # time each kind of work
+    .venv/bin/python -m benchmarks.work_costs --fit FIGURES.json             # fit the costs to those times
 
 An idle guest (the storage host of web-iscsi) repeats each kind of work. The minimum of ``--runs`` measurements counts,
 because host load only makes them longer. ``--fit`` reads the output of the first form. It repeats the work in virtual
@@ -81,40 +81,40 @@ def measure(driver: str, runs: int, prepare: Callable[[Cluster], None] = lambda 
     return json.loads(output)
 
 
-def fit(wanted: dict[str, float]) -> WorkCosts:
-    """Return the costs that best reproduce the ``wanted`` times, which are in microseconds."""
-    free = PROFILES["free"]
+def fit(measured_us: dict[str, float]) -> WorkCosts:
+    """Return the costs that best reproduce ``measured_us``, the microseconds for each kind of work."""
+    free_costs = PROFILES["free"]
     names = [field.name for field in fields(WorkCosts) if field.name not in ("clock", "block")]
-    raised = {name: getattr(free, name) + 100_000 for name in names}
+    raised = {name: getattr(free_costs, name) + 100_000 for name in names}  # by 100 microseconds; costs are in nanoseconds
 
     def times(work: WorkCosts) -> dict[str, float]:
         PROFILES["free"] = work
         return measure("virtual", 1)
 
-    base = times(free)
+    base = times(free_costs)
     counts = {
-        name: {kind: (time_us - base[kind]) / 100 for kind, time_us in times(replace(free, **{name: cost})).items()}
+        name: {kind: (time_us - base[kind]) / 100 for kind, time_us in times(replace(free_costs, **{name: cost})).items()}
         for name, cost in raised.items()
     }  # how often one operation of each kind incurs each cost
-    PROFILES["free"] = free
-    fixed = {kind: base[kind] - sum(counts[name][kind] * getattr(free, name) / 1000 for name in names) for kind in base}
+    PROFILES["free"] = free_costs
+    fixed = {kind: base[kind] - sum(counts[name][kind] * getattr(free_costs, name) / 1000 for name in names) for kind in base}
     costs = dict.fromkeys(names, 0.0)  # microseconds
     for _ in range(2000):  # coordinate descent on the relative error, with non-negative costs
         for name in names:
-            norm = sum(weight * weight for weight in (counts[name][kind] / wanted[kind] for kind in wanted))
+            norm = sum(weight * weight for weight in (counts[name][kind] / measured_us[kind] for kind in measured_us))
             if not norm:
                 continue
             residual = sum(
                 counts[name][kind]
-                / wanted[kind]
-                * (1 - (fixed[kind] + sum(counts[other][kind] * costs[other] for other in names)) / wanted[kind])
-                for kind in wanted
+                / measured_us[kind]
+                * (1 - (fixed[kind] + sum(counts[other][kind] * costs[other] for other in names)) / measured_us[kind])
+                for kind in measured_us
             )
             costs[name] = max(0.0, costs[name] + residual / norm)
-    for kind, time_us in wanted.items():
+    for kind, time_us in measured_us.items():
         fitted_us = fixed[kind] + sum(counts[name][kind] * costs[name] for name in names)
         print(f"{kind:20} wanted {time_us:10.1f} us, fitted {fitted_us:10.1f} us, free {base[kind]:10.1f} us")
-    return replace(free, **{name: round(cost * 1000) for name, cost in costs.items()})
+    return replace(free_costs, **{name: round(cost * 1000) for name, cost in costs.items()})
 
 
 def main() -> int:

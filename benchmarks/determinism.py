@@ -1,12 +1,12 @@
 """Check that scenarios in virtual time are deterministic across processes.
 
-    .venv/bin/python -m benchmarks.same_again [SCENARIO ...] [--seeds 1] [--times 2] [--pinned]
+    .venv/bin/python -m benchmarks.determinism [SCENARIO ...] [--seeds 1] [--times 2] [--pinned]
 
 SCENARIO is a pytest id (``features/failover/heartbeat.feature::...``). The default covers each kind of storage and each
 stack. Each scenario runs ``--times`` times per seed, with a different PYTHONHASHSEED each time. With ``--pinned``,
 every second run competes with a busy process on each CPU. The event logs and the traffic sent to the machines must be
-identical. The exit status is 1 if runs differ although none had a burst (which can change the trace), and 2 if a
-scenario could not run.
+identical. The exit status is 1 if runs differ although none had a burst, and 2 if a scenario could not run. (A burst is
+guest code that computed for so long that a real-time timer had to interrupt it, which can change the trace.)
 """
 
 from __future__ import annotations
@@ -114,8 +114,9 @@ def main() -> int:
                 differs = next(filter(None, differences), "")
                 verdict = "differs" if differs else "identical"
                 bursts = max(run_facts["bursts"] for run_facts in (facts, *others))
+                trace_digest = facts["course"][:16]
                 print(
-                    f"{verdict}: {facts['scenario']} ({facts['topology']}), seed {seed}: {facts['course'][:16]}, "
+                    f"{verdict}: {facts['scenario']} ({facts['topology']}), seed {seed}: {trace_digest}, "
                     f"{bursts} bursts {differs}",
                     flush=True,
                 )

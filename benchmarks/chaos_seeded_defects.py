@@ -1,14 +1,14 @@
 """Compare the blind, pairs and guided strategies on real clusters, with defects that no single fault exposes.
 
-    .venv/bin/python -m benchmarks.chaos_planted [blind pairs guided] [--nights 3] [--episodes 40] [-o DIR]
-    .venv/bin/python -m benchmarks.chaos_planted single       # each fault alone: none may expose a defect
-    .venv/bin/python -m benchmarks.chaos_planted aimed        # a schedule for each defect: all must expose theirs
+    .venv/bin/python -m benchmarks.chaos_seeded_defects [blind pairs guided] [--campaigns 3] [--episodes 40] [-o DIR]
+    .venv/bin/python -m benchmarks.chaos_seeded_defects single     # each fault alone: none may expose a defect
+    .venv/bin/python -m benchmarks.chaos_seeded_defects targeted   # a schedule for each defect: all must expose theirs
 
-The cluster is ``web-iscsi`` in virtual time, with the defects of ``planted.sh`` in the nginx resource agent. A defect
-is found when it triggers in an episode whose verdict is FAIL. It is then disabled for the rest of the campaign, so that
-it hides no other defect. Pass the same DIR to resume; strategies can run in parallel, one process each. The table
-covers everything in DIR. The exit status is 1 if a defect triggered without a violation, a single fault exposed a
-defect, or an aimed schedule did not.
+``chaos_guidance`` describes the strategies. The cluster is ``web-iscsi`` in virtual time, with the defects of
+``seeded_defects.sh`` in the nginx resource agent. A defect is found when it triggers in an episode whose verdict is
+FAIL. It is then disabled for the rest of the campaign, so that it hides no other defect. Pass the same DIR to resume;
+strategies can run in parallel, one process each. The table covers everything in DIR. The exit status is 1 if a defect
+triggered without a violation, a single fault exposed a defect, or a targeted schedule did not.
 """
 
 from __future__ import annotations
@@ -44,10 +44,11 @@ from fenceline.cli.commands.cluster import log_progress
 from fenceline.model.load import load_with_overrides
 from fenceline.report.stats import bootstrap
 
-_AGENT = Path(__file__).with_name("planted.sh").read_text()
-DEFECTS = tuple(re.findall(r"strike ([a-z-]+)$", _AGENT, re.MULTILINE))
-_SINGLE, _AIMED, _TOPOLOGY, _DRIVER, _LENGTH_S = "single", "aimed", "web-iscsi", "virtual", 25.0
-_ALL = (*STRATEGIES, _SINGLE, _AIMED)
+_DEFECT_SCRIPT = Path(__file__).with_name("seeded_defects.sh").read_text()
+DEFECTS = tuple(re.findall(r"strike ([a-z-]+)$", _DEFECT_SCRIPT, re.MULTILINE))
+_SINGLE, _TARGETED = "single", "targeted"
+_TOPOLOGY, _DRIVER, _LENGTH_S = "web-iscsi", "virtual", 25.0
+_ALL_STRATEGIES = (*STRATEGIES, _SINGLE, _TARGETED)
 #: Few faults, so that a one-hour campaign is meaningful. Short deadlines, because a damaged cluster never recovers.
 _PROFILE = Profile(
     ground="any",
@@ -56,10 +57,11 @@ _PROFILE = Profile(
     rest=(2, 8),
     faults=dict.fromkeys(("reset", "stun", "service-kill", "standby", "move", "clock-step", "dns-gone", "cpu-slow"), 1),
 )
-_CHANGES = {"boot_deadline": "20s", "form_deadline": "20s", "services": {"web": {"failover_budget": "20s"}}}
+_OVERRIDES = {"boot_deadline": "20s", "form_deadline": "20s", "services": {"web": {"failover_budget": "20s"}}}
 
 
 def _action(fault: str, node: str, when: float | tuple[str, float], lasts: float | None = 15, **more: Any) -> Action:
+    """Return an action. ``when`` is seconds from the start, or (an event, seconds after it)."""
     time = {"after": when[0], "delay": when[1]} if isinstance(when, tuple) else {"at": when}
     return Action.model_validate({"fault": fault, "with": {"node": node, **more}, "for": lasts, **time})
 
@@ -68,18 +70,19 @@ def _kill(node: str, when: float) -> Action:
     return _action("service-kill", node, when, 3, service="web")
 
 
-_LEAVES, _STARTS = _action("standby", "rs-01", 2, 3), ("node rs-02 has the VIP", 1.0)
+_FIRST_NODE_LEAVES = _action("standby", "rs-01", 2, 3)
+_DURING_START = ("node rs-02 has the VIP", 1.0)
 #: The actions that expose each defect. They use only faults and anchors that a campaign can generate.
 _EXPOSED_BY = {
-    "lost-while-it-starts": (_LEAVES, _action("reset", "rs-02", _STARTS)),
-    "lost-while-it-stops": (_LEAVES, _action("reset", "rs-01", 3)),
+    "lost-while-it-starts": (_FIRST_NODE_LEAVES, _action("reset", "rs-02", _DURING_START)),
+    "lost-while-it-stops": (_FIRST_NODE_LEAVES, _action("reset", "rs-01", 3)),
     "back-where-it-crashed": (_action("reset", "rs-01", 2), _action("standby", "rs-02", 20, 5)),
     "on-a-node-that-just-booted": (_action("reset", "rs-02", 2), _action("standby", "rs-01", 6)),
     "lease-from-the-future": (_action("clock-step", "rs-01", 1, seconds=30), _action("standby", "rs-01", 5)),
     "start-without-names": (_action("dns-gone", "rs-02", 1), _action("standby", "rs-01", 5)),
-    "stands-still-while-it-starts": (_LEAVES, _action("stun", "rs-02", _STARTS, None, seconds=1.5)),
+    "stands-still-while-it-starts": (_FIRST_NODE_LEAVES, _action("stun", "rs-02", _DURING_START, None, seconds=1.5)),
     "failures-never-expire": (_kill("rs-01", 2), _kill(ACTIVE_NODE_NOW, 14)),
-    "killed-after-a-takeover": (_LEAVES, _kill("rs-02", 9)),
+    "killed-after-a-takeover": (_FIRST_NODE_LEAVES, _kill("rs-02", 9)),
     "stop-under-load": (_action("cpu-slow", "rs-01", 1), _action("standby", "rs-01", 5)),
     "stop-without-the-peer": (_action("reset", "rs-02", 2), _action("standby", "rs-01", 5)),
 }
@@ -87,14 +90,14 @@ _EXPOSED_BY = {
 
 def seeding_overrides(defects: Sequence[str]) -> dict[str, Any]:
     """Return the topology overrides that seed ``defects``."""
-    text = f"ARMED={shlex.quote(' '.join(defects))}\n{_AGENT}"
+    text = f"ARMED={shlex.quote(' '.join(defects))}\n{_DEFECT_SCRIPT}"
     agent = "/usr/lib/ocf/resource.d/heartbeat/nginx"
     lines = [
         f"printf %s {shlex.quote(text)} >/run/planted.sh",
         f"grep -q planted.sh {agent} || sed -i '1a [ ! -e /run/planted.sh ] || . /run/planted.sh' {agent}",
         "echo >>/var/lib/web.boots; sync",
     ]
-    return _CHANGES | {"nodes": {node: {"rc_local": lines} for node in ("rs-01", "rs-02")}}
+    return _OVERRIDES | {"nodes": {node: {"rc_local": lines} for node in ("rs-01", "rs-02")}}
 
 
 def triggered_defects(outcome: Outcome) -> set[str]:
@@ -109,7 +112,7 @@ def triggered_defects(outcome: Outcome) -> set[str]:
 @cache
 def _generator(*faults: str) -> ScheduleGenerator:
     profile = _PROFILE.model_copy(update={"faults": dict.fromkeys(faults, 1)}) if faults else _PROFILE
-    return ScheduleGenerator(load_with_overrides(_TOPOLOGY, (), _CHANGES, "the benchmark"), profile, title="planted")
+    return ScheduleGenerator(load_with_overrides(_TOPOLOGY, (), _OVERRIDES, "the benchmark"), profile, title="planted")
 
 
 @cache
@@ -152,7 +155,7 @@ class BenchmarkCampaign(Campaign):
         armed = [name for name in DEFECTS if name not in found]
         if self.strategy == _SINGLE:
             schedule = _single_fault_schedules()[number]
-        elif self.strategy == _AIMED:
+        elif self.strategy == _TARGETED:
             armed = [DEFECTS[number]]
             schedule = _single_fault_schedules()[0].with_actions(_EXPOSED_BY[DEFECTS[number]])
         elif self.strategy == "pairs":
@@ -187,7 +190,7 @@ def run_campaign(strategy: str, campaign_number: int, episodes: int, output: Pat
             Guide() if strategy == "guided" else None,
             reap_dead,
             log_progress,
-            origin="benchmarks.chaos_planted",
+            origin="benchmarks.chaos_seeded_defects",
             strategy=strategy,
             max_episodes=episodes,
         ).run()
@@ -209,7 +212,7 @@ def print_results(output: Path) -> int:
         strategy: [
             CampaignStore(folder, _plan(int(folder.name.partition("-")[2]))) for folder in output.glob(f"{strategy}-*")
         ]
-        for strategy in _ALL
+        for strategy in _ALL_STRATEGIES
     }
     outcomes_by_strategy = {
         strategy: [entry.outcome for store in stores for entry in store.episodes() if entry.outcome]
@@ -222,8 +225,8 @@ def print_results(output: Path) -> int:
         if triggered_defects(outcome) and (strategy == _SINGLE or not outcome.failed)
     ]
     problems += [
-        f"not exposed by its aimed schedule: {name}: {outcome.folder}"
-        for name, outcome in zip(DEFECTS, outcomes_by_strategy[_AIMED], strict=False)
+        f"not exposed by its targeted schedule: {name}: {outcome.folder}"
+        for name, outcome in zip(DEFECTS, outcomes_by_strategy[_TARGETED], strict=False)
         if name not in triggered_defects(outcome)
     ]
     strategies = [strategy for strategy in STRATEGIES if outcomes_by_strategy[strategy]]
@@ -265,8 +268,7 @@ def print_results(output: Path) -> int:
     for name, cells in rows.items():
         print(f"| {name} | {' | '.join(cells)} |")
     print(
-        f"\n{len(outcomes_by_strategy[_SINGLE])} single faults and {len(outcomes_by_strategy[_AIMED])} aimed "
-        "schedules were run",
+        f"\n{len(outcomes_by_strategy[_SINGLE])} single faults and {len(outcomes_by_strategy[_TARGETED])} targeted schedules were run",
         *problems,
         sep="\n",
     )
@@ -276,19 +278,21 @@ def print_results(output: Path) -> int:
 def main() -> int:
     """Run the benchmark."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("ways", nargs="*", metavar="STRATEGY", default=STRATEGIES, help=f"any of {', '.join(_ALL)}")
     parser.add_argument(
-        "--nights", type=int, default=3, metavar="N", help="campaigns per strategy; 0 only prints the table"
+        "strategies", nargs="*", metavar="STRATEGY", default=STRATEGIES, help=f"any of {', '.join(_ALL_STRATEGIES)}"
+    )
+    parser.add_argument(
+        "--campaigns", type=int, default=3, metavar="N", help="campaigns per strategy; 0 only prints the table"
     )
     parser.add_argument("--episodes", type=int, default=40, metavar="N", help="maximum episodes per campaign")
-    parser.add_argument("-o", "--output", type=Path, default=Path("reports/chaos/planted"), metavar="DIR")
+    parser.add_argument("-o", "--output", type=Path, default=Path("reports/chaos/seeded-defects"), metavar="DIR")
     options = parser.parse_args()
-    if unknown := set(options.ways) - set(_ALL):
+    if unknown := set(options.strategies) - set(_ALL_STRATEGIES):
         parser.error(f"unknown strategy: {', '.join(sorted(unknown))}")
     try:
-        for campaign_number, strategy in product(range(options.nights), options.ways):
+        for campaign_number, strategy in product(range(options.campaigns), options.strategies):
             if strategy in STRATEGIES or not campaign_number:
-                episodes = {_SINGLE: len(_single_fault_schedules()), _AIMED: len(DEFECTS)}.get(
+                episodes = {_SINGLE: len(_single_fault_schedules()), _TARGETED: len(DEFECTS)}.get(
                     strategy, options.episodes
                 )
                 run_campaign(strategy, campaign_number, episodes, options.output.absolute())
