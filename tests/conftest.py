@@ -57,12 +57,12 @@ def web():
 @pytest.fixture
 def cluster(web, tmp_path):
     """A fake cluster of ``web``."""
-    with make_cluster(web, tmp_path) as fake:
-        yield fake
+    with make_cluster(web, tmp_path) as fake_cluster:
+        yield fake_cluster
 
 
 @pytest.fixture
 def stage(web, tmp_path):
     """A scenario context on a fake cluster of ``web``."""
-    with make_cluster(web, tmp_path) as fake:
-        yield make_context(fake, tmp_path, "web")
+    with make_cluster(web, tmp_path) as fake_cluster:
+        yield make_context(fake_cluster, tmp_path, "web")

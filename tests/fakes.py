@@ -55,6 +55,8 @@ def fake_image(folder: Path, key: str = "k", **facts: Any) -> GuestImage:
 
 
 class FakeLink:
+    """The cable of a ``FakeMachine`` in one network."""
+
     def __init__(self, machine: FakeMachine, network: str) -> None:
         self.machine, self.network = machine, network
 
@@ -258,6 +260,8 @@ class FakePdus:
 
 
 class FakeBmcs:
+    """BMCs that only record their mode."""
+
     def __init__(self) -> None:
         self.modes: dict[str, BmcMode] = {}
 

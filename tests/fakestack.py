@@ -48,7 +48,7 @@ class FakeStack:
             ),
             "resources": tuple(
                 ResourceState(
-                    f"{service}-{part.kind}",
+                    f"{service}-{resource.kind}",
                     "ocf:heartbeat:x",
                     "Started",
                     () if service in self.switched_off else (cluster.owners[service],),
@@ -58,7 +58,7 @@ class FakeStack:
                     service,
                 )
                 for service, settings in cluster.topology.services.items()
-                for part in settings.group
+                for resource in settings.group
             ),
         }
         return ClusterState(**{**state, **self.changes})

@@ -47,7 +47,7 @@ def failures(files: dict[str, str], times: int, seed: int) -> Iterator[str]:
         except FencelineError as error:
             if not any(file_name in error.message for file_name in files):
                 yield f"{name}: a message that names no file: {error.message}"
-        except Exception:  # noqa: BLE001 - whatever it is, it is what is looked for
+        except Exception:  # noqa: BLE001 - any exception is a failure
             yield f"{name}:\n{text}\n{traceback.format_exc()}"
 
 

@@ -1,3 +1,5 @@
+"""A short run of the fuzzer for ``adopt``."""
+
 from tests.accept.fuzz import examples, failures
 
 

@@ -24,7 +24,7 @@ class _Faults:
 
 
 #: Shorter measurement windows, in seconds. Guests that send 200 frames a second need no more.
-WINDOWS = (
+SHORT_WINDOWS = (
     (partition, "_COUNT_WINDOW_S", 0.15),
     (partition, "_PROVOKED_WINDOW_S", 0.3),
     (traffic, "_MAX_FLOOD_S", 0.3),
@@ -46,7 +46,7 @@ def net(tmp_path_factory):
     """Yield ``cluster``, with a real fabric of web-iscsi-3, and its tap ``guests`` by (node, network)."""
     skip_unless("ip", "nft", "tc")
     with pytest.MonkeyPatch.context() as patch:
-        for module, name, seconds in WINDOWS:
+        for module, name, seconds in SHORT_WINDOWS:
             patch.setattr(module, name, seconds)
         yield from _net(tmp_path_factory)
 
@@ -54,14 +54,14 @@ def net(tmp_path_factory):
 def _net(tmp_path_factory):
     topology = load_topology("web-iscsi-3")
     with real_fabric(topology, tmp_path_factory.mktemp("journal")) as fabric:
-        beats = topology.networks_with("heartbeat")
+        heartbeat_networks = topology.networks_with("heartbeat")
         guests = {
-            (node, network): TapGuest(fabric, node, network, network in beats)
+            (node, network): TapGuest(fabric, node, network, network in heartbeat_networks)
             for node in topology.nodes
             for network in topology.networks_of(node)
         }
 
-        def spoken_to(node):
+        def session_of(node):
             """Return a session in which every command makes the node send frames."""
 
             def run(*_, **__):
@@ -77,7 +77,7 @@ def _net(tmp_path_factory):
             clock=HOST_CLOCK,
             boot_deadline=3.0,
             is_running=lambda node: True,
-            session=spoken_to,
+            session=session_of,
             faults=_Faults(),
             machine=lambda node: SimpleNamespace(
                 power=lambda: Power.ON, link=lambda network: Cable(cluster, node, network)

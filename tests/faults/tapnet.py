@@ -21,7 +21,7 @@ class TapGuest:
     """
 
     def __init__(self, fabric: Fabric, node: str, network: str, talks: bool) -> None:
-        self.settings = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
+        self.mac = bytes.fromhex(fabric.mac(node, network).replace(":", ""))
         self.ip = address(fabric.topology, node, network).packed
         self.others = [
             bytes.fromhex(fabric.mac(other, network).replace(":", ""))
@@ -38,7 +38,7 @@ class TapGuest:
         due = time.monotonic()
         while not self._stop.is_set():
             if select.select([self._fd], [], [], max(0.0, due - time.monotonic()))[0]:
-                answer = arp_answer(os.read(self._fd, 2048), self.settings, self.ip)
+                answer = arp_answer(os.read(self._fd, 2048), self.mac, self.ip)
                 if answer:
                     os.write(self._fd, answer)
             while time.monotonic() >= due:
@@ -49,11 +49,11 @@ class TapGuest:
         """Send a frame to every other interface, if ``talks`` is set."""
         if self.talks:
             for other in self.others:
-                os.write(self._fd, other + self.settings + b"\x88\xb6" + bytes(60))
+                os.write(self._fd, other + self.mac + b"\x88\xb6" + bytes(60))
 
     def ask(self) -> None:
         """Broadcast one ARP request for an unused address."""
-        os.write(self._fd, b"\xff" * 6 + self.settings + b"\x08\x06" + bytes(46))
+        os.write(self._fd, b"\xff" * 6 + self.mac + b"\x08\x06" + bytes(46))
 
     def close(self) -> None:
         self._stop.set()

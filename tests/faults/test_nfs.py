@@ -179,7 +179,7 @@ def test_nfs_port_is_consistent():
 
 @pytest.mark.parametrize("name", ["nfs-restart", "nfs-hang", "nfs-stale"])
 def test_impact_covers_the_services_on_the_server_and_no_node(name):
-    log = logs.Log(TOPOLOGY).fault(5, name, cost=make_fault(name).impact(TOPOLOGY), healed=9).end(12)
+    log = logs.Log(TOPOLOGY).fault(5, name, impact=make_fault(name).impact(TOPOLOGY), healed=9).end(12)
     costs = [entry.impact for _, entry in impairment_timeline(build_history(log.events, TOPOLOGY))]
     assert [impact.stopped | impact.disturbed for impact in costs] == [frozenset(), {"web"}, frozenset()]
     assert not costs[1].lost and not costs[1].unfit

@@ -55,11 +55,11 @@ class Announcer:
 
     def run(self, command, within=30.0):
         assert "arping" in command
-        body = b"\x00\x01\x08\x00\x06\x04\x00\x02" + self.guest.settings + self.vip + b"\xff" * 6 + self.vip + bytes(18)
+        body = b"\x00\x01\x08\x00\x06\x04\x00\x02" + self.guest.mac + self.vip + b"\xff" * 6 + self.vip + bytes(18)
         for _ in range(3):
-            os.write(self.guest._fd, b"\xff" * 6 + self.guest.settings + b"\x08\x06" + body)
-        asks = b"\x00\x01\x08\x00\x06\x04\x00\x01" + self.guest.settings + self.vip + bytes(6) + self.vip[:3] + b"\xfe"
-        os.write(self.guest._fd, b"\xff" * 6 + self.guest.settings + b"\x08\x06" + asks + bytes(18))
+            os.write(self.guest._fd, b"\xff" * 6 + self.guest.mac + b"\x08\x06" + body)
+        asks = b"\x00\x01\x08\x00\x06\x04\x00\x01" + self.guest.mac + self.vip + bytes(6) + self.vip[:3] + b"\xfe"
+        os.write(self.guest._fd, b"\xff" * 6 + self.guest.mac + b"\x08\x06" + asks + bytes(18))
 
 
 @pytest.fixture

@@ -22,7 +22,7 @@ def imported(*sources: str | Source) -> tuple[Topology, Draft]:
     return parse_topology(draft.raw, "imported"), draft
 
 
-def line_of(name: str, word: str) -> str:
+def line_of(name: str, text: str) -> str:
     """Return ``name:line`` for the first line that contains ``word``."""
     lines = (DATA / name).read_text().splitlines()
-    return f"{name}:{next(number for number, line in enumerate(lines, 1) if word in line)}"
+    return f"{name}:{next(number for number, line in enumerate(lines, 1) if text in line)}"

@@ -17,7 +17,7 @@ from fenceline.config.formats.source import Source
 from fenceline.core.errors import FencelineError
 from tests.importers.files import DATA
 
-_TOGETHER = [
+_FILE_SETS = [
     ("r2-ha.cf", "r2-haresources"),
     ("r5-ha.cf", "r5-haresources", "r5-authkeys"),
     ("lvs.conf",),
@@ -32,7 +32,7 @@ _TOGETHER = [
     ("pcs.sh",),
 ]
 #: The files of each example: sets of test data, and the regression cases.
-EXAMPLES = [tuple(DATA / name for name in names) for names in _TOGETHER] + [
+EXAMPLES = [tuple(DATA / name for name in names) for names in _FILE_SETS] + [
     tuple(path for path in sorted(case.iterdir()) if path.name != "expected.yaml")
     for case in sorted((DATA.parent / "cases").iterdir())
 ]
@@ -67,13 +67,12 @@ def failures(files: Sequence[Path], times: int, seed: int | None = None) -> Iter
         name = rng.choice(list(texts))
         text = corrupt(rng, texts[name]) if rng.random() < 0.7 else corrupt(rng, corrupt(rng, texts[name]))
         try:
-            draft = import_sources([Source(one, text if one == name else whole) for one, whole in texts.items()], "x")
-            validate_topology(draft.raw, "spoilt")
+            draft = import_sources([Source(file_name, text if file_name == name else original) for file_name, original in texts.items()], "x")
+            validate_topology(draft.raw, "corrupted")
         except FencelineError as error:
             if not error.message:
                 yield f"{files[0]}: an empty message"
-        # noqa: BLE001 - any exception is a failure
-        except Exception:  # noqa: BLE001
+        except Exception:  # noqa: BLE001 - any exception is a failure
             yield f"{files[0]}: {name}:\n{text}\n{traceback.format_exc()}"
 
 
@@ -82,11 +81,11 @@ def main(
 ) -> int:
     """Fuzz all examples in turn, as often as requested. Return 1 if anything failed."""
     times, seed = int(arguments[0]), int(arguments[1]) if len(arguments) > 1 else 0
-    each = -(-times // len(examples))
-    found = [one for index, files in enumerate(examples) for one in failures(files, each, seed * 1000 + index)]
-    print("\n".join(found))
-    print(f"{each * len(examples)} {what}, {len(found)} with a traceback")
-    return bool(found)
+    per_example = -(-times // len(examples))
+    reports = [failure for index, files in enumerate(examples) for failure in failures(files, per_example, seed * 1000 + index)]
+    print("\n".join(reports))
+    print(f"{per_example * len(examples)} {what}, {len(reports)} with a traceback")
+    return bool(reports)
 
 
 if __name__ == "__main__":

@@ -79,8 +79,8 @@ def ns(seconds: float) -> int:
 class Log:
     """Builds an event log. Every method returns the log, and takes times and lateness in seconds."""
 
-    def __init__(self, about: Topology | None = None) -> None:
-        self.topology = about or topology()
+    def __init__(self, cluster_topology: Topology | None = None) -> None:
+        self.topology = cluster_topology or topology()
         self.events: list[Event] = []
 
     def add(self, t: float, source: str, node: str | None, kind: str, late: float = 0.0, /, **data: Any) -> Log:
@@ -105,7 +105,7 @@ class Log:
         self, sent: float, number: int, node: str | None, ok: bool = True, took: float = 0.01, to: str | None = None
     ) -> Log:
         node = node if ok else None
-        asked = {"to": to} if to else {}
+        target_data = {"to": to} if to else {}
         return self.add(
             sent + took,
             "client",
@@ -117,7 +117,7 @@ class Log:
             sent_ns=ns(sent),
             error=None if ok else "no answer within 2 s",
             **{"from": node},
-            **asked,
+            **target_data,
         )
 
     def read_back(self, t: float, *records: list, node: str | None = None) -> Log:
@@ -141,7 +141,7 @@ class Log:
     def quorum(self, t: float, node: str, quorate: bool, *members: str, late: float = 0.02) -> Log:
         return self.add(t, "guest", node, "quorum", late, quorate=quorate, members=list(members))
 
-    def parted(self, t: float, *sides: tuple[str, ...]) -> Log:
+    def partitioned(self, t: float, *sides: tuple[str, ...]) -> Log:
         """Let each member see only the members of its own side from ``t`` on."""
         for side in sides:
             for node in side:
@@ -163,11 +163,11 @@ class Log:
         address = mac(self.topology, node, "service") if node else "00:16:3e:00:00:66"
         return self.add(t, "wire", node, "arp", 0.001, ip=VIP, mac=address, how=how)
 
-    def sent(self, t: float, node: str) -> Log:
+    def arp_sent(self, t: float, node: str) -> Log:
         """Add a gratuitous ARP on the node's own link."""
         return self.add(t, "wire", node, "arp.sent", 0.001, ip=VIP, mac=mac(self.topology, node, "service"))
 
-    def watched(self, t: float) -> Log:
+    def watch_links(self, t: float) -> Log:
         """Start observing the links for announcements."""
         return self.add(t, "wire", None, "wire.watch", addresses=[VIP])
 
@@ -183,14 +183,18 @@ class Log:
         id: int = 1,
         confirmed: bool = True,
         healed: float | None = None,
-        cost: Impact | None = None,
+        impact: Impact | None = None,
         ending: Mapping[str, Any] | None = None,
         **params: Any,
     ) -> Log:
-        """Without ``cost``, the impact is that of the real fault (see ``impact_of``). ``ending`` holds the event data
-        that says how the fault ends if it is not healed."""
-        impact = impact_of(self.topology, name, targets, params) if cost is None else cost
-        ending_data = dict(ending or {}) | {"cost": impact.as_dict()}
+        """Add the events of a fault that is injected at ``t``, and healed at ``healed``.
+
+        ``impact`` defaults to that of the real fault (see ``impact_of``). ``ending`` holds the event data that says
+        how the fault ends if it is not healed.
+        """
+        if impact is None:
+            impact = impact_of(self.topology, name, targets, params)
+        ending_data = dict(ending or {}) | {"cost": impact.as_dict()}  # the event key of the impact is "cost"
         self.add(
             t, "fault", None, "fault.begin", id=id, fault=name, targets=list(targets), params=params, **ending_data
         )
@@ -203,16 +207,16 @@ class Log:
             self.add(healed, "fault", None, "fault.healed", id=id)
         return self
 
-    def good(self, begin: float, end: float, node: str, took: float = 0.004, every: float = 0.02) -> Log:
+    def good(self, begin: float, end: float, node: str, took: float = 0.004, interval_s: float = 0.02) -> Log:
         """Add requests from ``begin`` to ``end`` that are answered after ``took`` seconds."""
-        for step in range(round((end - begin) / every)):
-            self.request(begin + step * every, took, True, node)
+        for step in range(round((end - begin) / interval_s)):
+            self.request(begin + step * interval_s, took, True, node)
         return self
 
-    def bad(self, begin: float, end: float, took: float = 1.0, every: float = 0.02) -> Log:
+    def bad(self, begin: float, end: float, took: float = 1.0, interval_s: float = 0.02) -> Log:
         """Add requests that fail after ``took`` seconds."""
-        for step in range(round((end - begin) / every)):
-            self.request(begin + step * every, took, False)
+        for step in range(round((end - begin) / interval_s)):
+            self.request(begin + step * interval_s, took, False)
         return self
 
     def request(self, sent: float, took: float, ok: bool, node: str | None = None) -> Log:
@@ -277,12 +281,12 @@ class Log:
         return check(name, build_history(self.events, self.topology))
 
 
-def green(about: Topology | None = None) -> Log:
+def green(cluster_topology: Topology | None = None) -> Log:
     """Return a passing run in which the heartbeat link of rs-01 is cut at 5 s.
 
     rs-01 is fenced at 7.1 s and rejoins later. ``web`` answers on rs-02 from 10.2 s on.
     """
-    log = Log(about).baseline().ready(2.0)
+    log = Log(cluster_topology).baseline().ready(2.0)
     log.ticks(0.1, 7.1, A).ticks(0.1, 25, B).good(0.1, 7.1, A)
     for second in range(1, 7):
         log.arp(second, A)

@@ -16,22 +16,22 @@ SLOW = Impact(slower_s=3)
 
 def base() -> Log:
     """Return a log in which the address moves cleanly from rs-01 to rs-02 at 10 s, and neither guest is starved."""
-    log = Log().watched(0.05).baseline().ready(2)
+    log = Log().watch_links(0.05).baseline().ready(2)
     return log.ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
 
 
 @pytest.mark.parametrize(
     ("what", "build", "verdict"),
     [
-        ("at once", lambda log: log.sent(10.02, B), PASS),
-        ("before the kernel told the agent", lambda log: log.sent(9.95, B), PASS),
-        ("seen on the cable, lost in the switch", lambda log: log.sent(10.3, B), PASS),
-        ("as IPaddr2 at its slowest", lambda log: log.sent(11.3, B), PASS),
+        ("at once", lambda log: log.arp_sent(10.02, B), PASS),
+        ("before the kernel told the agent", lambda log: log.arp_sent(9.95, B), PASS),
+        ("seen on the cable, lost in the switch", lambda log: log.arp_sent(10.3, B), PASS),
+        ("as IPaddr2 at its slowest", lambda log: log.arp_sent(11.3, B), PASS),
         ("never", lambda log: log, FAIL),
         ("only when somebody asks", lambda log: log.arp(10.1, B), FAIL),
-        ("too late", lambda log: log.sent(14, B), FAIL),
-        ("by the old owner", lambda log: log.sent(10.1, A), FAIL),
-        ("long before", lambda log: log.sent(9, B), FAIL),
+        ("too late", lambda log: log.arp_sent(14, B), FAIL),
+        ("by the old owner", lambda log: log.arp_sent(10.1, A), FAIL),
+        ("long before", lambda log: log.arp_sent(9, B), FAIL),
         ("of another address", lambda log: log.add(10.1, "wire", B, "arp.sent", ip="192.168.98.245", mac="x"), FAIL),
         ("given up before it was due", lambda log: log.vip(11, B, False), PASS),
         ("fenced before it was due", lambda log: log.off(11, B), PASS),
@@ -47,9 +47,9 @@ def base() -> Log:
             ),
             FAIL,
         ),
-        ("too late, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, cost=SLOW).sent(14, B), PASS),
-        ("too late, and the other one is slower", lambda log: log.fault(3, "cpu-slow", A, cost=SLOW).sent(14, B), FAIL),
-        ("never, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, cost=SLOW), FAIL),
+        ("too late, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, impact=SLOW).arp_sent(14, B), PASS),
+        ("too late, and the other one is slower", lambda log: log.fault(3, "cpu-slow", A, impact=SLOW).arp_sent(14, B), FAIL),
+        ("never, on a machine that is slower", lambda log: log.fault(3, "cpu-slow", B, impact=SLOW), FAIL),
         ("the observer was stalled", lambda log: log.add(11.5, "client", None, "observer.stall", seconds=0.9), UNKNOWN),
         (
             "the observer was stalled before",
@@ -72,7 +72,7 @@ def test_the_reason_names_the_address_and_both_owners():
     result = base().end(40).check(CHECK)
     for word in (A, B, VIP, "10.000 s", "to nobody", "2 s"):
         assert word in result.reason
-    assert "0.300 s" in base().sent(10.3, B).end(40).check(CHECK).reason
+    assert "0.300 s" in base().arp_sent(10.3, B).end(40).check(CHECK).reason
 
 
 def test_a_missing_announcement_is_unknown_if_the_link_was_not_observed():
@@ -81,11 +81,11 @@ def test_a_missing_announcement_is_unknown_if_the_link_was_not_observed():
 
     assert log().end(40).check(CHECK).verdict is UNKNOWN
     assert log().arp(10.2, B, "gratuitous").end(40).check(CHECK).verdict is PASS
-    assert log().watched(10.5).end(40).check(CHECK).verdict is UNKNOWN
+    assert log().watch_links(10.5).end(40).check(CHECK).verdict is UNKNOWN
 
 
 def test_a_log_that_ends_before_the_deadline_is_unknown():
-    log = Log().watched(0.05).baseline().ready(2).ticks(0.1, 10, A, B).vip(9.5, A, False).vip(10, B).end(10.5)
+    log = Log().watch_links(0.05).baseline().ready(2).ticks(0.1, 10, A, B).vip(9.5, A, False).vip(10, B).end(10.5)
     assert log.check(CHECK).verdict is UNKNOWN
 
 
@@ -93,7 +93,7 @@ def test_a_starved_guest_gets_exactly_the_time_that_it_lost():
     def log():
         return (
             Log()
-            .watched(0.05)
+            .watch_links(0.05)
             .baseline()
             .ready(2)
             .ticks(0.1, 10, A, B)
@@ -102,28 +102,28 @@ def test_a_starved_guest_gets_exactly_the_time_that_it_lost():
             .vip(10, B)
         )
 
-    assert log().sent(13, B).end(40).check(CHECK).verdict is PASS
-    assert log().sent(15, B).end(40).check(CHECK).verdict is FAIL
+    assert log().arp_sent(13, B).end(40).check(CHECK).verdict is PASS
+    assert log().arp_sent(15, B).end(40).check(CHECK).verdict is FAIL
     assert log().end(40).check(CHECK).verdict is FAIL
 
 
 def test_only_takeovers_are_judged():
-    log = Log().watched(0.05).baseline().ready(2).ticks(0.1, 40, A, B)
+    log = Log().watch_links(0.05).baseline().ready(2).ticks(0.1, 40, A, B)
     assert log.end(40).check(CHECK).reason == "no address was taken over"
-    back = Log().watched(0.05).baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, A)
+    back = Log().watch_links(0.05).baseline().ready(2).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, A)
     assert back.end(40).check(CHECK).verdict is PASS
-    forming = Log().watched(0.05).baseline().ready(20).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
+    forming = Log().watch_links(0.05).baseline().ready(20).ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B)
     assert forming.end(40).check(CHECK).verdict is PASS
 
 
 def test_every_takeover_is_checked():
-    log = base().sent(10.1, B).vip(20, B, False).vip(20.5, A).end(40)
+    log = base().arp_sent(10.1, B).vip(20, B, False).vip(20.5, A).end(40)
     result = log.check(CHECK)
     assert result.verdict is FAIL and f"{A} took {VIP}" in result.reason
 
 
 def test_emulated_machines_get_a_longer_deadline():
-    log = Log().watched(0.05).baseline().ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B).sent(14, B)
+    log = Log().watch_links(0.05).baseline().ticks(0.1, 40, A, B).vip(9.5, A, False).vip(10, B).arp_sent(14, B)
     log.add(2, "scenario", None, "ready", service="web", slowdown=3.0)
     assert log.end(40).check(CHECK).verdict is PASS
 
@@ -137,7 +137,7 @@ def test_host_delay_makes_a_late_announcement_unknown_only_if_it_explains_it():
     def waited(log, seconds):
         return log.add(13, "host", None, "host.waited", over=3.0, seconds={B: seconds})
 
-    assert waited(base().sent(13.5, B), 2.5).end(40).check(CHECK).verdict is UNKNOWN
-    assert waited(base().sent(13.5, B), 0.5).end(40).check(CHECK).verdict is FAIL
+    assert waited(base().arp_sent(13.5, B), 2.5).end(40).check(CHECK).verdict is UNKNOWN
+    assert waited(base().arp_sent(13.5, B), 0.5).end(40).check(CHECK).verdict is FAIL
     assert waited(base(), 2.5).end(40).check(CHECK).verdict is FAIL  # no announcement in 30 s
-    assert waited(base().sent(10.5, B), 2.5).end(40).check(CHECK).verdict is PASS
+    assert waited(base().arp_sent(10.5, B), 2.5).end(40).check(CHECK).verdict is PASS

@@ -14,7 +14,7 @@ WAITED = "waited 90.0 s in vain for the cluster software of rs-01 to stop"
 
 def stop_requested(undone: bool = True, **more: object) -> Log:
     """The cluster stack on rs-01 is told to stop at 20 s, and the harness waits until 110 s."""
-    log = Log().baseline().ready(1).good(0.1, 125, A, every=0.2).ticks(0, 125, A, B)
+    log = Log().baseline().ready(1).good(0.1, 125, A, interval_s=0.2).ticks(0, 125, A, B)
     log.add(
         20,
         "fault",
@@ -37,12 +37,12 @@ def stop_requested(undone: bool = True, **more: object) -> Log:
         ("nobody knows whether it did", lambda: stop_requested(undone=False), Verdict.INVALID),
         (
             "another fault may have kept it",
-            lambda: stop_requested().fault(30, "disk-delay", id=2, cost=Impact(slower_s=30)),
+            lambda: stop_requested().fault(30, "disk-delay", id=2, impact=Impact(slower_s=30)),
             Verdict.INVALID,
         ),
         (
             "one that costs nothing did not",
-            lambda: stop_requested().fault(15, "clock-step", A, id=2, cost=Impact()),
+            lambda: stop_requested().fault(15, "clock-step", A, id=2, impact=Impact()),
             Verdict.FAIL,
         ),
         (

@@ -27,17 +27,17 @@ def two_services() -> Episode:
 
 def hung(log: Episode | None = None) -> Episode:
     """The active node hangs, is fenced, and the next one takes over."""
-    return (log or make_episode()).strike(10, "hang", node=A).hangs(10, A).sees(11.2, B, C).shot(13, A).starts(15, B)
+    return (log or make_episode()).inject(10, "hang", node=A).hangs(10, A).sees(11.2, B, C).fenced(13, A).starts(15, B)
 
 
 def app_lost() -> Episode:
-    log = two_services().strike(10, "power-off", node=N2).cut(10, N2).sees(11.2, N1, N3).bmc(13, N2)
+    log = two_services().inject(10, "power-off", node=N2).cut(10, N2).sees(11.2, N1, N3).bmc(13, N2)
     return log.starts(15, N3, "app").boots(30, N2)
 
 
 def halves() -> Episode:
     """Two sites of two nodes each are partitioned for half a minute, so neither has quorum."""
-    log = make_episode(4).strike(10, "partition", healed=40, groups=((A, B), (C, D)), networks="heartbeat")
+    log = make_episode(4).inject(10, "partition", healed=40, groups=((A, B), (C, D)), networks="heartbeat")
     return log.sees(11.2, A, B, quorate=False).sees(11.2, C, D, quorate=False).sees(42, A, B, C, D)
 
 
@@ -48,22 +48,22 @@ def directors(name: str = "lvs-keepalived") -> Episode:
 
 
 def master_paused(woken: float, let_go: float) -> Episode:
-    log = directors().strike(10, "stun", node=L1, seconds=5).hangs(10, L1).starts(10.7, L2).power(woken, L1, "resumed")
+    log = directors().inject(10, "stun", node=L1, seconds=5).hangs(10, L1).starts(10.7, L2).power(woken, L1, "resumed")
     log.runs[L1].append((woken, True))
-    log.parts(let_go, "web", L1, False)
+    log.set_resources(let_go, "web", L1, False)
     return log
 
 
 def crossed(until: int) -> Episode:
     """A node keeps leaving and joining in the others' view, long after its link was repaired."""
-    log = make_episode().strike(10, "network-cut", node=C, networks="heartbeat", healed=12).sees(11.2, A, B)
+    log = make_episode().inject(10, "network-cut", node=C, networks="heartbeat", healed=12).sees(11.2, A, B)
     for t in range(14, until, 6):
         log.sees(t, A, B, C).sees(t + 3, A, B)
     return log.sees(until + 1, A, B, C)
 
 
 def heartbeat(back: bool) -> Episode:
-    log = Episode(load_topology("web-nfs-heartbeat")).strike(10, "power-off", node=N1).cut(10, N1).sees(13.2, N2)
+    log = Episode(load_topology("web-nfs-heartbeat")).inject(10, "power-off", node=N1).cut(10, N1).sees(13.2, N2)
     log.starts(14, N2).boots(30, N1)
     return log.moves(46, N2, N1) if back else log
 
@@ -75,19 +75,19 @@ def heartbeat(back: bool) -> Episode:
         ("the active node hangs", hung, 60, set()),
         (
             "and then the one that took over",
-            lambda: hung().strike(60, "hang", node=B).hangs(60, B).sees(61.2, A, C).shot(63, B).starts(65, A),
+            lambda: hung().inject(60, "hang", node=B).hangs(60, B).sees(61.2, A, C).fenced(63, B).starts(65, A),
             100,
             set(),
         ),
         (
             "which goes to the worse of two",
-            lambda: hung().strike(90, "hang", node=B).hangs(90, B).sees(91.2, A, C).shot(93, B).starts(95, C),
+            lambda: hung().inject(90, "hang", node=B).hangs(90, B).sees(91.2, A, C).fenced(93, B).starts(95, C),
             130,
             {"placement"},
         ),
         (
             "who was fenced comes back, and is fenced again and again",
-            lambda: hung().shot(36, A).shot(59, A),
+            lambda: hung().fenced(36, A).fenced(59, A),
             90,
             {"one fault, one fencing"},
         ),
@@ -95,10 +95,10 @@ def heartbeat(back: bool) -> Episode:
             "two of three lose their power one after the other",
             lambda: (
                 make_episode()
-                .strike(10, "power-off", node=A)
+                .inject(10, "power-off", node=A)
                 .cut(10, A)
                 .sees(11.2, B, C)
-                .strike(12, "power-off", node=B)
+                .inject(12, "power-off", node=B)
                 .cut(12, B)
                 .sees(13.2, C, quorate=False)
                 .boots(30, A, A, C)
@@ -113,16 +113,16 @@ def heartbeat(back: bool) -> Episode:
             "a node hangs while the first one comes home",
             lambda: (
                 make_episode()
-                .strike(10, "power-off", node=A, healed=30)
+                .inject(10, "power-off", node=A, healed=30)
                 .cut(10, A)
                 .sees(11.2, B, C)
                 .bmc(13, A)
                 .starts(15, B)
                 .boots(30, A, A, C)
-                .strike(33, "hang", node=B)
+                .inject(33, "hang", node=B)
                 .hangs(33, B)
                 .sees(34.2, C, quorate=False)
-                .shot(48, B)
+                .fenced(48, B)
                 .starts(50, A)
             ),
             90,
@@ -132,7 +132,7 @@ def heartbeat(back: bool) -> Episode:
             "quorum is lost for less than a second",
             lambda: (
                 make_episode()
-                .strike(10, "network-cut", node=A, networks="heartbeat", healed=10.9)
+                .inject(10, "network-cut", node=A, networks="heartbeat", healed=10.9)
                 .sees(11.2, A, quorate=False)
                 .sees(11.2, B, C)
                 .sees(11.9, A, B, C)
@@ -140,11 +140,11 @@ def heartbeat(back: bool) -> Episode:
             50,
             set(),
         ),
-        ("a clock jumps", lambda: make_episode().strike(10, "clock-step", node=A, seconds=3600), 50, set()),
+        ("a clock jumps", lambda: make_episode().inject(10, "clock-step", node=A, seconds=3600), 50, set()),
         (
             "a clock jumps, and its node is shot",
             lambda: (
-                make_episode().strike(10, "clock-step", node=A, seconds=3600).sees(12, B, C).shot(13, A).starts(15, B)
+                make_episode().inject(10, "clock-step", node=A, seconds=3600).sees(12, B, C).fenced(13, A).starts(15, B)
             ),
             60,
             {"fenced only for cause"},
@@ -153,7 +153,7 @@ def heartbeat(back: bool) -> Episode:
             "a minority serves on, and nobody fences it",
             lambda: (
                 make_episode()
-                .strike(10, "network-cut", node=A, networks="heartbeat")
+                .inject(10, "network-cut", node=A, networks="heartbeat")
                 .sees(11.2, A, quorate=False)
                 .sees(11.2, B, C)
                 .starts(20, B)
@@ -167,8 +167,8 @@ def heartbeat(back: bool) -> Episode:
             "a fencing device says so too early",
             lambda: (
                 make_episode()
-                .strike(8, "fence-device-early", node=A, seconds=10)
-                .strike(10, "hang", node=A)
+                .inject(8, "fence-device-early", node=A, seconds=10)
+                .inject(10, "hang", node=A)
                 .hangs(10, A)
                 .sees(11.2, B, C)
                 .bmc(13, A)
@@ -183,8 +183,8 @@ def heartbeat(back: bool) -> Episode:
             "a fencing device is slow",
             lambda: (
                 make_episode()
-                .strike(8, "fence-device-slow", node=A, seconds=10)
-                .strike(10, "hang", node=A)
+                .inject(8, "fence-device-slow", node=A, seconds=10)
+                .inject(10, "hang", node=A)
                 .hangs(10, A)
                 .sees(11.2, B, C)
                 .bmc(13, A, took=25)
@@ -199,7 +199,7 @@ def heartbeat(back: bool) -> Episode:
             "an administrator stops the active node's software",
             lambda: (
                 make_episode()
-                .strike(10, "software-stop", nodes=(A,), healed=45)
+                .inject(10, "software-stop", nodes=(A,), healed=45)
                 .moves(10.5, A, B)
                 .quorum(13, A, False)
                 .sees(13.1, B, C)
@@ -212,18 +212,18 @@ def heartbeat(back: bool) -> Episode:
             "and the others shoot it for that",
             lambda: (
                 make_episode()
-                .strike(10, "software-stop", nodes=(A,))
+                .inject(10, "software-stop", nodes=(A,))
                 .moves(10.5, A, B)
                 .quorum(13, A, False)
                 .sees(13.1, B, C)
-                .shot(15, A)
+                .fenced(15, A)
             ),
             60,
             {"fenced only for cause"},
         ),
         (
             "out of standby it goes back, which nobody asked for",
-            lambda: make_episode().strike(10, "standby", node=A, healed=40).moves(10.5, A, B).moves(41, B, A),
+            lambda: make_episode().inject(10, "standby", node=A, healed=40).moves(10.5, A, B).moves(41, B, A),
             60,
             {"moved only for cause"},
         ),
@@ -235,7 +235,7 @@ def heartbeat(back: bool) -> Episode:
             "a survivor loses the quorum device for a moment, and stops",
             lambda: (
                 make_episode(2, policy="qdevice")
-                .strike(20, "power-off", node=B)
+                .inject(20, "power-off", node=B)
                 .cut(20, B)
                 .sees(21.2, A, quorate=False)
                 .stops(22, A)
@@ -255,9 +255,9 @@ def heartbeat(back: bool) -> Episode:
             "a remote node with the service hangs",
             lambda: (
                 Episode(load_topology("web-remote"), web=REMOTE)
-                .strike(10, "hang", node=REMOTE)
+                .inject(10, "hang", node=REMOTE)
                 .hangs(10, REMOTE)
-                .shot(20, REMOTE)
+                .fenced(20, REMOTE)
                 .starts(22, N1)
             ),
             60,
@@ -265,7 +265,7 @@ def heartbeat(back: bool) -> Episode:
         ),
         (
             "a remote node without a service hangs, and stays so",
-            lambda: Episode(load_topology("web-remote")).strike(10, "hang", node=REMOTE).hangs(10, REMOTE),
+            lambda: Episode(load_topology("web-remote")).inject(10, "hang", node=REMOTE).hangs(10, REMOTE),
             300,
             {"lost member is fenced"},
         ),
@@ -275,5 +275,5 @@ def heartbeat(back: bool) -> Episode:
 def test_episode_violates_only_the_expected_invariants(
     what: str, build: Callable[[], Episode], whole: float, broken: set[str]
 ):
-    log = build().over(whole, whole + 60 if broken == {"failback"} else None)
-    assert log.broken() == broken
+    log = build().finish(whole, whole + 60 if broken == {"failback"} else None)
+    assert log.failed_checks() == broken

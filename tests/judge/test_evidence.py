@@ -80,7 +80,7 @@ def base(ready: bool = True, load: bool = True, ticks: bool = True) -> Log:
         ),
         (
             "a client that waits for each answer",
-            base(load=False).good(0.1, 10, A).bad(10, 20, took=2, every=2.02).good(20.2, 30, A),
+            base(load=False).good(0.1, 10, A).bad(10, 20, took=2, interval_s=2.02).good(20.2, 30, A),
             PASS,
             "",
         ),

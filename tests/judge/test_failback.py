@@ -22,7 +22,7 @@ def failed_over(**service: Any) -> Log:
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"] |= {"domain": {"nodes": [A, B], "failback": True}} | service
     log = Log(parse_topology(raw, "a test")).baseline().ready(1)
-    log.fault(10, "power-cut", A, healed=15, cost=LOST).off(10, A, "power_off").quorum(11, B, True, B)
+    log.fault(10, "power-cut", A, healed=15, impact=LOST).off(10, A, "power_off").quorum(11, B, True, B)
     log.mount(12, B).vip(13, B).listen(14, B).power(15, A, "on").agent(17, A)
     return add_recovery_check(log.quorum(20, A, True, A, B).quorum(20, B, True, A, B), 30)
 
@@ -62,7 +62,7 @@ def between_two_faults(healthy_at: float = 30, again: float = 90, **problems: An
     log = failed_over()
     log.events = [event for event in log.events if event.kind != "whole"]
     add_status(log, healthy_at, **problems).fault(
-        again, "hang", B, id=2, cost=Impact(lost=frozenset({B})), healed=again + 5
+        again, "hang", B, id=2, impact=Impact(lost=frozenset({B})), healed=again + 5
     )
     return add_recovery_check(fail_back(log, again + 2), again + 40)
 
@@ -91,7 +91,7 @@ def test_a_missing_failback_fails():
         ("it is told to stay", lambda: failed_over(meta={"resource-stickiness": "100"})),
         (
             "something else happened",
-            lambda: failed_over().fault(40, "move", B, id=2, cost=Impact(disturbed=frozenset({"web"}))),
+            lambda: failed_over().fault(40, "move", B, id=2, impact=Impact(disturbed=frozenset({"web"}))),
         ),
         ("its node was lost again", lambda: failed_over().off(35, A, "power_off")),
         (
@@ -120,7 +120,7 @@ def test_a_missing_failback_between_two_faults_fails():
         ("the cluster was to leave it alone", lambda: between_two_faults(maintenance=True)),
         (
             "a fault was in force",
-            lambda: between_two_faults().fault(20, "ban", A, id=3, cost=Impact(unfit_for=frozenset({("web", A)}))),
+            lambda: between_two_faults().fault(20, "ban", A, id=3, impact=Impact(unfit_for=frozenset({("web", A)}))),
         ),
         (
             "something failed when it was to go back",
@@ -181,7 +181,7 @@ def test_heartbeat_fails_back_only_to_a_node_that_rejoins(joined, verdict):
     for node in ("node1", "node2"):
         log.power(0, node, "on", baseline=True).quorum(0.1, node, True, "node1", "node2")
     has(0.2, "node1", True)
-    log.ready(1).fault(5, "x", "node1", healed=9, cost=Impact(lost=frozenset({"node1"})))
+    log.ready(1).fault(5, "x", "node1", healed=9, impact=Impact(lost=frozenset({"node1"})))
     has(6, "node1", False)
     has(7, "node2", True)
     if joined:

@@ -48,28 +48,28 @@ def fence_and_rejoin(log: Log, t: float, node: str, back: float | None = 8.0) ->
 
 def split(nodes: int = 2, **ending) -> Log:
     """The heartbeat of A is cut, and it sees itself alone."""
-    log = base(nodes).fault(10, "network-cut", A, cost=lost_links(A), **ending)
-    return log.parted(12, (A,), tuple(log.topology.cluster_nodes[1:]))
+    log = base(nodes).fault(10, "network-cut", A, impact=lost_links(A), **ending)
+    return log.partitioned(12, (A,), tuple(log.topology.cluster_nodes[1:]))
 
 
 def busy() -> Log:
     """Something keeps A busy for ten seconds."""
-    return base().fault(10, "cpu-overload", A, cost=VICTIM, ending={"lasts_s": 10})
+    return base().fault(10, "cpu-overload", A, impact=VICTIM, ending={"lasts_s": 10})
 
 
 def killed() -> Log:
     """A daemon of A dies."""
-    return base().fault(10, "daemon-kill", A, cost=VICTIM, ending={"once": True})
+    return base().fault(10, "daemon-kill", A, impact=VICTIM, ending={"once": True})
 
 
 def hanging() -> Log:
     """A cluster daemon on A hangs until it is resumed or the machine reboots."""
-    return base().fault(10, "daemon-stop", A, cost=VICTIM, ending={"gone_with": [A]})
+    return base().fault(10, "daemon-stop", A, impact=VICTIM, ending={"gone_with": [A]})
 
 
 def fenced_repeatedly(cost: Impact) -> Log:
     """Heartbeats are lost for five minutes with the impact ``cost``, and A is fenced every half minute."""
-    log = base().fault(10, "packet-drop", cost=cost)
+    log = base().fault(10, "packet-drop", impact=cost)
     for t in range(30, 270, 30):
         fence_and_rejoin(log, t, A)
     return log
@@ -77,7 +77,7 @@ def fenced_repeatedly(cost: Impact) -> Log:
 
 def resumed(healed: float, missed: bool) -> Log:
     """A is paused from 10 s on and resumes before it is fenced. B may have dropped it in the meantime."""
-    log = base().fault(10, "hang", A, healed=healed, cost=LOST).power(10, A, "paused").power(healed, A, "resumed")
+    log = base().fault(10, "hang", A, healed=healed, impact=LOST).power(10, A, "paused").power(healed, A, "resumed")
     return log.quorum(11.2, B, True, B).quorum(healed + 0.4, B, True, A, B) if missed else log
 
 
@@ -87,7 +87,7 @@ def end_and_check(log: Log, check: str):
 
 def fence_loop() -> Log:
     """Two nodes whose cable stays cut fence each other in turn (b01)."""
-    log = base().fault(10, "network-cut", A, cost=lost_links(A))
+    log = base().fault(10, "network-cut", A, impact=lost_links(A))
     for number in range(5):
         node = (A, B)[number % 2]
         log.bmc(12 + 20 * number, node).off(12.1 + 20 * number, node).power(12.2 + 20 * number, node, "on")
@@ -100,48 +100,48 @@ def fence_loop() -> Log:
     [
         ("nobody is fenced", lambda: base(), PASS),
         ("the whole failover of the heartbeat cut", lambda: green(), PASS),
-        ("who is lost", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
-        ("the other one", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, B), FAIL),
+        ("who is lost", lambda: fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A), PASS),
+        ("the other one", lambda: fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, B), FAIL),
         (
             "who may be fenced though it is not lost",
-            lambda: fence_and_rejoin(base().fault(10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 13, A),
+            lambda: fence_and_rejoin(base().fault(10, "daemon-kill", A, impact=Impact(victims=frozenset({A}))), 13, A),
             PASS,
         ),
         (
             "who hears the other one badly, while the answer to another fault may be due yet",
             lambda: fence_and_rejoin(
-                base().fault(10, "hang", A, cost=LOST, healed=14).fault(16, "link-loss", A, id=2, cost=BAD), 20, B
+                base().fault(10, "hang", A, impact=LOST, healed=14).fault(16, "link-loss", A, id=2, impact=BAD), 20, B
             ),
             PASS,
         ),
         (
             "somebody whom they both hear well",
-            lambda: fence_and_rejoin(base(3).fault(10, "link-loss", A, cost=BAD), 13, C),
+            lambda: fence_and_rejoin(base(3).fault(10, "link-loss", A, impact=BAD), 13, C),
             FAIL,
         ),
         (
             "who is only unfit to serve",
-            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 13, A),
+            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, impact=Impact(unfit=frozenset({A}))), 13, A),
             FAIL,
         ),
         (
             "after a harmless fault that was healed",
-            lambda: fence_and_rejoin(base().fault(10, "config-change", healed=12, cost=HARMLESS), 24, B),
+            lambda: fence_and_rejoin(base().fault(10, "config-change", healed=12, impact=HARMLESS), 24, B),
             FAIL,
         ),
         (
             "in a harmless fault",
-            lambda: fence_and_rejoin(base().fault(10, "config-change", cost=HARMLESS), 24, B),
+            lambda: fence_and_rejoin(base().fault(10, "config-change", impact=HARMLESS), 24, B),
             FAIL,
         ),
         (
             "a moment after it was healed",
-            lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, cost=LOST), 14, A),
+            lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, impact=LOST), 14, A),
             PASS,
         ),
         (
             "long after it was healed",
-            lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, cost=LOST), 60, A),
+            lambda: fence_and_rejoin(base().fault(10, "hang", A, healed=12, impact=LOST), 60, A),
             FAIL,
         ),
         ("who stood still, and nobody missed it", lambda: fence_and_rejoin(resumed(10.6, missed=False), 19, A), FAIL),
@@ -149,7 +149,7 @@ def fence_loop() -> Log:
             "who stood still, and is shot for a daemon that died over and over",
             lambda: fence_and_rejoin(
                 resumed(10.6, missed=False).fault(
-                    9.8, "daemon-respawn-loop", A, id=2, healed=15, cost=Impact(victims=frozenset({A}))
+                    9.8, "daemon-respawn-loop", A, id=2, healed=15, impact=Impact(victims=frozenset({A}))
                 ),
                 17.3,
                 A,
@@ -170,7 +170,7 @@ def fence_loop() -> Log:
             "and could not be fenced before",
             lambda: fence_and_rejoin(
                 resumed(14, missed=True).fault(
-                    9, "network-cut", B, id=2, healed=14, cost=Impact(disarmed=frozenset({B}))
+                    9, "network-cut", B, id=2, healed=14, impact=Impact(disarmed=frozenset({B}))
                 ),
                 25,
                 A,
@@ -181,8 +181,8 @@ def fence_loop() -> Log:
             "long after, by a device that is slow",
             lambda: fence_and_rejoin(
                 base()
-                .fault(8, "fence-device-slow", A, id=2, cost=fence_device_delayed(topology(), A, 10))
-                .fault(10, "hang", A, healed=12, cost=LOST),
+                .fault(8, "fence-device-slow", A, id=2, impact=fence_device_delayed(topology(), A, 10))
+                .fault(10, "hang", A, healed=12, impact=LOST),
                 60,
                 A,
             ),
@@ -192,8 +192,8 @@ def fence_loop() -> Log:
             "longer after than things were slower",
             lambda: fence_and_rejoin(
                 base()
-                .fault(8, "disk-delay", id=2, cost=Impact(slower_s=10))
-                .fault(10, "hang", A, healed=12, cost=LOST),
+                .fault(8, "disk-delay", id=2, impact=Impact(slower_s=10))
+                .fault(10, "hang", A, healed=12, impact=LOST),
                 60,
                 A,
             ),
@@ -203,8 +203,8 @@ def fence_loop() -> Log:
             "long after, by a device that was slow before that",
             lambda: fence_and_rejoin(
                 base()
-                .fault(3, "fence-device-slow", A, id=2, healed=5, cost=Impact(slower_s=10))
-                .fault(10, "hang", A, healed=12, cost=LOST),
+                .fault(3, "fence-device-slow", A, id=2, healed=5, impact=Impact(slower_s=10))
+                .fault(10, "hang", A, healed=12, impact=LOST),
                 60,
                 A,
             ),
@@ -214,7 +214,7 @@ def fence_loop() -> Log:
             "after the power was back, before it is a member again",
             lambda: (
                 base()
-                .fault(10, "power-cut", A, healed=12, cost=LOST)
+                .fault(10, "power-cut", A, healed=12, impact=LOST)
                 .off(10, A, "power_off")
                 .power(12, A, "on")
                 .bmc(50, A)
@@ -226,7 +226,7 @@ def fence_loop() -> Log:
             "after it was a member again",
             lambda: fence_and_rejoin(
                 base()
-                .fault(10, "power-cut", A, healed=12, cost=LOST)
+                .fault(10, "power-cut", A, healed=12, impact=LOST)
                 .off(10, A, "power_off")
                 .power(12, A, "on")
                 .agent(15, A)
@@ -240,13 +240,13 @@ def fence_loop() -> Log:
         ("either of two in a split: the other", lambda: fence_and_rejoin(split(), 13, B), PASS),
         (
             "after a split that was too short to be noticed",
-            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, healed=10.5, cost=lost_links(A)), 20, A),
+            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, healed=10.5, impact=lost_links(A)), 20, A),
             FAIL,
         ),
-        ("after one that was noticed", lambda: fence_and_rejoin(split(healed=15).parted(16, (A, B)), 20, A), PASS),
+        ("after one that was noticed", lambda: fence_and_rejoin(split(healed=15).partitioned(16, (A, B)), 20, A), PASS),
         (
             "a cut of a network that is not all there is",
-            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, cost=lost_links(A, network="ring-b")), 13, A),
+            lambda: fence_and_rejoin(base().fault(10, "network-cut", A, impact=lost_links(A, network="ring-b")), 13, A),
             FAIL,
         ),
         ("the minority of three", lambda: fence_and_rejoin(split(3), 13, A), PASS),
@@ -254,20 +254,20 @@ def fence_loop() -> Log:
         (
             "the minority of three, when the third one is there again",
             lambda: fence_and_rejoin(
-                split(3).fault(5, "software-stop", B, id=2, healed=20, cost=Impact(left=frozenset({B}))), 24, A
+                split(3).fault(5, "software-stop", B, id=2, healed=20, impact=Impact(left=frozenset({B}))), 24, A
             ),
             PASS,
         ),
         (
             "of three, one hears both others: one of those",
             lambda: fence_and_rejoin(
-                base(3).fault(10, "partition-bridge", cost=lost_links(A, to=(C,))).parted(12, (A, B), (C,)), 13, C
+                base(3).fault(10, "partition-bridge", impact=lost_links(A, to=(C,))).partitioned(12, (A, B), (C,)), 13, C
             ),
             PASS,
         ),
         (
             "of three, one hears both others: the one in the middle",
-            lambda: fence_and_rejoin(base(3).fault(10, "partition-bridge", cost=lost_links(A, to=(C,))), 13, B),
+            lambda: fence_and_rejoin(base(3).fault(10, "partition-bridge", impact=lost_links(A, to=(C,))), 13, B),
             FAIL,
         ),
         ("while a load lasts that ends by itself", lambda: fence_and_rejoin(busy(), 18, A), PASS),
@@ -283,33 +283,33 @@ def fence_loop() -> Log:
         ),
         (
             "by its watchdog, for nothing",
-            lambda: base().fault(10, "config-change", cost=HARMLESS).off(20, B, "watchdog"),
+            lambda: base().fault(10, "config-change", impact=HARMLESS).off(20, B, "watchdog"),
             FAIL,
         ),
         (
             "rebooted by itself, for nothing",
-            lambda: base().fault(10, "config-change", cost=HARMLESS).off(20, B, "reboot"),
+            lambda: base().fault(10, "config-change", impact=HARMLESS).off(20, B, "reboot"),
             FAIL,
         ),
         (
             "shut down by itself while another one is lost",
-            lambda: base(3).fault(10, "hang", A, cost=LOST).off(20, B, "poweroff"),
+            lambda: base(3).fault(10, "hang", A, impact=LOST).off(20, B, "poweroff"),
             FAIL,
         ),
         (
             "rebooted as it was told to",
-            lambda: base().fault(10, "reboot", A, cost=Impact(left=frozenset({A}))).off(10.1, A, "reboot"),
+            lambda: base().fault(10, "reboot", A, impact=Impact(left=frozenset({A}))).off(10.1, A, "reboot"),
             PASS,
         ),
         (
             "asked for, and not done",
-            lambda: base().fault(10, "config-change", cost=HARMLESS).bmc(20, B, ok=False),
+            lambda: base().fault(10, "config-change", impact=HARMLESS).bmc(20, B, ok=False),
             FAIL,
         ),
-        ("asked for again, of who is lost", lambda: base().fault(10, "hang", A, cost=LOST).bmc(20, A, ok=False), PASS),
+        ("asked for again, of who is lost", lambda: base().fault(10, "hang", A, impact=LOST).bmc(20, A, ok=False), PASS),
         (
             "an outside hand, for a fault",
-            lambda: base().fault(10, "reset", B, cost=Impact(lost=frozenset({B}))).off(10, B, "reset"),
+            lambda: base().fault(10, "reset", B, impact=Impact(lost=frozenset({B}))).off(10, B, "reset"),
             PASS,
         ),
         ("before the first fault, which another promise judges", lambda: fence_and_rejoin(base(), 13, A), PASS),
@@ -324,18 +324,18 @@ def test_fenced_only_for_cause(what, build, verdict):
 def test_a_node_with_a_frozen_file_system_may_be_fenced(fenced, verdict):
     """rs-02 lost power and could not be fenced for a long time. Its checks failed, and it fences rs-01 when it
     returns."""
-    log = lost().fault(10.6, "power-off", B, cost=Impact(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
+    log = lost().fault(10.6, "power-off", B, impact=Impact(lost=frozenset({B}))).bmc(fenced, B).power(fenced + 1, B, "on")
     log.quorum(fenced + 4, B, True, A, B).quorum(fenced + 4, A, True, A, B)
     result = end_and_check(fence_and_rejoin(log, fenced + 12, A), CAUSE)
     assert result.verdict is verdict, result.reason
 
 
 def test_the_reason_names_the_node_fenced_without_a_cause():
-    result = end_and_check(fence_and_rejoin(base().fault(10, "config-change", cost=HARMLESS), 24, B), CAUSE)
+    result = end_and_check(fence_and_rejoin(base().fault(10, "config-change", impact=HARMLESS), 24, B), CAUSE)
     for word in (B, "was fenced at 24.000 s", "config-change does not justify"):
         assert word in result.reason
     assert [event["kind"] for event in result.evidence] == ["bmc.request", "power.off"]
-    after = end_and_check(fence_and_rejoin(base().fault(10, "config-change", healed=12, cost=HARMLESS), 100, B), CAUSE)
+    after = end_and_check(fence_and_rejoin(base().fault(10, "config-change", healed=12, impact=HARMLESS), 100, B), CAUSE)
     assert "with no fault active" in after.reason
 
 
@@ -344,16 +344,16 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
     [
         ("nobody is fenced", lambda: base(), PASS),
         ("the whole failover of the heartbeat cut", lambda: green(), PASS),
-        ("once", lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), PASS),
+        ("once", lambda: fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A), PASS),
         (
             "twice",
-            lambda: fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A),
+            lambda: fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A), 40, A),
             FAIL,
         ),
         (
             "twice, for two faults",
             lambda: fence_and_rejoin(
-                fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A).fault(35, "hang", A, id=2, cost=LOST),
+                fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A).fault(35, "hang", A, id=2, impact=LOST),
                 40,
                 A,
             ),
@@ -362,7 +362,7 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
         (
             "twice, for a machine that hangs again and again",
             lambda: fence_and_rejoin(
-                fence_and_rejoin(base().fault(10, "hang", A, cost=LOST).power(10, A, "paused"), 13, A).power(
+                fence_and_rejoin(base().fault(10, "hang", A, impact=LOST).power(10, A, "paused"), 13, A).power(
                     40, A, "paused"
                 ),
                 43,
@@ -372,14 +372,14 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
         ),
         (
             "its device said so once more",
-            lambda: base().fault(10, "power-cut", A, cost=LOST).off(10, A, "power_off").bmc(13, A).bmc(90, A),
+            lambda: base().fault(10, "power-cut", A, impact=LOST).off(10, A, "power_off").bmc(13, A).bmc(90, A),
             PASS,
         ),
         (
             "it was off when it was fenced, and is fenced once more",
             lambda: fence_and_rejoin(
                 base()
-                .fault(10, "power-cut", A, cost=LOST)
+                .fault(10, "power-cut", A, impact=LOST)
                 .off(10, A, "power_off")
                 .bmc(13, A)
                 .power(14, A, "on")
@@ -398,8 +398,8 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
         (
             "who survived a split is fenced over another one",
             lambda: fence_and_rejoin(
-                fence_and_rejoin(base().fault(10, "network-cut", A, healed=20, cost=lost_links(A)), 13, A).fault(
-                    50, "network-cut", A, id=2, cost=lost_links(A)
+                fence_and_rejoin(base().fault(10, "network-cut", A, healed=20, impact=lost_links(A)), 13, A).fault(
+                    50, "network-cut", A, id=2, impact=lost_links(A)
                 ),
                 53,
                 B,
@@ -411,13 +411,13 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
             lambda: fence_and_rejoin(
                 fence_and_rejoin(
                     base()
-                    .fault(10, "link-flap", A, cost=lost_links(A))
+                    .fault(10, "link-flap", A, impact=lost_links(A))
                     .add(10, "fabric", A, "link.down", network="heartbeat"),
                     13,
                     A,
                 )
                 .add(40, "fabric", A, "link.down", network="heartbeat")
-                .parted(42, (A,), (B,)),
+                .partitioned(42, (A,), (B,)),
                 43,
                 A,
             ),
@@ -438,7 +438,7 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
             "two whose orders crossed",
             lambda: (
                 base()
-                .fault(10, "network-cut", A, cost=lost_links(A))
+                .fault(10, "network-cut", A, impact=lost_links(A))
                 .bmc(12, A, took=2)
                 .bmc(12.1, B, took=2)
                 .off(13, A)
@@ -450,7 +450,7 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
             "two halves of two: both of one half",
             lambda: fence_and_rejoin(
                 fence_and_rejoin(
-                    base(4, policy="qdevice").fault(10, "partition", cost=lost_links(A, B, to=(C, "rs-04"))),
+                    base(4, policy="qdevice").fault(10, "partition", impact=lost_links(A, B, to=(C, "rs-04"))),
                     13,
                     A,
                     None,
@@ -466,8 +466,8 @@ def test_the_reason_names_the_node_fenced_without_a_cause():
             lambda: fence_and_rejoin(
                 fence_and_rejoin(
                     base(4, policy="qdevice")
-                    .fault(10, "partition", cost=lost_links(A, B, to=(C, "rs-04")))
-                    .parted(12, (A, B), (C, "rs-04")),
+                    .fault(10, "partition", impact=lost_links(A, B, to=(C, "rs-04")))
+                    .partitioned(12, (A, B), (C, "rs-04")),
                     13,
                     A,
                     None,
@@ -490,15 +490,15 @@ def test_a_fence_loop_is_named():
     for word in (f"{B}, which had survived the fencing of {A}, was fenced at 32.100 s", f"network-cut on {A}"):
         assert word in result.reason
     again = end_and_check(
-        fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, cost=LOST), 13, A), 40, A), ONCE
+        fence_and_rejoin(fence_and_rejoin(base().fault(10, "hang", A, impact=LOST), 13, A), 40, A), ONCE
     )
     for word in (f"{A} was fenced again at 40.000 s", f"hang on {A}", "had been fenced at 13.000 s"):
         assert word in again.reason
 
 
 def test_no_side_survives_if_the_majority_is_off():
-    log = base(3).fault(10, "power-cut", B, id=2, cost=Impact(lost=frozenset({B}))).off(10, B, "power_off")
-    log.fault(20, "network-cut", A, cost=lost_links(A)).end(60)
+    log = base(3).fault(10, "power-cut", B, id=2, impact=Impact(lost=frozenset({B}))).off(10, B, "power_off")
+    log.fault(20, "network-cut", A, impact=lost_links(A)).end(60)
     causes = Causes(build_history(log.events, log.topology))
     assert not causes.splitting(C, ns(22)), "one of three has no quorum: it may fence nobody"
 
@@ -522,7 +522,7 @@ def test_the_fault_that_leaves_too_few_sbd_devices_has_the_impact():
     def log(*costs: Impact) -> Log:
         log = Log(three).baseline().ready(1)
         for number, cost in enumerate(costs):
-            log.fault(10 + number, "disk-errors", id=number, cost=cost)
+            log.fault(10 + number, "disk-errors", id=number, impact=cost)
         return log.off(20, B, "watchdog")
 
     assert end_and_check(log(first), CAUSE).verdict is FAIL
@@ -534,7 +534,7 @@ def test_the_fault_that_leaves_too_few_sbd_devices_has_the_impact():
 def test_crossed_poison_pills_are_a_fence_race(written, verdict):
     """The poison pill is the request, and its target is off within a second or two."""
     two = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("pill",)))})
-    log = Log(two).baseline().ready(1).fault(10, "network-cut", A, cost=lost_links(A)).parted(12, (A,), (B,))
+    log = Log(two).baseline().ready(1).fault(10, "network-cut", A, impact=lost_links(A)).partitioned(12, (A,), (B,))
     log.write(12.5, B, lun="pill").off(13, A, "sysrq").write(written, A, lun="pill").off(14, B, "sysrq")
     assert end_and_check(log, ONCE).verdict is verdict
 
@@ -550,8 +550,8 @@ def test_crossed_poison_pills_are_a_fence_race(written, verdict):
 def test_a_node_without_quorum_resets_itself_with_diskless_sbd(sbd, device, verdict):
     """The quorum device was down, and the other node was shut down for an update."""
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(update={"fencing": Fencing(method="sbd", sbd=sbd)})
-    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=device))
-    log.fault(20, "shutdown", B, id=2, cost=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
+    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", impact=Impact(quorum_device=device))
+    log.fault(20, "shutdown", B, id=2, impact=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
     assert end_and_check(log.off(35, A, "watchdog"), CAUSE).verdict is verdict
 
 
@@ -560,8 +560,8 @@ def test_a_reset_at_every_boot_without_quorum_is_a_loop(regained, verdict):
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(
         update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))}
     )
-    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
-    log.fault(20, "shutdown", B, id=2, cost=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
+    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", impact=Impact(quorum_device=True))
+    log.fault(20, "shutdown", B, id=2, impact=Impact(left=frozenset({B}))).off(25, B, "shutdown").quorum(25, A, False, A)
     log.off(35, A, "watchdog").power(36, A, "on").agent(50, A).quorum(51, A, regained, A).quorum(60, A, False, A)
     assert end_and_check(log.off(70, A, "watchdog"), ONCE).verdict is verdict
 
@@ -571,19 +571,19 @@ def test_machines_that_ran_before_the_log_began_were_not_off():
     two = topology(policy="qdevice", algorithm="ffsplit").model_copy(
         update={"fencing": Fencing(method="sbd", sbd=Sbd(watchdog_timeout=8))}
     )
-    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", cost=Impact(quorum_device=True))
+    log = Log(two).baseline().ready(1).fault(10, "quorum-device-stop", impact=Impact(quorum_device=True))
     assert end_and_check(log.off(35, A, "watchdog"), CAUSE).verdict is FAIL
 
 
 @pytest.mark.parametrize(("again", "verdict"), [(False, PASS), (True, FAIL)])
 def test_a_requested_reboot_justifies_only_one_reboot(again, verdict):
-    log = Log(topology(3)).baseline().ready(1).fault(10, "reboot", B, cost=Impact(left=frozenset({B})))
+    log = Log(topology(3)).baseline().ready(1).fault(10, "reboot", B, impact=Impact(left=frozenset({B})))
     log.off(11, B, "reboot").power(12, B, "on").agent(30, B)
     if again:
         log.off(40, B, "reboot").power(41, B, "on").agent(60, B)
     result = end_and_check(log.quorum(80, B, True, A, B), ONCE)
     assert result.verdict is verdict, result.reason
-    twice = log.fault(100, "reboot", B, id=2, cost=Impact(left=frozenset({B}))).off(101, B, "reboot")
+    twice = log.fault(100, "reboot", B, id=2, impact=Impact(left=frozenset({B}))).off(101, B, "reboot")
     assert end_and_check(twice, ONCE).verdict is verdict
 
 
@@ -594,7 +594,7 @@ def test_a_requested_reboot_justifies_only_one_reboot(again, verdict):
         ("a moment after it was back", lambda log: log, PASS),
         (
             "its device was slow",
-            lambda log: log.fault(6, "fence-device-slow", id=2, cost=fence_device_delayed(topology(), A, 5)),
+            lambda log: log.fault(6, "fence-device-slow", id=2, impact=fence_device_delayed(topology(), A, 5)),
             PASS,
         ),
         ("the other one missed it again", lambda log: log.quorum(24, B, True, B), PASS),
@@ -602,8 +602,8 @@ def test_a_requested_reboot_justifies_only_one_reboot(again, verdict):
 )
 def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(what, build, verdict):
     """The Pacemaker join race: a node is fenced because it is in Corosync's membership but not yet in Pacemaker's."""
-    log = base().fault(5, "power-off", A, healed=9, cost=LOST).off(5, A, "power_off").quorum(6, B, True, B)
-    log.power(9, A, "on").agent(15, A).parted(20, (A, B))
+    log = base().fault(5, "power-off", A, healed=9, impact=LOST).off(5, A, "power_off").quorum(6, B, True, B)
+    log.power(9, A, "on").agent(15, A).partitioned(20, (A, B))
     at = 21 if what.startswith("a moment") else 27
     result = end_and_check(build(log).bmc(at, A).off(at + 0.1, A), CAUSE)
     assert result.verdict is verdict, result.reason
@@ -623,10 +623,10 @@ def test_a_node_that_rejoined_after_a_power_loss_is_not_fenced_for_it(what, buil
 def test_a_lone_unclean_node_may_be_fenced_when_a_peer_returns(what, unclean, back, fenced, verdict):
     """Found by chaos: a stop failed on the only running node, and its peer took 40 s to boot."""
     log = (
-        base().fault(2, "power-off", B, id=2, cost=Impact(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
+        base().fault(2, "power-off", B, id=2, impact=Impact(lost=frozenset({B})), healed=back - 5).off(2, B, "power_off")
     )
     log.power(back - 5, B, "on").agent(back - 4, B).quorum(back, B, True, A, B)
-    log.fault(10, "process-exhaustion", A, cost=VICTIM, healed=14)
+    log.fault(10, "process-exhaustion", A, impact=VICTIM, healed=14)
     if unclean:
         log.add(unclean, "guest", A, "unclean", target=A, why="web-daemon failed there")
     assert fence_and_rejoin(log, fenced, A).end(200).check(CAUSE).verdict is verdict
@@ -647,8 +647,8 @@ def test_a_node_that_leaves_in_maintenance_with_a_cluster_file_system_may_be_fen
     """From a real run: dlm_controld logged "fence request 1 ... procdown" after a reboot."""
     about = load_topology(name)
     node = about.cluster_nodes[0]
-    log = Log(about).ready(1).fault(5, "maintenance", healed=healed, cost=cost)
-    log.fault(10, "reboot", node, id=2, cost=Impact(left=frozenset({node})))
+    log = Log(about).ready(1).fault(5, "maintenance", healed=healed, impact=cost)
+    log.fault(10, "reboot", node, id=2, impact=Impact(left=frozenset({node})))
     assert fence_and_rejoin(log, 12, node).end(60).check(CAUSE).verdict is verdict
 
 
@@ -665,6 +665,6 @@ def test_a_node_that_leaves_in_maintenance_with_a_cluster_file_system_may_be_fen
 )
 def test_a_node_still_down_when_maintenance_ends_may_be_fenced(since, until, back, fenced, verdict):
     """From a real run: "node2 will be fenced: fence-node1 is thought to be active there"."""
-    log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, cost=Impact(unmanaged=frozenset({"web"})))
-    log.fault(10, "software-stop", B, id=2, healed=back, cost=Impact(left=frozenset({B})))
+    log = Log().baseline().ready(1).fault(since, "maintenance", healed=until, impact=Impact(unmanaged=frozenset({"web"})))
+    log.fault(10, "software-stop", B, id=2, healed=back, impact=Impact(left=frozenset({B})))
     assert fence_and_rejoin(log, fenced, B).end(60).check(CAUSE).verdict is verdict

@@ -181,7 +181,7 @@ def test_an_instant_reset_ends_when_the_machine_is_on_again():
 
     Regression: a client that was reset counted as lost forever, and its replies were ignored.
     """
-    log = Log().fault(10, "reset", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
+    log = Log().fault(10, "reset", A, impact=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
     log.off(10, A, "reset").power(10, A, "on").quorum(14, A, True, A, B)
     assert [record.ended_ns for record in fault_records(history(log))] == [ns(14)]
     assert impairment_timeline(history(log))[-1][1].impact.lost == frozenset()

@@ -63,9 +63,9 @@ def test_an_overrun_that_host_delay_explains_is_unknown(name, share, verdict, wo
 
 @pytest.mark.parametrize(("share", "verdict"), [(None, FAIL), (0.1, FAIL), (0.7, UNKNOWN)])
 def test_host_delay_counts_across_several_outages(share, verdict):
-    log = cut(base()).good(5.5, 6, A, every=0.1)
+    log = cut(base()).good(5.5, 6, A, interval_s=0.1)
     for begin in (6, 18):
-        log.bad(begin, begin + 8, every=0.1).good(begin + 8, begin + 12, A, every=0.1)
+        log.bad(begin, begin + 8, interval_s=0.1).good(begin + 8, begin + 12, A, interval_s=0.1)
     result = (log if share is None else waited(log, 0, 40, 0.0, share)).end(40).check("liveness at the end")
     assert result.verdict is verdict, result.reason
     assert "was down 2 times" in result.reason and ("the host caused" in result.reason) == (share is not None)
@@ -97,7 +97,7 @@ def test_host_delay_never_gives_a_pass_or_affects_safety():
 
 
 def fenced_without_cause(log: Log) -> Log:
-    return log.good(0, 12, A, every=0.1).off(12, B).power(12.5, B, "on").good(12, 40, A, every=0.1).end(40)
+    return log.good(0, 12, A, interval_s=0.1).off(12, B).power(12.5, B, "on").good(12, 40, A, interval_s=0.1).end(40)
 
 
 @pytest.mark.parametrize(
@@ -143,10 +143,10 @@ def test_a_silence_without_a_simultaneous_wait_is_not_starvation():
 def test_a_node_that_is_off_or_booting_is_not_starved():
     def goes_back(log: Log) -> Log:
         log.ticks(0, 3, A).ticks(6, 40, A).ticks(0, 40, B).off(3, A, "power_off").power(3.5, A, "on").agent(5.9, A)
-        log.good(3.2, 40, B, every=0.1).mount(10, B, False).vip(10, B, False).listen(10, B, False)
+        log.good(3.2, 40, B, interval_s=0.1).mount(10, B, False).vip(10, B, False).listen(10, B, False)
         return waited(log.mount(10.5, A).vip(10.5, A).listen(10.6, A), 2, 12, 0.9, 0.0)
 
-    log = base().good(0, 3, A, every=0.1).fault(3, "power-off", A, healed=6, node=A)
+    log = base().good(0, 3, A, interval_s=0.1).fault(3, "power-off", A, healed=6, node=A)
     log.mount(3.1, B).vip(3.1, B).listen(3.2, B)
     result = goes_back(log).end(40).check("moved only for cause")
     assert result.verdict is FAIL, result.reason
@@ -165,7 +165,7 @@ def test_a_node_that_is_off_or_booting_is_not_starved():
 )
 def test_starvation_also_counts_after_a_fault(check, host, verdict):
     """A fault that justifies nothing has ended. Then the other node is fenced, or the service moves to it."""
-    log = base().good(0, 40, A, every=0.1).fault(3, "service-kill", A, healed=3.5)
+    log = base().good(0, 40, A, interval_s=0.1).fault(3, "service-kill", A, healed=3.5)
     if check.startswith("fenced"):
         log.off(18, B).power(18.5, B, "on")
     else:

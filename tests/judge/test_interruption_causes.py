@@ -45,7 +45,7 @@ def restarted_in_place(log: Log, t: float, node: str) -> Log:
 
 def failed_over(log: Log | None = None) -> Log:
     """rs-01 loses its power at 10 s, rs-02 takes over; rs-01 is a member again at 20 s."""
-    log = (log or base()).fault(10, "power-cut", A, healed=15, cost=LOST_A).off(10, A, "power_off")
+    log = (log or base()).fault(10, "power-cut", A, healed=15, impact=LOST_A).off(10, A, "power_off")
     log.quorum(11, B, True, B).mount(12, B).vip(13, B).listen(14, B).power(15, A, "on").agent(17, A)
     return log.quorum(20, A, True, A, B).quorum(20, B, True, A, B)
 
@@ -55,7 +55,7 @@ def split() -> Log:
     log = (
         base()
         .fault(
-            10, "network-cut", A, healed=18, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+            10, "network-cut", A, healed=18, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
         )
         .quorum(11, B, True, B)
         .off(12, A)
@@ -71,7 +71,7 @@ def partition_merged() -> Log:
     log = (
         base()
         .fault(
-            10, "network-cut", A, healed=30, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
+            10, "network-cut", A, healed=30, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
         )
         .mount(13, B)
         .vip(13, B)
@@ -83,7 +83,7 @@ def partition_merged() -> Log:
 
 
 def flapping(times: int, log: Log | None = None) -> Log:
-    log = log or base().fault(10, "hang", A, cost=LOST_A)
+    log = log or base().fault(10, "hang", A, impact=LOST_A)
     for number in range(times):
         old, new = ((A, B), (B, A))[number % 2]
         moved(log, 12 + 10 * number, old, new)
@@ -92,7 +92,7 @@ def flapping(times: int, log: Log | None = None) -> Log:
 
 def ping_node_down(healed: float) -> Log:
     """No node may run the service while a ping node is down, which is detected after 6 s."""
-    return base().fault(10, "ping-lost", healed=healed, cost=Impact(stopped=frozenset({"web"})), ending={"borne_s": 6})
+    return base().fault(10, "ping-lost", healed=healed, impact=Impact(stopped=frozenset({"web"})), ending={"borne_s": 6})
 
 
 def moved_by_leftover_constraint() -> Log:
@@ -100,7 +100,7 @@ def moved_by_leftover_constraint() -> Log:
 
     The service returns when the other node is lost, and moves there again afterwards.
     """
-    log = Log(topology()).baseline().ready(0.1).fault(0.2, "move", B, cost=WEB)
+    log = Log(topology()).baseline().ready(0.1).fault(0.2, "move", B, impact=WEB)
     log.listen(0.3, A, False).vip(0.4, A, False).mount(0.5, A, False)
     return moved(log.mount(10, A).vip(10.1, A).listen(10.2, A), 30, A, B)
 
@@ -109,8 +109,8 @@ def alone(cost: Impact, *seen: str, **quorum: Any) -> Log:
     """rs-03 of three is off. From 20 s on a fault has the impact ``cost``: rs-01 sees ``seen`` and stops ``web`` until
     42 s.
     """
-    log = base(3, **quorum).fault(5, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(5, C, "power_off")
-    log.quorum(7, A, True, A, B).fault(20, "some-fault", id=2, healed=38, cost=cost).quorum(22, A, False, *seen)
+    log = base(3, **quorum).fault(5, "power-cut", C, impact=Impact(lost=frozenset({C}))).off(5, C, "power_off")
+    log.quorum(7, A, True, A, B).fault(20, "some-fault", id=2, healed=38, impact=cost).quorum(22, A, False, *seen)
     return log.listen(23, A, False).quorum(40, A, True, A, B).listen(42, A)
 
 
@@ -119,7 +119,7 @@ LOSSY = Impact(unsteady=frozenset({("heartbeat", A, B), ("heartbeat", B, A)}))
 
 def stopped_slowly(begun: float, node: str = A, resource: str = "web-daemon") -> Log:
     """rs-01 is ineligible from 10 to 20 s. ``node`` begins a stop at ``begun``, which affects ``web`` at 50 s."""
-    log = base().fault(10, "interface-down", A, healed=20, cost=Impact(unfit=frozenset({A})))
+    log = base().fault(10, "interface-down", A, healed=20, impact=Impact(unfit=frozenset({A})))
     return restarted_in_place(log.add(begun, "guest", node, "stop.begin", 0.27, resource=resource), 50, A)
 
 
@@ -137,54 +137,54 @@ def end_and_check(log: Log, end: float = 120):
         ("mended for nothing, before any fault", lambda: restarted_in_place(base(), 20, A), FAIL),
         (
             "for nothing, to the node that is less preferred",
-            lambda: moved(base().fault(10, "config-change", healed=12, cost=HARMLESS), 40, A, B),
+            lambda: moved(base().fault(10, "config-change", healed=12, impact=HARMLESS), 40, A, B),
             FAIL,
         ),
         (
             "in a fault that is no reason",
-            lambda: moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B),
+            lambda: moved(base().fault(10, "config-change", impact=HARMLESS), 40, A, B),
             FAIL,
         ),
-        ("in a fault of the other node", lambda: moved(base().fault(10, "hang", B, cost=LOST_B), 20, A, B), FAIL),
+        ("in a fault of the other node", lambda: moved(base().fault(10, "hang", B, impact=LOST_B), 20, A, B), FAIL),
         (
             "its node is unfit",
-            lambda: moved(base().fault(10, "network-cut", A, cost=Impact(unfit=frozenset({A}))), 20, A, B),
+            lambda: moved(base().fault(10, "network-cut", A, impact=Impact(unfit=frozenset({A}))), 20, A, B),
             PASS,
         ),
         (
             "its node may be fenced",
-            lambda: moved(base().fault(10, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 20, A, B),
+            lambda: moved(base().fault(10, "daemon-kill", A, impact=Impact(victims=frozenset({A}))), 20, A, B),
             PASS,
         ),
-        ("an administrator moves it", lambda: moved(base().fault(10, "move", B, cost=WEB), 12, A, B), PASS),
+        ("an administrator moves it", lambda: moved(base().fault(10, "move", B, impact=WEB), 12, A, B), PASS),
         ("an administrator had moved it, and that draws it back later", moved_by_leftover_constraint, FAIL),
         (
             "an administrator moves another one",
-            lambda: moved(base().fault(10, "move", B, cost=Impact(disturbed=frozenset({"other"}))), 12, A, B),
+            lambda: moved(base().fault(10, "move", B, impact=Impact(disturbed=frozenset({"other"}))), 12, A, B),
             FAIL,
         ),
-        ("after a moment", lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 14, A, B), PASS),
+        ("after a moment", lambda: moved(base().fault(10, "hang", A, healed=12, impact=LOST_A), 14, A, B), PASS),
         (
             "long after it was healed",
-            lambda: moved(base().fault(10, "hang", A, healed=12, cost=LOST_A), 60, A, B),
+            lambda: moved(base().fault(10, "hang", A, healed=12, impact=LOST_A), 60, A, B),
             FAIL,
         ),
-        ("mended in place", lambda: restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), PASS),
+        ("mended in place", lambda: restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), PASS),
         (
             "a check that was begun under a fault fails after it",
-            lambda: restarted_in_place(base().fault(10, "session-reset", A, cost=WEB, ending={"once": True}), 33, A),
+            lambda: restarted_in_place(base().fault(10, "session-reset", A, impact=WEB, ending={"once": True}), 33, A),
             PASS,
         ),
         (
             "a check that was begun under a fault fails when others have answered",
-            lambda: restarted_in_place(base().fault(10, "session-reset", A, cost=WEB, ending={"once": True}), 26, A),
+            lambda: restarted_in_place(base().fault(10, "session-reset", A, impact=WEB, ending={"once": True}), 26, A),
             PASS,
         ),
         (
             "its node was missed, and has been back for long: no check hung",
             lambda: moved(
                 base()
-                .fault(10, "hang", A, healed=14, cost=LOST_A)
+                .fault(10, "hang", A, healed=14, impact=LOST_A)
                 .power(10, A, "paused")
                 .power(14, A, "resumed")
                 .quorum(11.2, B, True, B)
@@ -197,13 +197,13 @@ def end_and_check(log: Log, end: float = 120):
         ),
         (
             "its node was cut off from the clients long ago: no check hung",
-            lambda: moved(base().fault(10, "network-cut", A, healed=15, cost=Impact(unfit=frozenset({A}))), 42, A, B),
+            lambda: moved(base().fault(10, "network-cut", A, healed=15, impact=Impact(unfit=frozenset({A}))), 42, A, B),
             FAIL,
         ),
         (
             "its node stood still for a moment, and nobody missed it",
             lambda: moved(
-                base().fault(10, "hang", A, healed=10.6, cost=LOST_A).power(10, A, "paused").power(10.6, A, "resumed"),
+                base().fault(10, "hang", A, healed=10.6, impact=LOST_A).power(10, A, "paused").power(10.6, A, "resumed"),
                 19,
                 A,
                 B,
@@ -212,19 +212,19 @@ def end_and_check(log: Log, end: float = 120):
         ),
         (
             "a check that was begun long after it",
-            lambda: restarted_in_place(base().fault(10, "session-reset", A, cost=WEB, ending={"once": True}), 60, A),
+            lambda: restarted_in_place(base().fault(10, "session-reset", A, impact=WEB, ending={"once": True}), 60, A),
             FAIL,
         ),
         (
             "mended in place twice",
-            lambda: restarted_in_place(restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A),
+            lambda: restarted_in_place(restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), 30, A),
             FAIL,
         ),
         (
             "mended twice, for two faults",
             lambda: restarted_in_place(
-                restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A).fault(
-                    29, "service-kill", A, id=2, cost=WEB
+                restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A).fault(
+                    29, "service-kill", A, id=2, impact=WEB
                 ),
                 30,
                 A,
@@ -233,13 +233,13 @@ def end_and_check(log: Log, end: float = 120):
         ),
         (
             "mended in place, and moved for the same",
-            lambda: moved(restarted_in_place(base().fault(10, "service-kill", A, cost=WEB), 11, A), 30, A, B),
+            lambda: moved(restarted_in_place(base().fault(10, "service-kill", A, impact=WEB), 11, A), 30, A, B),
             FAIL,
         ),
         (
             "mended in place where the fault goes on, and moved away from there",
             lambda: moved(
-                restarted_in_place(base().fault(10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A),
+                restarted_in_place(base().fault(10, "memory-pressure", A, impact=Impact(unfit=frozenset({A}))), 11, A),
                 30,
                 A,
                 B,
@@ -249,7 +249,7 @@ def end_and_check(log: Log, end: float = 120):
         (
             "mended without end where the fault goes on",
             lambda: restarted_in_place(
-                restarted_in_place(base().fault(10, "memory-pressure", A, cost=Impact(unfit=frozenset({A}))), 11, A),
+                restarted_in_place(base().fault(10, "memory-pressure", A, impact=Impact(unfit=frozenset({A}))), 11, A),
                 30,
                 A,
             ),
@@ -259,7 +259,7 @@ def end_and_check(log: Log, end: float = 120):
             "a start that takes two attempts",
             lambda: (
                 base()
-                .fault(10, "hang", A, cost=LOST_A)
+                .fault(10, "hang", A, impact=LOST_A)
                 .off(12, A)
                 .mount(14, B)
                 .vip(14.5, B)
@@ -277,7 +277,7 @@ def end_and_check(log: Log, end: float = 120):
         (
             "its storage host is gone",
             lambda: restarted_in_place(
-                base().fault(10, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN}))), 15, A
+                base().fault(10, "power-cut", SAN, healed=20, impact=Impact(lost=frozenset({SAN}))), 15, A
             ),
             PASS,
         ),
@@ -286,7 +286,7 @@ def end_and_check(log: Log, end: float = 120):
             lambda: (
                 base()
                 .listen(10, A, False)
-                .fault(14, "power-cut", SAN, healed=20, cost=Impact(lost=frozenset({SAN})))
+                .fault(14, "power-cut", SAN, healed=20, impact=Impact(lost=frozenset({SAN})))
                 .listen(30, A)
             ),
             FAIL,
@@ -294,20 +294,20 @@ def end_and_check(log: Log, end: float = 120):
         (
             "the other node is lost, and can't be fenced",
             lambda: restarted_in_place(
-                base().fault(10, "hang", B, cost=Impact(lost=frozenset({B}), unfenceable=frozenset({B}))), 40, A
+                base().fault(10, "hang", B, impact=Impact(lost=frozenset({B}), unfenceable=frozenset({B}))), 40, A
             ),
             FAIL,
         ),
         (
             "in maintenance, which is no reason to touch it",
-            lambda: restarted_in_place(base().fault(10, "maintenance", cost=ALONE), 20, A),
+            lambda: restarted_in_place(base().fault(10, "maintenance", impact=ALONE), 20, A),
             FAIL,
         ),
         (
             "on a node in maintenance",
             lambda: restarted_in_place(
                 base().fault(
-                    10, "node-maintenance", A, cost=Impact(unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)}))
+                    10, "node-maintenance", A, impact=Impact(unfit=frozenset({A}), unmanaged_on=frozenset({("web", A)}))
                 ),
                 20,
                 A,
@@ -318,8 +318,8 @@ def end_and_check(log: Log, end: float = 120):
             "a fault came in maintenance, and is answered when that is over",
             lambda: restarted_in_place(
                 base()
-                .fault(5, "maintenance", healed=80, cost=ALONE)
-                .fault(10, "session-reset", A, id=2, cost=WEB, ending={"once": True}),
+                .fault(5, "maintenance", healed=80, impact=ALONE)
+                .fault(10, "session-reset", A, id=2, impact=WEB, ending={"once": True}),
                 81,
                 A,
             ),
@@ -338,7 +338,7 @@ def end_and_check(log: Log, end: float = 120):
         (
             "its disk was gone, and since it is back it goes to and fro",
             lambda: flapping(
-                2, base().fault(10, "target-stop", SAN, healed=14, cost=Impact(stopped=frozenset({"web"})))
+                2, base().fault(10, "target-stop", SAN, healed=14, impact=Impact(stopped=frozenset({"web"})))
             ),
             FAIL,
         ),
@@ -347,7 +347,7 @@ def end_and_check(log: Log, end: float = 120):
             lambda: flapping(
                 2,
                 base().fault(
-                    5, "target-stop", SAN, healed=11, cost=Impact(stopped=frozenset({"web"}), victims=frozenset({A, B}))
+                    5, "target-stop", SAN, healed=11, impact=Impact(stopped=frozenset({"web"}), victims=frozenset({A, B}))
                 ),
             ),
             FAIL,
@@ -355,7 +355,7 @@ def end_and_check(log: Log, end: float = 120):
         (
             "without quorum nobody may run it",
             lambda: restarted_in_place(
-                base(3).fault(10, "power-off-several", B, C, cost=Impact(lost=frozenset({B, C}))), 15, A
+                base(3).fault(10, "power-off-several", B, C, impact=Impact(lost=frozenset({B, C}))), 15, A
             ),
             PASS,
         ),
@@ -378,8 +378,8 @@ def end_and_check(log: Log, end: float = 120):
             "a split that may cost either",
             lambda: restarted_in_place(
                 base()
-                .fault(10, "network-cut", B, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
-                .parted(11, (A,), (B,)),
+                .fault(10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+                .partitioned(11, (A,), (B,)),
                 12,
                 A,
             ),
@@ -391,8 +391,8 @@ def end_and_check(log: Log, end: float = 120):
             "a split for which the other one was fenced before",
             lambda: restarted_in_place(
                 base()
-                .fault(10, "network-cut", B, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
-                .parted(11, (A,), (B,))
+                .fault(10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+                .partitioned(11, (A,), (B,))
                 .off(13, B),
                 20,
                 A,
@@ -407,7 +407,7 @@ def end_and_check(log: Log, end: float = 120):
                     10,
                     "network-cut",
                     C,
-                    cost=Impact(
+                    impact=Impact(
                         unheard=frozenset(
                             {("heartbeat", C, A), ("heartbeat", A, C), ("heartbeat", C, B), ("heartbeat", B, C)}
                         )
@@ -428,32 +428,32 @@ def end_and_check(log: Log, end: float = 120):
         ("it goes back", lambda: moved(failed_over(), 22, B, A), FAIL),
         (
             "after a fault on its node",
-            lambda: moved(failed_over().fault(21, "service-kill", B, id=2, cost=WEB), 22, B, A),
+            lambda: moved(failed_over().fault(21, "service-kill", B, id=2, impact=WEB), 22, B, A),
             PASS,
         ),
         (
             "after a fault of the storage host",
-            lambda: moved(failed_over().fault(21, "hang", SAN, id=2, cost=Impact(lost=frozenset({SAN}))), 22, B, A),
+            lambda: moved(failed_over().fault(21, "hang", SAN, id=2, impact=Impact(lost=frozenset({SAN}))), 22, B, A),
             PASS,
         ),
         (
             "after a fault of the other node",
             lambda: moved(
-                failed_over().fault(21, "daemon-kill", A, id=2, cost=Impact(victims=frozenset({A}))), 22, B, A
+                failed_over().fault(21, "daemon-kill", A, id=2, impact=Impact(victims=frozenset({A}))), 22, B, A
             ),
             FAIL,
         ),
         (
             "its node is fenced",
             lambda: (
-                failed_over().fault(24, "hang", B, id=2, cost=LOST_B).off(25, B).mount(27, A).vip(28, A).listen(29, A)
+                failed_over().fault(24, "hang", B, id=2, impact=LOST_B).off(25, B).mount(27, A).vip(28, A).listen(29, A)
             ),
             PASS,
         ),
         (
             "out of standby",
             lambda: moved(
-                moved(base().fault(5, "standby", A, healed=20, cost=Impact(unfit=frozenset({A}))), 6, A, B), 22, B, A
+                moved(base().fault(5, "standby", A, healed=20, impact=Impact(unfit=frozenset({A}))), 6, A, B), 22, B, A
             ),
             FAIL,
         ),
@@ -465,8 +465,8 @@ def end_and_check(log: Log, end: float = 120):
         (
             "where a move that was never cleared sends it",
             lambda: moved(
-                moved(failed_over(base()).fault(30, "move", A, id=2, cost=WEB), 31, B, A)
-                .fault(50, "power-cut", A, id=3, healed=60, cost=LOST_A)
+                moved(failed_over(base()).fault(30, "move", A, id=2, impact=WEB), 31, B, A)
+                .fault(50, "power-cut", A, id=3, healed=60, impact=LOST_A)
                 .off(50, A, "power_off")
                 .mount(52, B)
                 .vip(52, B)
@@ -503,7 +503,7 @@ def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
     if verdict is PASS:
         again = moved(
             moved(
-                moved(failed_over(with_service_settings(domain=domain)), 22, B, A).fault(40, "move", B, id=3, cost=WEB),
+                moved(failed_over(with_service_settings(domain=domain)), 22, B, A).fault(40, "move", B, id=3, impact=WEB),
                 41,
                 A,
                 B,
@@ -527,7 +527,7 @@ def test_a_service_fails_back_once_if_its_domain_says_so(domain, verdict):
 )
 def test_a_failback_may_be_diverted_if_its_target_is_lost(failback, lost, cost, verdict):
     log = failed_over(with_service_settings(domain={"nodes": [A, B], "failback": failback})).fault(
-        lost, "x", A, id=2, cost=cost
+        lost, "x", A, id=2, impact=cost
     )
     result = end_and_check(moved(log, 22, B, B))
     assert result.verdict is verdict, result.reason
@@ -545,7 +545,7 @@ def test_a_log_may_end_during_a_failback(failback, verdict):
 def test_a_node_that_returned_during_the_failover_may_get_the_service_back(failback, verdict):
     """From a real run: a node boots in 3 s, and the other one takes 10 s to start everything."""
     log = with_service_settings(domain={"nodes": [A, B], "failback": failback}).fault(
-        5, "power-cut", A, healed=8, cost=LOST_A
+        5, "power-cut", A, healed=8, impact=LOST_A
     )
     log.off(5, A, "power_off").power(8, A, "on").agent(10, A).quorum(11, A, True, A, B).quorum(11, B, True, A, B)
     result = end_and_check(moved(log.mount(9, B).vip(10, B).listen(14, B), 40, B, A))
@@ -555,7 +555,7 @@ def test_a_node_that_returned_during_the_failover_may_get_the_service_back(failb
 @pytest.mark.parametrize(("failback", "healed", "verdict"), [(True, 30, PASS), (False, 30, FAIL), (True, None, FAIL)])
 def test_a_lifted_move_allows_a_failback(failback, healed, verdict):
     log = with_service_settings(domain={"nodes": [A, B], "failback": failback})
-    moved(moved(log.fault(10, "move", B, healed=healed, cost=WEB), 11, A, B), 31, B, A)
+    moved(moved(log.fault(10, "move", B, healed=healed, impact=WEB), 11, A, B), 31, B, A)
     result = end_and_check(log)
     assert result.verdict is verdict, result.reason
 
@@ -563,7 +563,7 @@ def test_a_lifted_move_allows_a_failback(failback, healed, verdict):
 @pytest.mark.parametrize(("lost", "verdict"), [(("www1",), FAIL), (("www1", "www2"), PASS)])
 def test_a_lost_real_server_justifies_no_move_while_another_remains(lost, verdict):
     log = Log(load_topology("haproxy-keepalived")).baseline("lb1").ready(1)
-    log.fault(10, "power-off-several", *lost, cost=Impact(lost=frozenset(lost)))
+    log.fault(10, "power-off-several", *lost, impact=Impact(lost=frozenset(lost)))
     for node, present in (("lb1", True), ("lb1", False), ("lb2", True)):
         log.add(5 if present and node == "lb1" else 20, "guest", node, "address", ip="192.168.71.200", present=present)
     result = end_and_check(log)
@@ -601,7 +601,7 @@ def test_the_reason_names_an_interruption_without_a_cause():
     assert "though hang on rs-01 had interrupted it already" in end_and_check(flapping(3)).reason
     assert (
         "config-change does not affect this service"
-        in end_and_check(moved(base().fault(10, "config-change", cost=HARMLESS), 40, A, B)).reason
+        in end_and_check(moved(base().fault(10, "config-change", impact=HARMLESS), 40, A, B)).reason
     )
     assert "never ran fully again" in end_and_check(base().listen(20, A, False)).reason
 
@@ -611,7 +611,7 @@ def test_an_outage_that_the_scenario_expects_is_not_judged():
     result = end_and_check(restarted_in_place(log, 20, A))
     assert result.verdict is PASS and "the outage of web is expected" in result.reason
     # the fault is expected to cause this
-    assert end_and_check(restarted_in_place(log.fault(40, "config-change", cost=HARMLESS), 20, A)).verdict is FAIL
+    assert end_and_check(restarted_in_place(log.fault(40, "config-change", impact=HARMLESS), 20, A)).verdict is FAIL
 
 
 @pytest.mark.parametrize(
@@ -633,7 +633,7 @@ def test_an_outage_that_the_scenario_expects_is_not_judged():
 )
 def test_a_service_may_fail_back_when_its_failure_is_cleared(service, cost, target, times, verdict):
     log = with_service_settings(domain={"nodes": [A, B], "failback": True}, **service).fault(
-        10, "a-fault", target, cost=cost, ending={"once": True}
+        10, "a-fault", target, impact=cost, ending={"once": True}
     )
     for number in range(times):
         moved(moved(log, 11 + 80 * number, A, B), 60 + 80 * number, B, A)
@@ -657,7 +657,7 @@ def vrrp(log: Log, t: float, node: str, present: bool = True) -> Log:
 @pytest.mark.parametrize(("failback", "verdict"), [(False, FAIL), (True, PASS)])
 def test_a_resumed_vrrp_master_that_takes_the_address_back(failback, verdict):
     """The master never released the address, so the other node's release shows the move."""
-    log = directors(failback).fault(10, "hang", "lb1", healed=20, cost=Impact(lost=frozenset({"lb1"})))
+    log = directors(failback).fault(10, "hang", "lb1", healed=20, impact=Impact(lost=frozenset({"lb1"})))
     vrrp(log.power(10, "lb1", "paused"), 11, "lb2")
     log.power(20, "lb1", "resumed").add(20, "fault", None, "fault.healed", id=1)
     result = end_and_check(vrrp(log, 20.1, "lb2", False))
@@ -668,7 +668,7 @@ def test_a_resumed_vrrp_master_that_takes_the_address_back(failback, verdict):
 
 
 def test_a_resumed_vrrp_master_that_releases_the_address():
-    log = directors().fault(10, "hang", "lb1", healed=20, cost=Impact(lost=frozenset({"lb1"})))
+    log = directors().fault(10, "hang", "lb1", healed=20, impact=Impact(lost=frozenset({"lb1"})))
     vrrp(log.power(10, "lb1", "paused"), 11, "lb2")
     result = end_and_check(vrrp(log.power(20, "lb1", "resumed"), 20.1, "lb1", False))
     assert result.verdict is PASS, result.reason
@@ -676,14 +676,14 @@ def test_a_resumed_vrrp_master_that_releases_the_address():
 
 def test_a_pause_without_a_reaction_is_not_a_restart():
     result = end_and_check(
-        base().fault(10, "hang", A, healed=10.5, cost=LOST_A).power(10, A, "paused").power(10.5, A, "resumed")
+        base().fault(10, "hang", A, healed=10.5, impact=LOST_A).power(10, A, "paused").power(10.5, A, "resumed")
     )
     assert result.verdict is PASS, result.reason
 
 
 def test_a_restart_right_after_a_short_pause_has_no_cause():
     """The node was paused too briefly for the others to notice."""
-    log = base().fault(10, "stun", A, cost=HARMLESS).power(10, A, "paused").power(11, A, "resumed")
+    log = base().fault(10, "stun", A, impact=HARMLESS).power(10, A, "paused").power(11, A, "resumed")
     assert end_and_check(restarted_in_place(log, 11.4, A)).verdict is FAIL
 
 
@@ -698,7 +698,7 @@ def test_a_coupled_service_may_be_interrupted_too():
             run_log.power(0, node, "on", baseline=True).quorum(0.1, node, True, *run_log.topology.cluster_nodes)
         for service in key:
             address(run_log, 0.2, service, "node1")
-        return run_log.ready(1).fault(10, "move", "node3", cost=WEB)
+        return run_log.ready(1).fault(10, "move", "node3", impact=WEB)
 
     def address(one: Log, t: float, service: str, node: str, present: bool = True) -> Log:
         ip = str(one.topology.services[service].vip.address)
@@ -753,7 +753,7 @@ def test_a_dependent_service_may_be_interrupted_by_a_failback(bond, follows, at,
     place = start_members(log)
     place(0.2, "web", "node1")
     place(0.2, "app", "node2")
-    log.ready(1).fault(10, "power-off", "node1", healed=15, cost=Impact(lost=frozenset({"node1"})))
+    log.ready(1).fault(10, "power-off", "node1", healed=15, impact=Impact(lost=frozenset({"node1"})))
     log.off(10, "node1", "power_off").quorum(12, "node2", True, "node2", "node3").power(15, "node1", "on")
     place(13, "web", "node2")
     log.quorum(20, "node2", True, "node1", "node2", "node3")
@@ -789,7 +789,7 @@ def test_anti_colocation_may_displace_a_service(what, targets, cost, web, verdic
     place = start_members(log)
     place(0.2, "web", "node1")
     place(0.2, "app", "node2")
-    log.ready(1).fault(10, "a-fault", *targets, cost=cost)
+    log.ready(1).fault(10, "a-fault", *targets, impact=cost)
     place(12, "app", "node2", False)
     if web is not None:
         place(11, "web", "node1", False)
@@ -810,11 +810,11 @@ def test_anti_colocation_may_displace_a_service(what, targets, cost, web, verdic
         ),
         (
             "its daemon was killed there",
-            lambda log: restarted_in_place(log.fault(30, "service-kill", B, id=2, cost=WEB), 30, B),
+            lambda log: restarted_in_place(log.fault(30, "service-kill", B, id=2, impact=WEB), 30, B),
             PASS,
         ),
         ("it never runs there again", lambda log: log.listen(40, B, False), FAIL),
-        ("its own node is shot", lambda log: log.fault(30, "hang", B, id=2, cost=LOST_B).off(32, B), PASS),
+        ("its own node is shot", lambda log: log.fault(30, "hang", B, id=2, impact=LOST_B).off(32, B), PASS),
     ],
 )
 def test_a_service_on_all_nodes_needs_a_cause_to_stop_on_any_node(what, build, verdict):
@@ -822,7 +822,7 @@ def test_a_service_on_all_nodes_needs_a_cause_to_stop_on_any_node(what, build, v
     log = Log(farm()).ready(1)
     for node in (A, B):
         log.mount(0.1, node, fstype="gfs2").listen(0.2, node)
-    log.fault(10, "power-cut", A, healed=15, cost=LOST_A).off(10, A, "power_off").power(15, A, "on").agent(17, A)
+    log.fault(10, "power-cut", A, healed=15, impact=LOST_A).off(10, A, "power_off").power(15, A, "on").agent(17, A)
     log.mount(20, A, fstype="gfs2").listen(20.5, A)
     result = end_and_check(build(log))
     assert result.verdict is verdict, result.reason
@@ -834,7 +834,7 @@ def test_a_file_system_that_was_frozen_for_long_may_be_restarted(back, verdict):
     log = Log(farm(fencing="none")).ready(1)
     for node in (A, B):
         log.mount(0.1, node, fstype="gfs2").listen(0.2, node).quorum(0.3, node, True, A, B)
-    log.fault(10, "power-cut", A, healed=back, cost=LOST_A).off(10, A, "power_off").quorum(12, B, True, B)
+    log.fault(10, "power-cut", A, healed=back, impact=LOST_A).off(10, A, "power_off").quorum(12, B, True, B)
     log.power(back, A, "on").agent(back + 1, A).quorum(back + 2, B, True, A, B)
     result = end_and_check(restarted_in_place(log, back + 4, B))
     assert result.verdict is verdict, result.reason
@@ -859,7 +859,7 @@ def test_making_room_for_the_services_of_a_lost_node_is_a_cause(placement, verdi
     ones."""
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {**raw.get("stack", {}), "properties": {"placement-strategy": placement}}
-    log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(10, "power-off", B, cost=LOST_B)
+    log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(10, "power-off", B, impact=LOST_B)
     log.off(10, B, "power_off").quorum(11, A, True, A, C).quorum(11, C, True, A, C)
     result = moved(log, 14, A, C).end(60).check(MOVED)
     assert result.verdict is verdict, result.reason
@@ -873,7 +873,7 @@ def test_a_node_shut_down_by_its_fence_device_may_stop_its_service_after_fencing
     """From a real run: both nodes fenced, and the one that was shut down stopped its service 2 s after the other was
     off.
     """
-    log = base().fault(10, "network-cut", B, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
-    log.parted(11, (A,), (B,)).off(13, B).add(asked, "bmc", A, "bmc.request", action="off")
+    log = base().fault(10, "network-cut", B, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+    log.partitioned(11, (A,), (B,)).off(13, B).add(asked, "bmc", A, "bmc.request", action="off")
     log.add(done, "bmc", A, "bmc.done", action="off", ok=True, mode=mode)
     assert end_and_check(restarted_in_place(log, 20, A)).verdict is verdict

@@ -91,8 +91,8 @@ def test_an_unfenceable_node_blocks_the_failover():
             lambda log: log.fault(5, "packet-drop", network="heartbeat", percent=50),
             "",
         ),
-        ("what it says that it costs", lambda log: log.fault(5, "meteorite", A, cost=Impact(lost=frozenset({B}))), B),
-        ("nothing, if it says so", lambda log: log.fault(5, "meteorite", A, cost=Impact()), ""),
+        ("what it says that it costs", lambda log: log.fault(5, "meteorite", A, impact=Impact(lost=frozenset({B}))), B),
+        ("nothing, if it says so", lambda log: log.fault(5, "meteorite", A, impact=Impact()), ""),
         ("an old log's fault that nobody knows takes its targets", lambda log: log.fault(5, "meteorite", B), B),
         ("and nothing where it had none", lambda log: log.fault(5, "meteorite"), ""),
         (
@@ -129,9 +129,9 @@ def base(nodes: int = 2) -> Log:
 def outage(log: Log, end: float, begin: float = 5.0, until: float = 300.0, who: str = B) -> Log:
     """web is down from ``begin`` to ``end``, and then answers on ``who``. The log ends at ``until``."""
     return (
-        log.good(0, begin, A, every=0.1)
-        .bad(begin, end, took=0.001, every=0.1)
-        .good(end, until, who, every=0.1)
+        log.good(0, begin, A, interval_s=0.1)
+        .bad(begin, end, took=0.001, interval_s=0.1)
+        .good(end, until, who, interval_s=0.1)
         .end(until)
     )
 
@@ -331,7 +331,7 @@ def test_liveness(what, log, verdict, word):
 def starved() -> Log:
     """A member gets no CPU. Fencing it would be justified, but is impossible."""
     return (
-        base().fault(4, "fence-device-dead", A, id=2).fault(5, "cpu-overload", A, cost=Impact(victims=frozenset({A})))
+        base().fault(4, "fence-device-dead", A, id=2).fault(5, "cpu-overload", A, impact=Impact(victims=frozenset({A})))
     )
 
 
@@ -372,45 +372,45 @@ def test_an_unfenceable_victim_exempts_only_if_the_cluster_wants_to_fence_it(wha
         ("while it forms", outage(Log(topology()).baseline(), 9), PASS),
         (
             "while there is a fault that hits its node",
-            outage(base().fault(4, "daemon-kill", A, cost=Impact(victims=frozenset({A}))), 9),
+            outage(base().fault(4, "daemon-kill", A, impact=Impact(victims=frozenset({A}))), 9),
             PASS,
         ),
         (
             "while there is one that makes things slower",
-            outage(base().fault(4, "packet-drop", cost=Impact(slower_s=1)), 9),
+            outage(base().fault(4, "packet-drop", impact=Impact(slower_s=1)), 9),
             PASS,
         ),
         (
             "while there is one that makes its node slower",
-            outage(base().fault(4, "cpu-slow", A, cost=Impact(slower_s=1)), 9, who=A),
+            outage(base().fault(4, "cpu-slow", A, impact=Impact(slower_s=1)), 9, who=A),
             PASS,
         ),
         (
             "while there is one that makes the standby slower",
-            outage(base().fault(4, "cpu-slow", B, cost=Impact(slower_s=1)), 9, who=A),
+            outage(base().fault(4, "cpu-slow", B, impact=Impact(slower_s=1)), 9, who=A),
             FAIL,
         ),
         (
             "while only its fencing device is dead",
-            outage(base().fault(4, "fence-device-dead", A, cost=Impact(unfenceable=frozenset({A}))), 9, who=A),
+            outage(base().fault(4, "fence-device-dead", A, impact=Impact(unfenceable=frozenset({A}))), 9, who=A),
             FAIL,
         ),
         (
             "while there is one that takes nothing away",
-            outage(base().fault(4, "config-change", cost=Impact()), 9),
+            outage(base().fault(4, "config-change", impact=Impact()), 9),
             FAIL,
         ),
         (
             "while the standby is lost",
-            outage(base().fault(4, "power-off", B, cost=Impact(lost=frozenset({B}))), 9, who=A),
+            outage(base().fault(4, "power-off", B, impact=Impact(lost=frozenset({B}))), 9, who=A),
             FAIL,
         ),
-        ("long after it", outage(base().fault(4, "config-change", healed=5, cost=Impact()), 109, begin=105), FAIL),
+        ("long after it", outage(base().fault(4, "config-change", healed=5, impact=Impact()), 109, begin=105), FAIL),
         (
             "until a fault comes, for which it is stopped",
             outage(
                 base()
-                .fault(8, "service-kill", A, cost=Impact(disturbed=frozenset({"web"})))
+                .fault(8, "service-kill", A, impact=Impact(disturbed=frozenset({"web"})))
                 .listen(8, A, False)
                 .listen(9, A),
                 9,
@@ -429,8 +429,8 @@ def test_the_budget_applies_only_to_outages_with_a_cause(what, log, verdict):
 def test_a_slow_fence_device_extends_the_budget_only_if_it_is_needed(slow, fenced, verdict):
     log = (
         base()
-        .fault(2, "fence-device-slow", slow, id=2, cost=Impact(fencing_slower=frozenset({(slow, 10)})))
-        .fault(4, "power-off", A, cost=Impact(lost=frozenset({A})))
+        .fault(2, "fence-device-slow", slow, id=2, impact=Impact(fencing_slower=frozenset({(slow, 10)})))
+        .fault(4, "power-off", A, impact=Impact(lost=frozenset({A})))
     )
     if fenced:
         log.bmc(6, fenced, took=9).off(15, fenced)
@@ -441,7 +441,7 @@ def test_a_slow_fence_device_extends_the_budget_only_if_it_is_needed(slow, fence
 @pytest.mark.parametrize(("times", "verdict"), [(1, PASS), (2, PASS), (8, FAIL)])
 def test_repeated_short_unexplained_outages_add_up(times, verdict):
     """No fault affected the service, and each outage was too short to be judged by itself."""
-    log = base().fault(5, "clock-step", B, healed=8, cost=Impact())
+    log = base().fault(5, "clock-step", B, healed=8, impact=Impact())
     for begin in range(10, 10 + 5 * times, 5):
         log.good(begin, begin + 4.2, A).bad(begin + 4.2, begin + 5, took=0.01)
     result = log.good(10 + 5 * times, 60, A).end(60).check("liveness at the end")
@@ -454,7 +454,7 @@ def test_repeated_short_unexplained_outages_add_up(times, verdict):
     [
         (60, lambda log: log, FAIL),
         (25, lambda log: log, PASS),
-        (60, lambda log: log.fault(9, "session-logout", B, cost=Impact(unfit_for=frozenset({("web", B)}))), PASS),
+        (60, lambda log: log.fault(9, "session-logout", B, impact=Impact(unfit_for=frozenset({("web", B)}))), PASS),
         (60, lambda log: log.listen(10, B, False), PASS),  # another invariant checks this
     ],
 )
@@ -487,8 +487,8 @@ def test_a_fenced_node_that_is_still_booting_is_not_eligible():
 def test_a_node_held_back_by_sbd_delay_start_is_not_eligible(stopped, verdict):
     """From a real run: Corosync had quorum 14 s before Pacemaker started, and the other node was stopped in between."""
     log = Log(topology().model_copy(update={"fencing": load_topology("web-iscsi-sbd").fencing})).baseline().ready(0.5)
-    log.fault(2, "reset", B, healed=8, cost=Impact(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
-    log.agent(7, B).quorum(9, B, True, A, B).fault(stopped, "software-stop", A, id=2, cost=Impact(left=frozenset({A})))
+    log.fault(2, "reset", B, healed=8, impact=Impact(lost=frozenset({B}))).off(2, B, "reset").power(6, B, "on")
+    log.agent(7, B).quorum(9, B, True, A, B).fault(stopped, "software-stop", A, id=2, impact=Impact(left=frozenset({A})))
     log.listen(stopped, A, False).mount(stopped + 33, B).vip(stopped + 33, B).listen(stopped + 33, B)
     result = outage(log, stopped + 33, begin=stopped).check("liveness at the end")
     assert result.verdict is verdict, result.reason
@@ -507,9 +507,9 @@ def test_wait_for_all_applies_after_corosync_was_killed(waits, cost, seen, verdi
     """rs-03 of three is off. There is no exemption without wait_for_all, without a fault, or if a live node is
     missing."""
     log = Log(topology(3, wait_for_all=waits)).baseline().ready(1)
-    log.fault(2, "power-cut", C, cost=Impact(lost=frozenset({C}))).off(2, C, "power_off")
-    log.fault(5, "daemon-kill", B, id=2, healed=8, cost=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
-    result = log.listen(6, A, False).good(0, 6, A).bad(6, 299, every=1).end(300).check("liveness at the end")
+    log.fault(2, "power-cut", C, impact=Impact(lost=frozenset({C}))).off(2, C, "power_off")
+    log.fault(5, "daemon-kill", B, id=2, healed=8, impact=cost).quorum(5.1, B, False).quorum(9, B, False, *seen)
+    result = log.listen(6, A, False).good(0, 6, A).bad(6, 299, interval_s=1).end(300).check("liveness at the end")
     assert result.verdict is verdict and ("budget" if verdict is FAIL else "no quorum") in result.reason
 
 
@@ -535,7 +535,7 @@ def test_an_unobserved_end_is_unknown():
 @pytest.mark.parametrize(("end", "verdict", "word"), [(30, FAIL, "acknowledged no record"), (12, PASS, "no outage")])
 def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, word):
     """The disk of the service is full or read-only."""
-    log = base().fault(10, "disk-full", A, cost=Impact(victims=frozenset({A}))).good(0, 60, A, every=0.1)
+    log = base().fault(10, "disk-full", A, impact=Impact(victims=frozenset({A}))).good(0, 60, A, interval_s=0.1)
     for number, sent in enumerate([*range(1, 11), *range(11, end, 2), *range(end, 59)]):
         log.append(sent, number, A, ok=not 10 < sent < end, took=2 if 10 < sent < end else 0.01)
     result = log.end(60).check("liveness at the end")
@@ -543,38 +543,38 @@ def test_a_service_that_acknowledges_no_writes_is_down(end, verdict, word):
 
 
 def test_a_record_in_flight_at_the_end_is_ignored():
-    log = base().good(0, 20, A, every=0.1).append(18, 1, A).append(18.2, 2, A, ok=False, took=1.8).end(20)
+    log = base().good(0, 20, A, interval_s=0.1).append(18, 1, A).append(18.2, 2, A, ok=False, took=1.8).end(20)
     assert log.check("liveness at the end").verdict is PASS
 
 
 def test_a_service_that_just_returned_may_have_a_record_in_flight():
-    log = base().fault(12, "hang", A, cost=Impact(victims=frozenset({A}))).append(11.8, 1, A)
-    log.good(0, 12, A, every=0.1).bad(12, 17).good(17, 18, A, every=0.1)
+    log = base().fault(12, "hang", A, impact=Impact(victims=frozenset({A}))).append(11.8, 1, A)
+    log.good(0, 12, A, interval_s=0.1).bad(12, 17).good(17, 18, A, interval_s=0.1)
     log.append(12, 2, A, ok=False, took=2).append(14.1, 3, A, ok=False, took=2).end(18)
     assert log.check("liveness at the end").verdict is PASS
 
 
 def test_two_outages_between_two_records_are_not_a_write_outage():
     """The service had only just returned when the next fault began."""
-    log = base().fault(10, "hang", A, cost=Impact(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, every=0.1)
-    log.fault(18, "hang", B, id=2, cost=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, every=0.1).bad(
+    log = base().fault(10, "hang", A, impact=Impact(victims=frozenset({A}))).append(9.9, 1, A).good(0, 10, A, interval_s=0.1)
+    log.fault(18, "hang", B, id=2, impact=Impact(victims=frozenset({B}))).bad(10, 17).good(17, 18, B, interval_s=0.1).bad(
         18, 25
     )
     for number, sent in enumerate(range(10, 25, 2), 2):
         log.append(sent, number, A, ok=False, took=2)
-    result = log.good(25, 60, A, every=0.1).append(26.1, 20, A).end(60).check("liveness at the end")
+    result = log.good(25, 60, A, interval_s=0.1).append(26.1, 20, A).end(60).check("liveness at the end")
     assert result.verdict is PASS, result.reason
 
 
 def repeated_outages(count: int, each: float, budget: float = 10.0, second_fault: bool = False) -> Log:
     """``count`` outages of ``each`` s after one fault, 4 s apart."""
     log = Log(topology(budget=budget)).baseline().ready(1).good(0.1, 10, A)
-    log.fault(10, "hang", A, cost=Impact(victims=frozenset({A})))
+    log.fault(10, "hang", A, impact=Impact(victims=frozenset({A})))
     log.listen(10.1, A, False).vip(10.1, A, False).mount(10.1, A, False).mount(13.8, B).vip(13.8, B).listen(13.9, B)
     for number in range(count):
         begin = 10 + number * (each + 4)
         if second_fault and number == count - 1:
-            log.fault(begin - 1, "hang", A, id=2, cost=Impact(victims=frozenset({A})))
+            log.fault(begin - 1, "hang", A, id=2, impact=Impact(victims=frozenset({A})))
         log.bad(begin, begin + each, took=0.01).good(begin + each, begin + each + 4, B)
     return log.end(10 + count * (each + 4))
 
@@ -587,7 +587,7 @@ def test_the_outages_of_one_fault_share_one_budget():
     assert repeated_outages(2, 4).check("liveness at the end").verdict is Verdict.PASS
     assert repeated_outages(3, 4, budget=13).check("liveness at the end").verdict is Verdict.PASS
     assert repeated_outages(3, 4, second_fault=True).check("liveness at the end").verdict is Verdict.PASS
-    harmless = repeated_outages(3, 4).fault(24, "config-change", healed=25, id=3, cost=Impact())
+    harmless = repeated_outages(3, 4).fault(24, "config-change", healed=25, id=3, impact=Impact())
     assert harmless.check("liveness at the end").verdict is Verdict.FAIL
 
 
@@ -668,7 +668,7 @@ def test_a_node_out_of_files_or_processes_needs_a_standby(name, others, owed):
 
 
 def left_alone(**cost) -> Log:
-    return base(3).fault(2, "told to leave it", cost=Impact(**cost))
+    return base(3).fault(2, "told to leave it", impact=Impact(**cost))
 
 
 @pytest.mark.parametrize(
@@ -722,8 +722,8 @@ def test_an_unmanaged_service_is_exempt_only_if_a_fault_affected_it(what, log, v
 )
 def test_the_reason_for_an_overrun_mentions_a_missing_fencing(what, build, said):
     """From a real run: the node that was to fence had no link to the fence devices, and no other node did it."""
-    log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
-    result = build(log.bad(5, 40, every=0.5)).end(42).check("liveness at the end")
+    log = Log().baseline().ready(1).good(0.1, 5, A).fault(5, "hang", A, impact=Impact(lost=frozenset({A})))
+    result = build(log.bad(5, 40, interval_s=0.5)).end(42).check("liveness at the end")
     assert result.verdict is FAIL and (f"its owner {A} was lost and never fenced" in result.reason) == said
 
 
@@ -737,12 +737,12 @@ def test_the_reason_for_an_overrun_mentions_a_missing_fencing(what, build, said)
 )
 def test_a_node_known_to_be_fenced_need_not_be_fenced_again(answered, what, verdict):
     """The device fails either after it has confirmed the fencing or before that."""
-    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
+    log = base().good(0, 5, A).fault(5, "hang", A, impact=Impact(lost=frozenset({A})), ending={"gone_with": [A]})
     log.power(5, A, "paused").quorum(6, B, True, B).bmc(7, A, "off").off(7.1, A)
     if answered:
         log.bmc(7.5, A, "status")
-    log.fault(8, "fence-device-dead", A, id=2, cost=Impact(**what))
-    result = log.bad(5, 100, every=0.2).end(100).check("liveness at the end")
+    log.fault(8, "fence-device-dead", A, id=2, impact=Impact(**what))
+    result = log.bad(5, 100, interval_s=0.2).end(100).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
 
@@ -753,7 +753,7 @@ def test_an_unprobed_service_has_a_budget_too(back, end, verdict):
     """The service is a file system and an address, without a managed application."""
     raw = topology().model_dump(mode="json", exclude_unset=True)
     del raw["services"]["web"]["group"][2]
-    log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "hang", A, cost=Impact(lost=frozenset({A})))
+    log = Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "hang", A, impact=Impact(lost=frozenset({A})))
     log.power(5, A, "paused").quorum(6, B, True, B).off(7, A)
     if back:
         log.mount(back - 0.2, B).vip(back, B)
@@ -779,14 +779,14 @@ def test_a_fault_elsewhere_does_not_exempt_a_silent_node(cost, verdict):
     for step in range(400):
         node, sent = (A, B, C)[step % 3], 1.5 + step / 4
         log.append(sent, step, node, ok=node != B or not 10 < sent < 80, to=node)
-    result = log.fault(9, "standby", A, cost=cost).end(101).check("liveness at the end")
+    result = log.fault(9, "standby", A, impact=cost).end(101).check("liveness at the end")
     assert result.verdict is verdict, result.reason
 
 
 @pytest.mark.parametrize(("silent", "verdict"), [(20, PASS), (50, FAIL)])
 def test_the_cause_of_a_move_affects_the_new_node_only_briefly(silent, verdict):
     """The other node stays off, and the current node of the service is healthy."""
-    log = base().fault(10, "power-off", A, cost=Impact(lost=frozenset({A}))).off(10.1, A, "power_off").bad(10, 14)
+    log = base().fault(10, "power-off", A, impact=Impact(lost=frozenset({A}))).off(10.1, A, "power_off").bad(10, 14)
     log.quorum(11, B, True, B).mount(13, B).vip(13.2, B).listen(13.9, B).good(14, silent, B)
     result = log.bad(silent, silent + 5).good(silent + 5, 70, B).end(70).check("liveness at the end")
     assert result.verdict is verdict, result.reason
@@ -799,7 +799,7 @@ def test_a_node_that_rejoined_must_serve_again(served, verdict):
     log = Log(farm(3, budget=30)).baseline().ready(1)
     for node in (B, C):
         log.mount(0.02, node, fstype="gfs2").listen(0.02, node)
-    log.fault(10, "power-off", B, healed=15, cost=Impact(lost=frozenset({B}))).off(10, B, "power_off")
+    log.fault(10, "power-off", B, healed=15, impact=Impact(lost=frozenset({B}))).off(10, B, "power_off")
     log.quorum(11, A, True, A, C).power(15, B, "on").agent(20, B).quorum(25, B, True, A, B, C)
     log.mount(served, B, fstype="gfs2").listen(served, B)
     for step in range(480):

@@ -23,7 +23,7 @@ LOST = Impact(lost=frozenset({C}))
 
 def without_standby(cost: Impact = LOST, fencing: str = "ipmi", **fault) -> Log:
     """The last of three members runs nothing and hangs at 5 s. The others drop it a second later."""
-    log = Log(topology(3, fencing=fencing)).baseline().ready(1).good(1, 9, A).fault(5, "hang", C, cost=cost, **fault)
+    log = Log(topology(3, fencing=fencing)).baseline().ready(1).good(1, 9, A).fault(5, "hang", C, impact=cost, **fault)
     return log.quorum(6, A, True, A, B).quorum(6, B, True, A, B)
 
 
@@ -56,7 +56,7 @@ def test_a_lost_standby_that_is_not_fenced_fails():
         (
             "another one said that it is off",
             lambda log: log.off(5.1, C, "power_off").fault(
-                20, "manual-fencing", id=2, cost=Impact(said_off=frozenset({C}))
+                20, "manual-fencing", id=2, impact=Impact(said_off=frozenset({C}))
             ),
             PASS,
         ),
@@ -90,22 +90,22 @@ def test_what_counts_as_fenced(what, build, verdict):
     ],
 )
 def test_other_active_faults_may_prevent_the_fencing(cost, verdict):
-    log = without_standby().fault(5.5, "something-else", id=2, cost=cost).end(100)
+    log = without_standby().fault(5.5, "something-else", id=2, impact=cost).end(100)
     assert log.check(NAME).verdict is verdict
 
 
 def test_the_time_restarts_when_fencing_becomes_possible():
     """The deadline counts from the moment at which the cluster can fence again."""
-    log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
+    log = without_standby().fault(3, "property-set", id=2, healed=20, impact=Impact(unmanaged=frozenset({"web"})))
     assert "from 20.000 s, when fencing became possible" in log.end(100).check(NAME).reason
-    log = without_standby().fault(3, "property-set", id=2, healed=20, cost=Impact(unmanaged=frozenset({"web"})))
+    log = without_standby().fault(3, "property-set", id=2, healed=20, impact=Impact(unmanaged=frozenset({"web"})))
     assert log.bmc(80, C).off(80.1, C).end(200).check(NAME).verdict is PASS
 
 
 @pytest.mark.parametrize(("mended", "refusals", "verdict"), [(20, 0, FAIL), (20, 10, PASS), (90, 0, PASS)])
 def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(mended, refusals, verdict):
     """Pacemaker tries ten times, and then once every 15 minutes."""
-    log = without_standby().fault(3, "fence-device-dead", id=2, healed=mended, cost=Impact(unfenceable=frozenset({C})))
+    log = without_standby().fault(3, "fence-device-dead", id=2, healed=mended, impact=Impact(unfenceable=frozenset({C})))
     for t in range(refusals):
         log.bmc(7 + t, C, ok=False)
     assert log.end(300).check(NAME).verdict is verdict
@@ -113,7 +113,7 @@ def test_a_repaired_device_is_retried_unless_the_cluster_has_given_up(mended, re
 
 def test_no_fencing_is_required_while_it_is_disabled():
     log, about = without_standby(), topology(3)
-    log.fault(3, "fencing-off", id=2, cost=FencingOff().impact(about))
+    log.fault(3, "fencing-off", id=2, impact=FencingOff().impact(about))
     assert log.end(100).check(NAME).verdict is PASS
     assert not pending_items(build_history([event for event in log.events if event.t_ns < ns(50)], about), ns(50))
 
@@ -121,24 +121,24 @@ def test_no_fencing_is_required_while_it_is_disabled():
 def test_a_node_that_stopped_its_resource_manager_cleanly_is_not_fenced():
     """The peers expect the node to be down although its Corosync still runs, so they do not react when Corosync
     ends."""
-    log = without_standby().fault(3, "component-stop", C, id=2, cost=ComponentStop(C).impact(topology(3)))
+    log = without_standby().fault(3, "component-stop", C, id=2, impact=ComponentStop(C).impact(topology(3)))
     assert log.end(100).check(NAME).verdict is PASS
 
 
 def test_a_survivor_that_gains_quorum_later_must_fence_then():
     """Two of three lose their power, and one comes back; a quorum device votes a moment after the loss."""
     gone = frozenset({B, C})
-    log = Log(topology(3)).baseline().ready(1).fault(5, "power-off", B, C, cost=Impact(lost=gone))
+    log = Log(topology(3)).baseline().ready(1).fault(5, "power-off", B, C, impact=Impact(lost=gone))
     log.off(5.1, B, "power_off").off(5.1, C, "power_off").quorum(6, A, False, A).power(20, B, "on").agent(30, B)
     log.quorum(32, A, True, A, B).quorum(32, B, True, A, B)
     assert log.end(90).check(NAME).verdict is PASS
     assert log.end(150).check(NAME).verdict is FAIL
-    log = Log(topology(2, policy="qdevice")).baseline().ready(1).fault(5, "hang", B, cost=Impact(lost=frozenset({B})))
+    log = Log(topology(2, policy="qdevice")).baseline().ready(1).fault(5, "hang", B, impact=Impact(lost=frozenset({B})))
     assert log.quorum(6, A, False, A).quorum(7, A, True, A).end(100).check(NAME).verdict is FAIL
 
 
 def test_a_powered_off_node_need_not_fence():
-    log = without_standby().fault(8, "power-off", A, B, id=2, cost=Impact(lost=frozenset({A, B})))
+    log = without_standby().fault(8, "power-off", A, B, id=2, impact=Impact(lost=frozenset({A, B})))
     for node in (A, B):
         log.off(8, node, "power_off").power(9, node, "on").agent(20, node)  # and its cluster software stays silent
     assert log.end(200).check(NAME).verdict is PASS
@@ -149,7 +149,7 @@ def two_of_five_lost(**cost) -> Log:
     raw, names = topology(4).model_dump(mode="json", exclude_unset=True), [A, B, C, "rs-04", "rs-05"]
     raw["nodes"]["rs-05"], raw["services"]["web"]["domain"]["nodes"] = {}, names
     log = Log(parse_topology(raw, "a test")).baseline().ready(1)
-    log.fault(5, "power-off", *names[3:], cost=Impact(lost=frozenset(names[3:]), **cost))
+    log.fault(5, "power-off", *names[3:], impact=Impact(lost=frozenset(names[3:]), **cost))
     for node in names[:3]:
         log.quorum(6, node, True, A, B, C)
     return log
@@ -169,7 +169,7 @@ def test_with_sbd_the_poison_pill_is_the_evidence():
     raw["fencing"] = {"method": "sbd", "sbd": {"luns": ["pills"]}}
 
     def hung() -> Log:
-        log = Log(parse_topology(raw, "a test")).baseline().ready(1).write(2, A).fault(5, "hang", C, cost=LOST)
+        log = Log(parse_topology(raw, "a test")).baseline().ready(1).write(2, A).fault(5, "hang", C, impact=LOST)
         return log.power(5, C, "paused").quorum(6, A, True, A, B).quorum(6, B, True, A, B)
 
     assert hung().end(200).check(NAME).verdict is FAIL
@@ -178,9 +178,9 @@ def test_with_sbd_the_poison_pill_is_the_evidence():
 
 
 def test_hours_of_link_flapping_are_judged_quickly():
-    log = Log(topology(3)).baseline().ready(1).fault(5, "flap", C, cost=Impact(victims=frozenset({C}), restless=True))
+    log = Log(topology(3)).baseline().ready(1).fault(5, "flap", C, impact=Impact(victims=frozenset({C}), restless=True))
     for second in range(6, 6006, 2):
-        log.parted(second, (A, B)).parted(second + 1, (A, B, C))
+        log.partitioned(second, (A, B)).partitioned(second + 1, (A, B, C))
     history = build_history(log.end(6100).events, log.topology)
     began = time.process_time()
     assert not list(unfenced_losses(history))
@@ -193,7 +193,7 @@ def test_a_node_that_leaves_cleanly_is_not_fenced():
 
 def test_a_baseline_power_on_is_not_a_reboot():
     """Regression: a standby lost power 0.2 s into the log, and the initial "on" event counted as a new start."""
-    log = Log(topology(3)).baseline().ready(0.1).fault(0.2, "power-off", C, cost=LOST).off(0.2, C, "power_off")
+    log = Log(topology(3)).baseline().ready(0.1).fault(0.2, "power-off", C, impact=LOST).off(0.2, C, "power_off")
     log.quorum(2, A, True, A, B).quorum(2, B, True, A, B).bmc(4, C, "cycle", ok=False).end(100)
     assert log.check(NAME).verdict is FAIL
 
@@ -205,7 +205,7 @@ def test_a_fenced_node_that_leaves_by_itself_is_not_fenced_again(again, verdict)
     for node in (A, B, C):
         log.quorum(12, node, True, A, B, C)
     if again:
-        log.fault(14, "hang", C, id=2, cost=LOST)
+        log.fault(14, "hang", C, id=2, impact=LOST)
     log.quorum(15, C, False).quorum(15, A, True, A, B).quorum(15, B, True, A, B)
     assert log.end(150).check(NAME).verdict is verdict
 
@@ -238,7 +238,7 @@ def test_heartbeat_fences_only_a_lost_node_with_services(lost, shot, verdict):
     raw = topology().model_dump(mode="json", exclude_unset=True)
     raw["stack"] = {"kind": "heartbeat"}
     log = Log(parse_topology(raw, "a test")).baseline().ready(1)
-    log.fault(5, "hang", lost, cost=Impact(lost=frozenset({lost})))
+    log.fault(5, "hang", lost, impact=Impact(lost=frozenset({lost})))
     left = B if lost == A else A
     log.quorum(9, left, True, left)
     if shot:

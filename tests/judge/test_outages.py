@@ -44,7 +44,7 @@ def base() -> Log:
         ("a slow answer is an answer", base().good(0, 4, A).good(4, 7, A, took=0.8).good(7, 10, A), []),
         (
             "answers that come one by one, late",
-            base().good(0, 4, A).good(4, 9, A, took=0.9, every=0.95).good(9.5, 12, A),
+            base().good(0, 4, A).good(4, 9, A, took=0.9, interval_s=0.95).good(9.5, 12, A),
             [],
         ),
         (
@@ -101,7 +101,7 @@ def test_occasional_stalls_widen_the_error_bound():
 
 
 def test_infrequent_probes_widen_the_error_bound():
-    log = base().good(0, 4, A).bad(4, 8.5, took=1, every=1.02).good(9, 12, A)
+    log = base().good(0, 4, A).bad(4, 8.5, took=1, interval_s=1.02).good(9, 12, A)
     (outage,) = outages_of(log)
     assert outage.plus_minus == pytest.approx((4 + 0.004 - 3.984 + 0.001) + (9.004 - 7.06 + 0.001))
 

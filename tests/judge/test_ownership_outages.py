@@ -37,11 +37,11 @@ def taken_over(again: float | None, data: float | None = 0.01) -> Two:
         "group": [{"kind": "filesystem", "lun": "data", "mountpoint": "/srv/data"}],
         "failover_budget": 10,
     }
-    log = Two(parse_topology(raw, "a test")).baseline().other(0.01, A).ready(1).good(0.1, 10, A, every=0.1)
+    log = Two(parse_topology(raw, "a test")).baseline().other(0.01, A).ready(1).good(0.1, 10, A, interval_s=0.1)
     if data is not None:
         log.data(data, B)
-    log.fault(10, "power-cut", A, cost=Impact(lost=frozenset({A}))).off(10, A, "power_off").quorum(11, B, True, B)
-    log.mount(12, B).vip(12.2, B).listen(12.8, B).bad(10, 13, took=0.5, every=0.1).good(13, 40, B, every=0.1)
+    log.fault(10, "power-cut", A, impact=Impact(lost=frozenset({A}))).off(10, A, "power_off").quorum(11, B, True, B)
+    log.mount(12, B).vip(12.2, B).listen(12.8, B).bad(10, 13, took=0.5, interval_s=0.1).good(13, 40, B, interval_s=0.1)
     return log.other(again, B) if again is not None else log
 
 
@@ -72,7 +72,7 @@ def test_a_loss_at_the_moment_of_readiness_counts():
         .listen(0.02, B, False)
         .listen(0.7, B)
         .ready(1)
-        .fault(1, "power-cut", B, cost=Impact(lost=frozenset({B})))
+        .fault(1, "power-cut", B, impact=Impact(lost=frozenset({B})))
         .off(1, B, "power_off")
         .quorum(2, A, True, A)
     )

@@ -22,7 +22,7 @@ PASS, FAIL = Verdict.PASS, Verdict.FAIL
     ],
 )
 def test_a_persistent_share_of_failures_violates_liveness(what, until, share, cost, verdict):
-    log = Log().baseline().ready(1).fault(5, "a fault", B, cost=cost)
+    log = Log().baseline().ready(1).fault(5, "a fault", B, impact=cost)
     for step in range(1200):
         sent = 1 + step / 20
         is_good = not 5 < sent < until or step % share

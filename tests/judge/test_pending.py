@@ -102,7 +102,7 @@ def test_a_failover_that_is_over_has_settled():
             12,
             [(f"the announcement of {VIP} by rs-02", 13.5)],
         ),
-        ("and announced", base().good(0, 12, A).vip(11.5, B).sent(11.6, B), 12, []),
+        ("and announced", base().good(0, 12, A).vip(11.5, B).arp_sent(11.6, B), 12, []),
         ("and given up again", base().good(0, 12, A).vip(11.5, B).vip(11.8, B, False), 12, []),
         (
             "nobody has answered since, long after",

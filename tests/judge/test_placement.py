@@ -152,7 +152,7 @@ def test_a_service_must_stay_in_its_restricted_domain(restricted, to, verdict):
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"]["domain"] = {"nodes": [A, B], "restricted": restricted}
     run_log = (
-        Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, cost=Impact(unfit=frozenset({B})))
+        Log(parse_topology(raw, "a test")).baseline().ready(1).fault(5, "standby", B, impact=Impact(unfit=frozenset({B})))
     )
     run_log.off(10, A).mount(12, to).vip(13, to).listen(14, to)
     result = run_log.end(60).check("placement")
@@ -164,7 +164,7 @@ def taken_over(node: str, about: dict | None = None, before=lambda log: log) -> 
     raw = topology(3).model_dump(mode="json", exclude_unset=True)
     raw["services"]["web"] |= about or {}
     run_log = before(Log(parse_topology(raw, "a test")).baseline().ready(1))
-    run_log.fault(60, "power-cut", A, cost=Impact(lost=frozenset({A}))).off(60, A, "power_off")
+    run_log.fault(60, "power-cut", A, impact=Impact(lost=frozenset({A}))).off(60, A, "power_off")
     run_log.quorum(62, B, True, B, C).quorum(62, C, True, B, C)
     return run_log.mount(64, node).vip(65, node).listen(66, node).end(90)
 
@@ -189,14 +189,14 @@ def rebooted(run_log: Log, at: float) -> Log:
         (
             "the next one is in standby",
             lambda: taken_over(
-                C, before=lambda log: log.fault(20, "standby", B, id=2, cost=Impact(unfit=frozenset({B})))
+                C, before=lambda log: log.fault(20, "standby", B, id=2, impact=Impact(unfit=frozenset({B})))
             ),
             PASS,
         ),
         (
             "the next one was, and is not any more",
             lambda: taken_over(
-                C, before=lambda log: log.fault(20, "standby", B, id=2, healed=25, cost=Impact(unfit=frozenset({B})))
+                C, before=lambda log: log.fault(20, "standby", B, id=2, healed=25, impact=Impact(unfit=frozenset({B})))
             ),
             FAIL,
         ),
@@ -205,7 +205,7 @@ def rebooted(run_log: Log, at: float) -> Log:
             lambda: taken_over(
                 C,
                 before=lambda log: log.fault(
-                    20, "agent-fails", B, id=2, healed=25, cost=Impact(unfit_for=frozenset({("web", B)}))
+                    20, "agent-fails", B, id=2, healed=25, impact=Impact(unfit_for=frozenset({("web", B)}))
                 ),
             ),
             PASS,
@@ -216,7 +216,7 @@ def rebooted(run_log: Log, at: float) -> Log:
             "the next one was let in again a moment ago",
             lambda: taken_over(
                 C,
-                before=lambda log: log.fault(20, "network-cut", B, id=2, healed=58, cost=Impact(unfit=frozenset({B}))),
+                before=lambda log: log.fault(20, "network-cut", B, id=2, healed=58, impact=Impact(unfit=frozenset({B}))),
             ),
             PASS,
         ),
@@ -229,7 +229,7 @@ def rebooted(run_log: Log, at: float) -> Log:
         (
             "an administrator has sent it there",
             lambda: taken_over(
-                C, before=lambda log: log.fault(20, "ban", B, id=2, cost=Impact(disturbed=frozenset({"web"})))
+                C, before=lambda log: log.fault(20, "ban", B, id=2, impact=Impact(disturbed=frozenset({"web"})))
             ),
             PASS,
         ),

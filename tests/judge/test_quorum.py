@@ -192,7 +192,7 @@ def test_no_service_without_quorum(what, build, verdict):
 )
 def test_an_unmanaged_resource_need_not_stop_without_quorum(cost, healed, verdict):
     """The cluster software is updated while the services keep running."""
-    log = base().fault(5, "maintenance", healed=healed, cost=cost).quorum(10, A, False).end(60)
+    log = base().fault(5, "maintenance", healed=healed, impact=cost).quorum(10, A, False).end(60)
     assert log.check(QUORUM).verdict is verdict
 
 
@@ -282,14 +282,14 @@ def test_a_forming_cluster_may_place_its_services():
 
 @pytest.mark.parametrize(("at", "verdict"), [(12, PASS), (100, FAIL)])
 def test_wrong_expected_votes_exempt_until_corrected(at, verdict):
-    log = base().fault(5, "expected-votes", healed=20, cost=Impact(votes=1)).quorum(at, B, True, B).vip(at + 1, B)
+    log = base().fault(5, "expected-votes", healed=20, impact=Impact(votes=1)).quorum(at, B, True, B).vip(at + 1, B)
     result = log.quorum(at + 3, B, True, A, B, C).end(200).check(QUORUM)
     assert result.verdict is verdict, result.reason
 
 
 def test_a_poison_pill_written_before_the_first_fault_has_no_cause():
     two = topology().model_copy(update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("pill",)))})
-    log = Log(two).baseline().ready(1).write(9, A, lun="pill").fault(9.5, "clock-step", B, cost=Impact())
+    log = Log(two).baseline().ready(1).write(9, A, lun="pill").fault(9.5, "clock-step", B, impact=Impact())
     result = log.off(10, B, "sysrq").end(60).check(HEALTHY)
     assert result.verdict is FAIL, result.reason
 

@@ -21,7 +21,7 @@ def log(holder: str | None, cut: str = SECOND) -> Log:
     about = load_topology("web-remote")
     resource = {"name": REMOTE, "active": holder is not None, "nodes": [holder] if holder else []}
     cost = make_fault("one-way", sender=REMOTE, receiver=cut, networks="heartbeat").impact(about)
-    return Log(about).add(5, "stack", FIRST, "state", resources=[resource]).fault(10, "one-way", REMOTE, cut, cost=cost)
+    return Log(about).add(5, "stack", FIRST, "state", resources=[resource]).fault(10, "one-way", REMOTE, cut, impact=cost)
 
 
 def victims(log: Log) -> frozenset[str]:
@@ -102,7 +102,7 @@ def add_status(log: Log, t: float, holder: str | None) -> Log:
 
 
 def standby(log: Log, t: float) -> Log:
-    return log.fault(t, "standby", FIRST, id=2, cost=make_fault("standby", node=FIRST).impact(log.topology))
+    return log.fault(t, "standby", FIRST, id=2, impact=make_fault("standby", node=FIRST).impact(log.topology))
 
 
 def standby_before() -> Log:
@@ -139,7 +139,7 @@ def serving(log: Log, t: float, present: bool = True) -> Log:
         ("the other one has quorum", lambda: partitioned(FIRST).quorum(11, SECOND, True, FIRST, SECOND), Verdict.PASS),
         (
             "nobody reaches it",
-            lambda: partitioned(FIRST).fault(9, "network-cut", REMOTE, cost=Impact(unfit=frozenset({REMOTE}))),
+            lambda: partitioned(FIRST).fault(9, "network-cut", REMOTE, impact=Impact(unfit=frozenset({REMOTE}))),
             Verdict.PASS,
         ),
     ],
@@ -153,7 +153,7 @@ def test_a_remote_node_runs_nothing_without_its_members_quorum(what, build, verd
 def lost(cost: Impact | None = None, **fault) -> Log:
     """The remote node, which has the service, hangs at 10 s."""
     log = serving(add_status(Log(load_topology("web-remote")).baseline(REMOTE).ready(1), 5, FIRST), 0.2)
-    return log.fault(10, "hang", REMOTE, cost=Impact(lost=frozenset({REMOTE})) if cost is None else cost, **fault)
+    return log.fault(10, "hang", REMOTE, impact=Impact(lost=frozenset({REMOTE})) if cost is None else cost, **fault)
 
 
 def fenced_before() -> Log:
@@ -185,7 +185,7 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
         ("it goes on after that", lambda: lost(healed=300), Verdict.FAIL),
         (
             "the cluster is to leave it alone",
-            lambda: lost().fault(9, "maintenance", id=2, cost=Impact(unmanaged=frozenset({"web"}))),
+            lambda: lost().fault(9, "maintenance", id=2, impact=Impact(unmanaged=frozenset({"web"}))),
             Verdict.PASS,
         ),
         ("it was switched off in order", lambda: lost(Impact(left=frozenset({REMOTE}))), Verdict.PASS),
@@ -197,7 +197,7 @@ CUT = make_fault("network-cut", node=REMOTE, networks="heartbeat").impact(load_t
                 .off(15.1, REMOTE)
                 .power(16, REMOTE, "on")
                 .add(20, "guest", REMOTE, "agent.start")
-                .fault(60, "hang", REMOTE, id=2, cost=Impact(lost=frozenset({REMOTE})))
+                .fault(60, "hang", REMOTE, id=2, impact=Impact(lost=frozenset({REMOTE})))
             ),
             Verdict.FAIL,
         ),
@@ -220,6 +220,6 @@ def test_a_remote_node_that_is_lost_is_fenced(what, build, verdict):
     ids=["it was back while they tried to connect", "it was to be fenced", "it was fenced"],
 )
 def test_a_service_must_leave_a_powered_off_remote_node_once_it_is_declared_lost(given_up, verdict):
-    night = Episode(load_topology("web-remote"), web=REMOTE).strike(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
-    result = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).over(40).check("standby takes over")
+    night = Episode(load_topology("web-remote"), web=REMOTE).inject(10, "power-off", 20, node=REMOTE).cut(10, REMOTE)
+    result = given_up(night).power(20, REMOTE, "on").starts(24, REMOTE).finish(40).check("standby takes over")
     assert result.verdict is verdict, result.reason

@@ -30,7 +30,7 @@ def disk(log: Log, t: float, state: str, node: str = OTHER, peer: str = "DUnknow
 def lost(log: Log, back: float) -> Log:
     """The source loses its power at 20 s, is on again at 60 s, and the service answers from ``back`` on."""
     log.fault(
-        20, "power-off", ONE, id=9, healed=60, cost=Impact(lost=frozenset({ONE})), ending={"gone_with": [ONE]}
+        20, "power-off", ONE, id=9, healed=60, impact=Impact(lost=frozenset({ONE})), ending={"gone_with": [ONE]}
     ).off(20, ONE, "power_off").power(60, ONE, "on").agent(63, ONE)
     log.add(70, "guest", ONE, "quorum", 0.02, quorate=True, members=[ONE, OTHER])
     for step in range(4000):
@@ -65,7 +65,7 @@ def base() -> Log:
 def returned(log: Log, t: float) -> Log:
     """The other node was off, and is a member again at ``t``, before its replica has caught up."""
     log.fault(
-        5, "power-cut", OTHER, id=2, healed=8, cost=Impact(lost=frozenset({OTHER})), ending={"gone_with": [OTHER]}
+        5, "power-cut", OTHER, id=2, healed=8, impact=Impact(lost=frozenset({OTHER})), ending={"gone_with": [OTHER]}
     )
     disk(log.off(5, OTHER, "power_off"), 6, "UpToDate", ONE, "Outdated").power(8, OTHER, "on").agent(11, OTHER)
     return disk(log, 11.5, "Outdated").add(t, "guest", OTHER, "quorum", 0.02, quorate=True, members=[ONE, OTHER])
@@ -80,7 +80,7 @@ def returned(log: Log, t: float) -> Log:
         (
             "invalidated, and filled long ago",
             lambda log: disk(
-                disk(log.fault(5, "drbd-resync", OTHER, cost=Impact(), ending={"once": True}), 5.1, "Inconsistent"),
+                disk(log.fault(5, "drbd-resync", OTHER, impact=Impact(), ending={"once": True}), 5.1, "Inconsistent"),
                 15,
                 "UpToDate",
             ),
@@ -88,21 +88,21 @@ def returned(log: Log, t: float) -> Log:
         ),
         (
             "behind, as its link is cut",
-            lambda log: disk(log.fault(10, "drbd-link-cut", cost=CUT), 12, "Outdated"),
+            lambda log: disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "Outdated"),
             PASS,
         ),
         # as DRBD 8.4 reports it: a disconnected replica considers itself up to date
         (
             "behind, as only the source knows",
             lambda log: disk(
-                disk(log.fault(10, "drbd-link-cut", cost=CUT), 12, "UpToDate"), 12.1, "UpToDate", ONE, "Outdated"
+                disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "UpToDate"), 12.1, "UpToDate", ONE, "Outdated"
             ),
             PASS,
         ),
         (
             "behind, as the source said, and filled since",
             lambda log: disk(
-                disk(log.fault(10, "drbd-link-cut", cost=CUT), 12, "UpToDate", ONE, "Outdated"),
+                disk(log.fault(10, "drbd-link-cut", impact=CUT), 12, "UpToDate", ONE, "Outdated"),
                 16,
                 "UpToDate",
                 OTHER,
@@ -112,7 +112,7 @@ def returned(log: Log, t: float) -> Log:
         ),
         (
             "behind, and its link was mended",
-            lambda log: disk(log.fault(10, "drbd-link-cut", healed=15, cost=CUT), 12, "Outdated"),
+            lambda log: disk(log.fault(10, "drbd-link-cut", healed=15, impact=CUT), 12, "Outdated"),
             FAIL,
         ),
         ("behind, as it was off until just now", lambda log: returned(log, 18), PASS),

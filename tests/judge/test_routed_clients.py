@@ -17,7 +17,7 @@ PASS, FAIL, UNKNOWN = Verdict.PASS, Verdict.FAIL, Verdict.UNKNOWN
 
 def moved(budget: float = 10.0) -> Log:
     """rs-01 loses its power at 10 s, rs-02 answers from 14 s on; the first client's outage is 4 s."""
-    log = Log(topology(budget=budget)).watched(0.05).baseline().ready(2).off(10, A, "power_off")
+    log = Log(topology(budget=budget)).watch_links(0.05).baseline().ready(2).off(10, A, "power_off")
     return log.good(0.1, 10, A).bad(10, 14).good(14, 60, B).routed_replies(0.1, 10, A)
 
 
@@ -45,7 +45,7 @@ def moved(budget: float = 10.0) -> Log:
 def test_routed_clients_must_be_answered_after_a_takeover(what, build, verdict):
     log = build(moved())
     if what == "no client probed":
-        log = Log(topology()).watched(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
+        log = Log(topology()).watch_links(0.05).baseline().ready(2).off(10, A, "power_off").good(0.1, 60, A)
         verdict = UNKNOWN
     result = log.end(60).check(CHECK)
     assert result.verdict is verdict, result.reason
@@ -60,7 +60,7 @@ def test_a_longer_direct_outage_extends_the_deadline_slightly():
     def log():
         return (
             Log(topology(budget=5))
-            .watched(0.05)
+            .watch_links(0.05)
             .baseline()
             .ready(2)
             .good(0.1, 10, A)
@@ -76,7 +76,7 @@ def test_a_longer_direct_outage_extends_the_deadline_slightly():
 def test_the_direct_outage_decides_if_no_client_is_served():
     log = (
         Log(topology(budget=5))
-        .watched(0.05)
+        .watch_links(0.05)
         .baseline()
         .ready(2)
         .good(0.1, 10, A)
@@ -91,7 +91,7 @@ def test_the_direct_outage_decides_if_no_client_is_served():
 
 
 def test_a_log_that_ends_within_the_budget_is_undecided():
-    log = Log(topology(budget=30)).watched(0.05).baseline().ready(2).good(0.1, 60, A).routed_replies(0.1, 50, A)
+    log = Log(topology(budget=30)).watch_links(0.05).baseline().ready(2).good(0.1, 60, A).routed_replies(0.1, 50, A)
     result = log.routed_replies(50, 59, None).end(60).check(CHECK)
     assert result.verdict is UNKNOWN, result.reason
 

@@ -99,7 +99,7 @@ def test_a_slow_disk_may_be_written_long_after_the_unmount():
     """Regression: with a disk latency of 1 s, the last writes came 8 s after the unmount, and the verdict was FAIL."""
 
     def unmounted(late_s: float) -> Log:
-        log = Log().baseline().ready(1).ticks(0.1, 30, A, B).fault(3, "disk-delay", cost=Impact(slower_s=late_s))
+        log = Log().baseline().ready(1).ticks(0.1, 30, A, B).fault(3, "disk-delay", impact=Impact(slower_s=late_s))
         return log.mount(5, A, False).write(13, A)
 
     assert_holds(unmounted(100).end(30))
@@ -177,8 +177,8 @@ def fenced_from_the_disk() -> Log:
     log = Log(topology(fencing="scsi")).baseline().ready(1).ticks(0.1, 25, A, B).write(5, A)
     add_registered_keys(0.1, log, A, True)
     add_registered_keys(0.1, log, B, True)
-    log.fault(5.5, "network-cut", A, cost=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
-    return add_registered_keys(7, log.parted(6.5, (A,), (B,)), A, False, preempted=True).mount(9, B).write(9.1, B)
+    log.fault(5.5, "network-cut", A, impact=Impact(unheard=frozenset({("heartbeat", A, B), ("heartbeat", B, A)})))
+    return add_registered_keys(7, log.partitioned(6.5, (A,), (B,)), A, False, preempted=True).mount(9, B).write(9.1, B)
 
 
 def test_a_node_locked_out_of_the_disk_does_no_harm_with_its_mount():
@@ -235,6 +235,6 @@ def test_a_level_of_two_devices_is_one_fencing():
 def test_an_unexplained_key_removal_is_a_fencing_without_a_cause():
     log = Log(topology(fencing="scsi")).baseline().ready(1).ticks(0.1, 25, A, B)
     add_registered_keys(0.1, log, A, True)
-    log.fault(3, "cpu-overload", B, cost=Impact())
+    log.fault(3, "cpu-overload", B, impact=Impact())
     add_registered_keys(7, log, A, False, preempted=True).end(25)
     assert log.check("fenced only for cause").verdict is Verdict.FAIL

@@ -20,7 +20,7 @@ def base(nodes: int = 2, survivor: str = "serving", **quorum) -> Log:
 
 
 def cut(log: Log) -> Log:
-    return log.fault(10, "network-cut", B, cost=lost_links(B))
+    return log.fault(10, "network-cut", B, impact=lost_links(B))
 
 
 @pytest.mark.parametrize(
@@ -32,7 +32,7 @@ def cut(log: Log) -> Log:
         ("it is fenced, where nothing is promised", lambda: fence_and_rejoin(cut(base(survivor="any")), 13, A), PASS),
         (
             "it is fenced for something else",
-            lambda: fence_and_rejoin(base().fault(10, "hang", A, cost=Impact(lost=frozenset({A}))), 13, A),
+            lambda: fence_and_rejoin(base().fault(10, "hang", A, impact=Impact(lost=frozenset({A}))), 13, A),
             PASS,
         ),
         (
@@ -43,12 +43,12 @@ def cut(log: Log) -> Log:
         ("it is mended there", lambda: restarted_in_place(cut(base()), 12, A), FAIL),
         (
             "of three, who is alone can't survive",
-            lambda: fence_and_rejoin(base(3).fault(10, "network-cut", A, cost=lost_links(A)), 13, A),
+            lambda: fence_and_rejoin(base(3).fault(10, "network-cut", A, impact=lost_links(A)), 13, A),
             PASS,
         ),
         (
             "long after it was mended",
-            lambda: fence_and_rejoin(base().fault(10, "network-cut", B, healed=12, cost=lost_links(B)), 100, A),
+            lambda: fence_and_rejoin(base().fault(10, "network-cut", B, healed=12, impact=lost_links(B)), 100, A),
             PASS,
         ),
     ],

@@ -21,7 +21,7 @@ def base(nodes: int = 2, **more) -> Log:
 
 def power_lost(log: Log, noticed: bool = True) -> Log:
     """rs-01 loses its power at 10 s and is back as a member at 17 s; rs-02 saw it leave at 11 s."""
-    log.fault(10, "power-cut", A, healed=12, cost=LOST_A).off(10, A, "power_off")
+    log.fault(10, "power-cut", A, healed=12, impact=LOST_A).off(10, A, "power_off")
     if noticed:
         log.quorum(11, B, True, B)
     return log.power(12, A, "on").agent(15, A).quorum(17, A, True, A, B).quorum(17, B, True, A, B)
@@ -46,7 +46,7 @@ def end_and_check(log: Log):
             "it was fenced, and got it again",
             lambda: start_service(
                 base()
-                .fault(10, "hang", A, cost=LOST_A)
+                .fault(10, "hang", A, impact=LOST_A)
                 .quorum(11, B, True, B)
                 .off(12, A)
                 .power(12.1, A, "on")
@@ -68,20 +68,20 @@ def end_and_check(log: Log):
         ("the standby was off", lambda: start_service(power_lost(base().off(5, B, "power_off")), A), PASS),
         (
             "the standby was lost, too",
-            lambda: start_service(power_lost(base().fault(5, "hang", B, id=2, cost=Impact(lost=frozenset({B})))), A),
+            lambda: start_service(power_lost(base().fault(5, "hang", B, id=2, impact=Impact(lost=frozenset({B})))), A),
             PASS,
         ),
         (
             "the standby was unfit for some of the time",
             lambda: start_service(
-                power_lost(base().fault(5, "standby", B, id=2, healed=12, cost=Impact(unfit=frozenset({B})))), A
+                power_lost(base().fault(5, "standby", B, id=2, healed=12, impact=Impact(unfit=frozenset({B})))), A
             ),
             PASS,
         ),
         (
             "the standby was unfit before",
             lambda: start_service(
-                power_lost(base().fault(5, "standby", B, id=2, healed=8, cost=Impact(unfit=frozenset({B})))), A
+                power_lost(base().fault(5, "standby", B, id=2, healed=8, impact=Impact(unfit=frozenset({B})))), A
             ),
             FAIL,
         ),
@@ -100,14 +100,14 @@ def end_and_check(log: Log):
         (
             "of three, one was eligible",
             lambda: start_service(
-                power_lost(base(3).fault(5, "standby", C, id=2, cost=Impact(unfit=frozenset({C})))), A
+                power_lost(base(3).fault(5, "standby", C, id=2, impact=Impact(unfit=frozenset({C})))), A
             ),
             FAIL,
         ),
         (
             "its node can't be fenced",
             lambda: start_service(
-                power_lost(base().fault(5, "fence-refuse", A, id=2, cost=Impact(unfenceable=frozenset({A})))), A
+                power_lost(base().fault(5, "fence-refuse", A, id=2, impact=Impact(unfenceable=frozenset({A})))), A
             ),
             PASS,
         ),
@@ -115,7 +115,7 @@ def end_and_check(log: Log):
             "its node paused for a moment",
             lambda: (
                 base()
-                .fault(10, "hang", A, healed=15, cost=LOST_A)
+                .fault(10, "hang", A, healed=15, impact=LOST_A)
                 .power(10, A, "paused")
                 .quorum(11, B, True, B)
                 .power(15, A, "resumed")
@@ -127,7 +127,7 @@ def end_and_check(log: Log):
             "its node paused for long",
             lambda: (
                 base()
-                .fault(10, "hang", A, healed=45, cost=LOST_A)
+                .fault(10, "hang", A, healed=45, impact=LOST_A)
                 .power(10, A, "paused")
                 .quorum(11, B, True, B)
                 .power(45, A, "resumed")
@@ -152,7 +152,7 @@ def test_with_sbd_no_takeover_is_required_before_msgwait(msgwait, verdict):
 
 def out_of_service(log: Log, healed: float = 40, **cost) -> Log:
     """rs-01 is unavailable from 10 s on, and stops its resources."""
-    log.fault(10, "standby", A, healed=healed, cost=Impact(**cost or {"unfit": frozenset({A})}))
+    log.fault(10, "standby", A, healed=healed, impact=Impact(**cost or {"unfit": frozenset({A})}))
     return log.listen(11, A, False).vip(11, A, False).mount(11, A, False)
 
 
@@ -172,7 +172,7 @@ def out_of_service(log: Log, healed: float = 40, **cost) -> Log:
             "it was mended slowly, by a cluster that does not know of it",
             lambda: (
                 base()
-                .fault(10, "network-cut", A, healed=40, cost=Impact(unfit=frozenset({A})))
+                .fault(10, "network-cut", A, healed=40, impact=Impact(unfit=frozenset({A})))
                 .listen(11, A, False)
                 .listen(42, A)
             ),
@@ -188,7 +188,7 @@ def out_of_service(log: Log, healed: float = 40, **cost) -> Log:
         (
             "the standby was out, too",
             lambda: start_service(
-                out_of_service(base().fault(5, "standby", B, id=2, cost=Impact(unfit=frozenset({B})))), A, 42
+                out_of_service(base().fault(5, "standby", B, id=2, impact=Impact(unfit=frozenset({B})))), A, 42
             ),
             PASS,
         ),
@@ -196,7 +196,7 @@ def out_of_service(log: Log, healed: float = 40, **cost) -> Log:
             "it had failed on the standby",
             lambda: start_service(
                 out_of_service(
-                    base().fault(2, "agent-fails", B, id=2, healed=8, cost=Impact(unfit_for=frozenset({("web", B)})))
+                    base().fault(2, "agent-fails", B, id=2, healed=8, impact=Impact(unfit_for=frozenset({("web", B)})))
                 ),
                 A,
                 42,
@@ -215,7 +215,7 @@ def test_with_sbd_a_standby_that_had_the_time_is_not_exempt():
         update={"fencing": Fencing(method="sbd", sbd=Sbd(luns=("sbd",), watchdog_timeout=1))}
     )
     log = (
-        Log(sbd_topology).baseline().ready(1).fault(10, "power-cut", A, healed=12, cost=LOST_A).off(10, A, "power_off")
+        Log(sbd_topology).baseline().ready(1).fault(10, "power-cut", A, healed=12, impact=LOST_A).off(10, A, "power_off")
     )
     log.quorum(11, B, True, B).power(20, A, "on").agent(22, A).quorum(24, A, True, A, B).quorum(24, B, True, A, B)
     assert end_and_check(start_service(log, A, 30)).verdict is FAIL
@@ -232,7 +232,7 @@ def test_the_reason_names_the_eligible_standby():
 
 
 def test_a_backup_director_must_take_over_without_a_membership():
-    log = directors().fault(10, "power-cut", "lb1", healed=11, cost=Impact(lost=frozenset({"lb1"})))
+    log = directors().fault(10, "power-cut", "lb1", healed=11, impact=Impact(lost=frozenset({"lb1"})))
     log.off(10, "lb1", "power_off").power(11, "lb1", "on").add(13, "guest", "lb1", "agent.start", 0.02)
     assert end_and_check(vrrp(log, 14, "lb1")).verdict is FAIL
 

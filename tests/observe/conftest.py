@@ -14,18 +14,18 @@ from tests.clocks import SimulatedClock
 
 @pytest.fixture
 def log(tmp_path):
-    made = EventLog(tmp_path / "events.jsonl")
-    yield made
-    made.close()
+    event_log = EventLog(tmp_path / "events.jsonl")
+    yield event_log
+    event_log.close()
 
 
 @pytest.fixture
 def loop(log, monkeypatch):
     """A loop on the host's clock. Tests that use it must tolerate stalls on a busy host."""
     monkeypatch.setattr("fenceline.observe.loop.STALL_S", math.inf)
-    made = ObserverLoop(log)
-    yield made
-    made.stop()
+    observer_loop = ObserverLoop(log)
+    yield observer_loop
+    observer_loop.stop()
 
 
 @pytest.fixture

@@ -90,7 +90,7 @@ class Report:
 def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Report]:
     """Return a function that runs a feature. ``allure=False`` omits --alluredir."""
 
-    def go(feature: str, *options: str, allure: bool = True, conftest: str = "") -> Report:
+    def run_feature(feature: str, *options: str, allure: bool = True, conftest: str = "") -> Report:
         (tmp_path / "conftest.py").write_text(CONFTEST + conftest)
         (tmp_path / "some.feature").write_text(textwrap.dedent(feature))
         (tmp_path / "test_some.py").write_text("from pytest_bdd import scenarios\nscenarios('some.feature')\n")
@@ -121,4 +121,4 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Report
             done.returncode, done.stdout + done.stderr, results, {result["name"]: result for result in parsed}
         )
 
-    return go
+    return run_feature

@@ -257,7 +257,7 @@ def test_a_decided_run_skips_the_recovery(log, why):
 
 
 def test_an_undecided_check_does_not_skip_the_recovery():
-    log = base().good(0, 5, A).fault(5, "hang", A, cost=Impact(lost=frozenset({A}))).bad(5, 8, took=0.001)
+    log = base().good(0, 5, A).fault(5, "hang", A, impact=Impact(lost=frozenset({A}))).bad(5, 8, took=0.001)
     assert reason_to_skip_recovery(log.events, topology()) is None
 
 

@@ -12,17 +12,17 @@ from tests.judge import logs
 def say(stage):
     """Return a function that records an event, by default at the current time."""
 
-    def go(node, kind, seconds_ago=0.0, **data):
+    def record(node, kind, seconds_ago=0.0, **data):
         return stage.run.log.record("test", node, kind, data, t_ns=stage.clock.ago(seconds_ago))
 
-    return go
+    return record
 
 
 @pytest.fixture
 def reply(stage):
     """Return a function that records a reply or a failed request, sent now or ``asked`` seconds ago."""
 
-    def go(node=None, ok=True, service="web", asked=0.0, kind="reply"):
+    def record_reply(node=None, ok=True, service="web", asked=0.0, kind="reply"):
         stage.run.log.record(
             "client",
             node,
@@ -37,7 +37,7 @@ def reply(stage):
             },
         )
 
-    return go
+    return record_reply
 
 
 @pytest.fixture
@@ -45,7 +45,7 @@ def judged(tmp_path):
     """Return a function that fills the scenario context's log with a log from the judge's tests."""
     clusters = []
 
-    def go(log: logs.Log):
+    def load_log(log: logs.Log):
         folder = tmp_path / str(len(clusters))
         folder.mkdir()
         manager = make_cluster(log.topology, folder)
@@ -57,6 +57,6 @@ def judged(tmp_path):
             cluster.log.emit(event)
         return context
 
-    yield go
+    yield load_log
     for manager in clusters:
         manager.__exit__(None, None, None)

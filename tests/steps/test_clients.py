@@ -34,10 +34,10 @@ def test_unfinished_outage_is_not_a_pause(judged):  # noqa: F811 - the fixture
 
 def test_a_new_owner_announced_itself(judged):  # noqa: F811 - the fixture
     def moved():
-        log = logs.Log().watched(0.05).baseline().ready(2).ticks(0.1, 40, logs.A, logs.B)
+        log = logs.Log().watch_links(0.05).baseline().ready(2).ticks(0.1, 40, logs.A, logs.B)
         return log.vip(9.5, logs.A, False).vip(10, logs.B)
 
-    green(invariant_holds("new owner announces itself"), judged(moved().sent(10.2, logs.B).end(40)))
+    green(invariant_holds("new owner announces itself"), judged(moved().arp_sent(10.2, logs.B).end(40)))
     red(
         invariant_holds("new owner announces itself"),
         judged(moved().end(40)),

@@ -22,7 +22,7 @@ def write_topology(path: Path, changes: dict | None = None, base: str = "web-isc
 
 
 def write_run(folder: Path, changes: dict | None = None, text: str = "text", **facts) -> Path:
-    """Write a finished run of web-iscsi with one fault. ``text`` stands in its names and messages."""
+    """Write a finished run of web-iscsi with one fault. ``text`` is used for all its names and messages."""
     write_topology(folder / "topology.yaml", changes)
     events = [
         ("scenario.begin", {"name": text, "feature": text, "tags": [text], "seed": 7}),

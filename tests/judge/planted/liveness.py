@@ -9,116 +9,116 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import Key
 from fenceline.model.event import Event
-from tests.judge.planted.scenes import Made, Scene, add, keys_of, pick, plant
+from tests.judge.seeded_defects.log_span import AlteredLog, LogSpan, add, keys_of, pick, seeded_defect
 
 # -- records -----------------------------------------------------------------------------------------------------------
 
 
-def _read_since(scene: Scene, edit: Callable[[list], list]) -> Made:
-    """Return the log with ``edit`` applied to the records of every read after the scene's start."""
+def _with_edited_reads(span: LogSpan, edit: Callable[[list], list]) -> AlteredLog:
+    """Return the log with ``edit`` applied to the records of every read after the span's start."""
     changed = False
 
-    def one(event: Event) -> Event:
+    def edited(event: Event) -> Event:
         nonlocal changed
-        if event.kind != "ledger.read" or event.data["sent_ns"] <= scene.begin_ns:
+        if event.kind != "ledger.read" or event.data["sent_ns"] <= span.begin_ns:
             return event
         records = edit([list(record) for record in event.data["records"]])
         changed |= records != event.data["records"]
         return replace(event, data=event.data | {"records": records})
 
-    events = [one(event) for event in scene.events]
+    events = [edited(event) for event in span.events]
     return events if changed else None
 
 
-def _acknowledged(scene: Scene) -> list[int]:
-    """Return the records that were acknowledged during the scene and read later."""
-    read_ns = max((event.data["sent_ns"] for event in scene.history.events_of("ledger.read")), default=0)
+def _acknowledged(span: LogSpan) -> list[int]:
+    """Return the records that were acknowledged during the span and read later."""
+    read_ns = max((event.data["sent_ns"] for event in span.history.events_of("ledger.read")), default=0)
     return [
         event.data["id"]
-        for event in scene.history.events_of("append")
-        if event.data["ok"] and scene.within(event) and event.t_ns < read_ns
+        for event in span.history.events_of("append")
+        if event.data["ok"] and span.contains(event) and event.t_ns < read_ns
     ]
 
 
-@plant("no lost acknowledgement", least_s=0.1, most_s=5.0)
-def records_are_lost(scene: Scene) -> Made:
-    if any(disk.protocol != "C" for disk in scene.topology.storage.drbd):
+@seeded_defect("no lost acknowledgement", min_s=0.1, max_s=5.0)
+def records_are_lost(span: LogSpan) -> AlteredLog:
+    if any(disk.protocol != "C" for disk in span.topology.storage.drbd):
         return None
-    gone = set(_acknowledged(scene))
-    return gone and _read_since(scene, lambda records: [record for record in records if record[0] not in gone])
+    lost_ids = set(_acknowledged(span))
+    return lost_ids and _with_edited_reads(span, lambda records: [record for record in records if record[0] not in lost_ids])
 
 
-@plant("no lost acknowledgement", least_s=0.3, most_s=5.0)
-def a_record_is_there_twice(scene: Scene) -> Made:
-    twice = pick(scene, _acknowledged(scene))
-    return twice and _read_since(
-        scene,
+@seeded_defect("no lost acknowledgement", min_s=0.3, max_s=5.0)
+def a_record_is_there_twice(span: LogSpan) -> AlteredLog:
+    duplicated_id = pick(span, _acknowledged(span))
+    return duplicated_id and _with_edited_reads(
+        span,
         lambda records: [
-            entry for record in records for entry in ([record, record] if record[0] == twice else [record])
+            entry for record in records for entry in ([record, record] if record[0] == duplicated_id else [record])
         ],
     )
 
 
-@plant("no lost acknowledgement", least_s=0.3, most_s=5.0)
-def records_change_places(scene: Scene) -> Made:
-    acknowledged = _acknowledged(scene)
+@seeded_defect("no lost acknowledgement", min_s=0.3, max_s=5.0)
+def records_change_places(span: LogSpan) -> AlteredLog:
+    acknowledged = _acknowledged(span)
 
     def swapped(records: list) -> list:
-        at = [index for index, record in enumerate(records) if record[0] in acknowledged]
-        if len(at) > 2:
-            records[at[0]], records[at[-1]] = records[at[-1]], records[at[0]]
+        positions = [index for index, record in enumerate(records) if record[0] in acknowledged]
+        if len(positions) > 2:
+            records[positions[0]], records[positions[-1]] = records[positions[-1]], records[positions[0]]
         return records
 
-    return _read_since(scene, swapped)
+    return _with_edited_reads(span, swapped)
 
 
-@plant("no lost acknowledgement", least_s=0.1, most_s=1.0)
-def nobody_reads_what_was_acknowledged(scene: Scene) -> Made:
-    if not any(event.data["ok"] for event in scene.history.events_of("append")):
+@seeded_defect("no lost acknowledgement", min_s=0.1, max_s=1.0)
+def records_are_never_read_back(span: LogSpan) -> AlteredLog:
+    if not any(event.data["ok"] for event in span.history.events_of("append")):
         return None
-    return scene.but(lambda event: event.kind == "ledger.read")
+    return span.events_without(lambda event: event.kind == "ledger.read")
 
 
-@plant("same on every node", least_s=0.1, most_s=1.0)
-def a_node_reads_something_else(scene: Scene) -> Made:
-    shared = {name for name, service in scene.topology.services.items() if service.active == "all"}
-    reads = [event for event in scene.history.events_of("ledger.read") if event.data.get("service") in shared]
+@seeded_defect("same on every node", min_s=0.1, max_s=1.0)
+def a_node_reads_something_else(span: LogSpan) -> AlteredLog:
+    shared = {name for name, service in span.topology.services.items() if service.active == "all"}
+    reads = [event for event in span.history.events_of("ledger.read") if event.data.get("service") in shared]
     if len(reads) < 2 or not reads[0].data["records"]:
         return None
     last = reads[-1]
     return [
         replace(event, data=event.data | {"records": event.data["records"][1:]}) if event is last else event
-        for event in scene.events
+        for event in span.events
     ]
 
 
-@plant("cluster file system freezes", least_s=3.0)
-def it_writes_on_without_the_other(scene: Scene) -> Made:
+@seeded_defect("cluster file system freezes", min_s=3.0)
+def survivor_writes_before_fencing(span: LogSpan) -> AlteredLog:
     """A member is lost but keeps running, and the survivor keeps writing."""
-    for name, service in scene.topology.services.items():
-        if not any(part.mountpoint in scene.topology.cluster_mountpoints for part in service.filesystems):
+    for name, service in span.topology.services.items():
+        if not any(resource.mountpoint in span.topology.cluster_mountpoints for resource in service.filesystems):
             continue
         acks = [
             event
-            for event in scene.history.events_of("append")
+            for event in span.history.events_of("append")
             if event.data["ok"]
-            and scene.within(event)
+            and span.contains(event)
             and event.data["service"] == name
-            and event.data["sent_ns"] > scene.begin_ns + 1.5 * SECOND
+            and event.data["sent_ns"] > span.begin_ns + 1.5 * SECOND
         ]
-        survivor = pick(scene, {event.data["from"] for event in acks})
-        others = [member for member in scene.topology.cluster_nodes if member != survivor and scene.up(member)]
+        survivor = pick(span, {event.data["from"] for event in acks})
+        others = [member for member in span.topology.cluster_nodes if member != survivor and span.is_up(member)]
         if survivor and others:
-            return _without(scene, survivor, others[0])
+            return _with_member_unseen(span, survivor, others[0])
     return None
 
 
-def _without(scene: Scene, node: str, lost: str) -> list[Event]:
-    """Make ``node`` not see ``lost`` during the scene."""
-    members = list(scene.topology.cluster_nodes)
+def _with_member_unseen(span: LogSpan, node: str, lost: str) -> list[Event]:
+    """Make ``node`` not see ``lost`` during the span."""
+    members = list(span.topology.cluster_nodes)
     new = [
-        scene.tell(
-            scene.begin_ns,
+        span.event(
+            span.begin_ns,
             "guest",
             node,
             "quorum",
@@ -127,34 +127,34 @@ def _without(scene: Scene, node: str, lost: str) -> list[Event]:
             members=[member for member in members if member != lost],
         )
     ]
-    if scene.end_ns is not None:
-        new.append(scene.tell(scene.end_ns, "guest", node, "quorum", quorate=True, members=members, ring=103))
-    return [*scene.but(lambda event: event.kind == "quorum" and event.node == node and scene.within(event)), *new]
+    if span.end_ns is not None:
+        new.append(span.event(span.end_ns, "guest", node, "quorum", quorate=True, members=members, ring=103))
+    return [*span.events_without(lambda event: event.kind == "quorum" and event.node == node and span.contains(event)), *new]
 
 
 # -- groups ------------------------------------------------------------------------------------------------------------
 
 
-def _pick_stable_service(scene: Scene) -> tuple[str, list[Key], str, str] | None:
+def _pick_stable_service(span: LogSpan) -> tuple[str, list[Key], str, str] | None:
     """Return (service, its keys, a node that held all of them throughout, a running node that held none)."""
-    kinds = ("address",) if scene.topology.stack.runs_everywhere else ("mount", "address", "listen")
+    kinds = ("address",) if span.topology.stack.runs_everywhere else ("mount", "address", "listen")
     candidates = []
-    for name, service in scene.topology.services.items():
+    for name, service in span.topology.services.items():
         keys = [key for key in keys_of(service) if key[0] in kinds]
-        owners = set.intersection(*(set(scene.held(key)) for key in keys)) if keys and service.active == "one" else ()
-        candidates += [(name, keys, owner, other) for owner in owners for other in scene.free(*keys)]
-    return pick(scene, candidates)
+        owners = set.intersection(*(set(span.holders(key)) for key in keys)) if keys and service.active == "one" else ()
+        candidates += [(name, keys, owner, other) for owner in owners for other in span.nodes_without(*keys)]
+    return pick(span, candidates)
 
 
-@plant("start order", least_s=0.1, most_s=1.0)
-def started_in_another_order(scene: Scene) -> Made:
+@seeded_defect("start order", min_s=0.1, max_s=1.0)
+def started_in_another_order(span: LogSpan) -> AlteredLog:
     """The first resource of a group starts after the last one."""
-    if scene.topology.stack.runs_everywhere:
+    if span.topology.stack.runs_everywhere:
         return None
-    for service in scene.topology.services.values():
+    for service in span.topology.services.values():
         keys = keys_of(service)
         starts = [
-            [interval.start.event for interval in scene.history.facts[key] if interval.start.event] for key in keys
+            [interval.start.event for interval in span.history.facts[key] if interval.start.event] for key in keys
         ]
         starts[-1] = [
             event
@@ -162,115 +162,121 @@ def started_in_another_order(scene: Scene) -> Made:
             if any(
                 interval.start.event is event
                 and (interval.end is None or interval.end.latest_ns - event.t_ns > 2 * SECOND)
-                for interval in scene.history.facts[keys[-1]]
+                for interval in span.history.facts[keys[-1]]
             )
         ]
         if len(keys) < 2 or not starts[0] or not starts[-1]:
             continue
-        first = pick(scene, starts[0])
+        first = pick(span, starts[0])
         last = next((start for start in starts[-1] if start.node == first.node and start.t_ns > first.t_ns), None)
         if last and last.t_ns - first.t_ns < 10 * SECOND:
-            return [replace(event, t_ns=last.t_ns + SECOND) if event is first else event for event in scene.events]
+            return [replace(event, t_ns=last.t_ns + SECOND) if event is first else event for event in span.events]
     return None
 
 
-@plant("group together", least_s=1.5)
-def the_address_is_elsewhere(scene: Scene) -> Made:
-    choice = _pick_stable_service(scene)
-    if choice is None or len(choice[1]) < 2 or scene.topology.stack.runs_everywhere:
+@seeded_defect("group together", min_s=1.5)
+def the_address_is_elsewhere(span: LogSpan) -> AlteredLog:
+    choice = _pick_stable_service(span)
+    if choice is None or len(choice[1]) < 2 or span.topology.stack.runs_everywhere:
         return None
     _, keys, owner, other = choice
     key = next((key for key in keys if key[0] == "address"), None)
-    return key and add(scene, [*_released(scene, owner, [key]), *scene.holds(other, key)])
+    return key and add(span, [*_released(span, owner, [key]), *span.ownership_events(other, key)])
 
 
-def _released(scene: Scene, node: str, keys: list[Key]) -> list[Event]:
-    """Make ``node`` release ``keys`` during the scene."""
-    new = [scene.fact(scene.begin_ns - index * 10_000_000, node, key, False) for index, key in enumerate(keys)]
-    if scene.end_ns is not None:
-        new += [scene.fact(scene.end_ns + (index + 5) * 10_000_000, node, key, True) for index, key in enumerate(keys)]
+def _released(span: LogSpan, node: str, keys: list[Key]) -> list[Event]:
+    """Make ``node`` release ``keys`` during the span."""
+    new = [span.ownership_event(span.begin_ns - index * 10_000_000, node, key, False) for index, key in enumerate(keys)]
+    if span.end_ns is not None:
+        new += [span.ownership_event(span.end_ns + (index + 5) * 10_000_000, node, key, True) for index, key in enumerate(keys)]
     return new
 
 
-@plant("placement", least_s=6.0)
-def services_on_the_wrong_nodes(scene: Scene) -> Made:
+@seeded_defect("placement", min_s=6.0)
+def services_on_the_wrong_nodes(span: LogSpan) -> AlteredLog:
     """Colocated services are split, services that must be apart share a node, or a dependency stops too early."""
     candidates = []
-    for service in scene.topology.services.values():
-        mine = keys_of(service)
+    for service in span.topology.services.values():
+        keys = keys_of(service)
         for other in (*service.colocated_with, *service.apart_from, *service.after):
-            theirs = keys_of(scene.topology.services[other])
-            owners, other_owners = (scene.held(keys[0]) if keys else [] for keys in (mine, theirs))
+            other_keys = keys_of(span.topology.services[other])
+            owners, other_owners = (span.holders(keys[0]) if keys else [] for keys in (keys, other_keys))
             if not owners or not other_owners:
                 continue
-            if other in service.apart_from and scene.up(other_owners[0]):
-                candidates.append([*_released(scene, owners[0], mine), *scene.holds(other_owners[0], *mine)])
+            if other in service.apart_from and span.is_up(other_owners[0]):
+                candidates.append([*_released(span, owners[0], keys), *span.ownership_events(other_owners[0], *keys)])
             elif other in service.after:
-                candidates.append(_released(scene, other_owners[0], theirs))
-            elif other in service.colocated_with and (away := pick(scene, scene.free(*mine, *theirs))):
-                candidates.append([*_released(scene, owners[0], mine), *scene.holds(away, *mine)])
-    return candidates and add(scene, scene.random.choice(candidates)) or None
+                candidates.append(_released(span, other_owners[0], other_keys))
+            elif other in service.colocated_with and (idle_node := pick(span, span.nodes_without(*keys, *other_keys))):
+                candidates.append([*_released(span, owners[0], keys), *span.ownership_events(idle_node, *keys)])
+    return candidates and add(span, span.random.choice(candidates)) or None
 
 
 # -- moves -------------------------------------------------------------------------------------------------------------
 
 
-def _pick_unaffected_service(scene: Scene) -> tuple[str, list[Key], str, str] | None:
+def _pick_unaffected_service(span: LogSpan) -> tuple[str, list[Key], str, str] | None:
     """Like ``_pick_stable_service``, but only where no fault justifies an interruption."""
-    choice = _pick_stable_service(scene)
-    alone = len(scene.topology.services) == 1 and not any(
-        service.domain.failback for service in scene.topology.services.values()
+    choice = _pick_stable_service(span)
+    is_only_service = len(span.topology.services) == 1 and not any(
+        service.domain.failback for service in span.topology.services.values()
     )
-    if choice is None or scene.expects(choice[0]):
+    if choice is None or span.expects_outage(choice[0]):
         return None
-    return choice if scene.quiet() or (alone and scene.untouched(choice[2])) else None
+    return choice if span.is_quiet() or (is_only_service and span.is_unaffected(choice[2])) else None
 
 
-@plant("moved only for cause", "healthy cluster fences nobody", least_s=0.3)
-def restarted_without_a_cause(scene: Scene) -> Made:
-    choice = _pick_unaffected_service(scene)
-    return choice and add(scene, _released(scene, choice[2], choice[1][-1:]))
+@seeded_defect("moved only for cause", "healthy cluster fences nobody", min_s=0.3)
+def restarted_without_a_cause(span: LogSpan) -> AlteredLog:
+    choice = _pick_unaffected_service(span)
+    if choice is None:
+        return None
+    _, keys, owner, _ = choice
+    return add(span, _released(span, owner, keys[-1:]))
 
 
-@plant("moved only for cause", "healthy cluster fences nobody", least_s=1.0)
-def moved_without_a_cause(scene: Scene) -> Made:
-    choice = _pick_unaffected_service(scene)
-    return choice and add(scene, [*_released(scene, choice[2], choice[1]), *scene.holds(choice[3], *choice[1])])
+@seeded_defect("moved only for cause", "healthy cluster fences nobody", min_s=1.0)
+def moved_without_a_cause(span: LogSpan) -> AlteredLog:
+    choice = _pick_unaffected_service(span)
+    if choice is None:
+        return None
+    _, keys, owner, other = choice
+    return add(span, [*_released(span, owner, keys), *span.ownership_events(other, *keys)])
 
 
-@plant("standby takes over", least_s=1.0)
-def it_waits_for_the_lost_node(scene: Scene) -> Made:
+@seeded_defect("standby takes over", min_s=1.0)
+def service_waits_for_the_lost_node(span: LogSpan) -> AlteredLog:
     """No node takes over: the service returns only with the machine that it was lost with."""
-    history = scene.history
-    if scene.topology.fencing.method == "sbd":
+    history = span.history
+    if span.topology.fencing.method == "sbd":
         return None  # A node that is back before msgwait has passed may keep its services.
-    for cut in history.events_of("power.off"):
-        for name, service in scene.topology.services.items():
+    for power_off in history.events_of("power.off"):
+        for name, service in span.topology.services.items():
             keys = keys_of(service)
             old = [
                 interval
                 for key in keys
                 for interval in history.facts[key]
-                if interval.node == cut.node
+                if interval.node == power_off.node
                 and interval.end
-                and interval.end.event is cut
-                and cut.t_ns - interval.start.latest_ns > 2 * SECOND
+                and interval.end.event is power_off
+                and power_off.t_ns - interval.start.latest_ns > 2 * SECOND
             ]
             new = [
                 interval
                 for key in keys
                 for interval in history.facts[key]
-                if interval.node != cut.node and interval.start.latest_ns > cut.t_ns
+                if interval.node != power_off.node and interval.start.latest_ns > power_off.t_ns
             ]
-            back = next(
+            rejoin = next(
                 (
                     event
                     for event in history.events_of("quorum")
-                    if event.node == cut.node and event.t_ns > cut.t_ns + SECOND and event.data["quorate"]
+                    if event.node == power_off.node and event.t_ns > power_off.t_ns + SECOND and event.data["quorate"]
                 ),
                 None,
             )
-            then = scene.at(cut.t_ns + 1, cut.t_ns + 1, scene.random)
+            instant = span.with_span(power_off.t_ns + 1, power_off.t_ns + 1, span.random)
             if any(
                 (name, interval.node) in record.impact.unfit_for
                 for interval in new
@@ -282,34 +288,34 @@ def it_waits_for_the_lost_node(scene: Scene) -> Made:
                 or not keys
                 or len(old) < len(keys)
                 or not new
-                or back is None
-                or scene.topology.stack.runs_everywhere
-                or then.expects(name)
+                or rejoin is None
+                or span.topology.stack.runs_everywhere
+                or instant.expects_outage(name)
             ):
                 continue
-            gone = {id(edge.event) for interval in new for edge in (interval.start, interval.end) if edge}
-            rest = [
+            removed_ids = {id(edge.event) for interval in new for edge in (interval.start, interval.end) if edge}
+            remaining = [
                 event
-                for event in scene.events
-                if id(event) not in gone
+                for event in span.events
+                if id(event) not in removed_ids
                 and not (
                     event.kind == "reply"
                     and event.data.get("service") == name
-                    and cut.t_ns < event.t_ns < back.t_ns + SECOND
+                    and power_off.t_ns < event.t_ns < rejoin.t_ns + SECOND
                 )
             ]
-            return [*rest, *(scene.fact(back.t_ns + SECOND, cut.node, key, True) for key in keys)]
+            return [*remaining, *(span.ownership_event(rejoin.t_ns + SECOND, power_off.node, key, True) for key in keys)]
     return None
 
 
-@plant("new owner announces itself", least_s=0.1, most_s=1.0)
-def nobody_is_told_of_the_new_owner(scene: Scene) -> Made:
-    ready_ns = scene.history.ready_ns() or 0
-    for key, held in scene.history.intervals_by_key("address"):
-        for old, new in zip(held, held[1:], strict=False):
-            until_ns = scene.history.log_end_ns if new.end is None else new.end.earliest_ns
+@seeded_defect("new owner announces itself", min_s=0.1, max_s=1.0)
+def new_owner_sends_no_gratuitous_arp(span: LogSpan) -> AlteredLog:
+    ready_ns = span.history.ready_ns() or 0
+    for key, intervals in span.history.intervals_by_key("address"):
+        for old, new in zip(intervals, intervals[1:], strict=False):
+            until_ns = span.history.log_end_ns if new.end is None else new.end.earliest_ns
             if old.node != new.node and new.start.latest_ns > ready_ns and until_ns - new.start.latest_ns > 4 * SECOND:
-                return scene.but(
+                return span.events_without(
                     lambda event, node=new.node, since_ns=new.start.latest_ns - SECOND, ip=key[1]: (
                         event.node == node
                         and event.data.get("ip") == ip
@@ -323,62 +329,62 @@ def nobody_is_told_of_the_new_owner(scene: Scene) -> Made:
 # -- clients -----------------------------------------------------------------------------------------------------------
 
 
-def _silent(scene: Scene, kind: str) -> Made:
+def _with_outage_over_budget(span: LogSpan, kind: str) -> AlteredLog:
     """A service that was answering stops for longer than its budget."""
     service = pick(
-        scene,
+        span,
         (
             name
-            for name, settings in scene.topology.services.items()
-            if scene.served(name) and scene.until_ns - scene.begin_ns > (settings.failover_budget + 5) * SECOND
+            for name, settings in span.topology.services.items()
+            if span.is_served(name) and span.until_ns - span.begin_ns > (settings.failover_budget + 5) * SECOND
         ),
     )
-    return service and any(event.kind == kind for event in scene.events) and _unanswered(scene, service, kind) or None
+    return service and any(event.kind == kind for event in span.events) and _unanswered(span, service, kind) or None
 
 
-def _unanswered(scene: Scene, service: str, kind: str) -> list[Event]:
-    """No request of this ``kind`` is answered during the scene, and nothing is written."""
+def _unanswered(span: LogSpan, service: str, kind: str) -> list[Event]:
+    """No request of this ``kind`` is answered during the span, and nothing is written."""
     return [
         replace(event, node=None, data=event.data | {"ok": False, "from": None, "error": "no connection"})
-        if event.kind in (kind, "append") and event.data["service"] == service and scene.within(event)
+        if event.kind in (kind, "append") and event.data["service"] == service and span.contains(event)
         else event
-        for event in scene.events
+        for event in span.events
     ]
 
 
-@plant("liveness at the end", least_s=30.0, most_s=60.0)
-def no_answer_for_longer_than_the_budget(scene: Scene) -> Made:
-    return _silent(scene, "reply")
+@seeded_defect("liveness at the end", min_s=30.0, max_s=60.0)
+def no_answer_for_longer_than_the_budget(span: LogSpan) -> AlteredLog:
+    return _with_outage_over_budget(span, "reply")
 
 
-@plant("liveness at the end", least_s=15.0, most_s=60.0)
-def no_record_for_longer_than_the_budget(scene: Scene) -> Made:
+@seeded_defect("liveness at the end", min_s=15.0, max_s=60.0)
+def no_record_for_longer_than_the_budget(span: LogSpan) -> AlteredLog:
     """The service answers, but acknowledges no record."""
 
-    def may_be(name: str) -> bool:
+    def is_candidate(name: str) -> bool:
         sent = [
             event.t_ns
-            for event in scene.history.events_of("append")
-            if scene.within(event) and event.data["service"] == name
+            for event in span.history.events_of("append")
+            if span.contains(event) and event.data["service"] == name
         ]
-        budget_s = scene.topology.services[name].failover_budget
-        return bool(sent) and sent[-1] - sent[0] > (budget_s + 5) * SECOND and scene.served(name)
+        budget_s = span.topology.services[name].failover_budget
+        return bool(sent) and sent[-1] - sent[0] > (budget_s + 5) * SECOND and span.is_served(name)
 
-    service = pick(scene, filter(may_be, scene.topology.services))
-    return service and _unanswered(scene, service, "append")
+    service = pick(span, filter(is_candidate, span.topology.services))
+    return service and _unanswered(span, service, "append")
 
 
-@plant("clients behind a router", least_s=30.0, most_s=60.0)
-def no_answer_behind_the_router(scene: Scene) -> Made:
-    return _silent(scene, "reply.routed")
+@seeded_defect("clients behind a router", min_s=30.0, max_s=60.0)
+def no_answer_behind_the_router(span: LogSpan) -> AlteredLog:
+    return _with_outage_over_budget(span, "reply.routed")
 
 
 # -- membership and health --
 
 
-def _settled(scene: Scene) -> bool:
+def _has_settled(span: LogSpan) -> bool:
     """Return whether the last cause of a membership change is so long ago that the cluster must have settled."""
-    moving = (
+    membership_causes = (
         "power.on",
         "power.off",
         "power.paused",
@@ -393,76 +399,77 @@ def _settled(scene: Scene) -> bool:
         "quorum",
         "ready",
     )
-    quiet_ns = round(6 * (scene.topology.stack.forming_s or 0) * SECOND)
+    quiet_ns = round(6 * (span.topology.stack.forming_s or 0) * SECOND)
     return (
         quiet_ns > 0
-        and scene.quiet()
-        and not any(event.kind in moving for event in scene.history.between(scene.begin_ns - quiet_ns, scene.until_ns))
+        and span.is_quiet()
+        and not any(event.kind in membership_causes for event in span.history.between(span.begin_ns - quiet_ns, span.until_ns))
     )
 
 
-@plant("membership settles", least_s=6.0, most_s=40.0)
-def membership_is_formed_again_and_again(scene: Scene) -> Made:
-    nodes = list(scene.topology.cluster_nodes)
+@seeded_defect("membership settles", min_s=6.0, max_s=40.0)
+def membership_is_formed_again_and_again(span: LogSpan) -> AlteredLog:
+    nodes = list(span.topology.cluster_nodes)
     return (
         add(
-            scene,
+            span,
             (
-                scene.tell(ns, "guest", node, "quorum", quorate=True, members=nodes, ring=1000 + 4 * number)
-                for number, ns in enumerate(scene.every(1.5))
+                span.event(ns, "guest", node, "quorum", quorate=True, members=nodes, ring=1000 + 4 * number)
+                for number, ns in enumerate(span.timestamps(1.5))
                 for node in nodes
             ),
         )
-        if _settled(scene)
+        if _has_settled(span)
         else None
     )
 
 
-@plant("membership settles", least_s=20.0, most_s=50.0)
-def a_member_is_missed_for_nothing(scene: Scene) -> Made:
-    running = [node for node in scene.topology.cluster_nodes if scene.up(node)]
-    is_long = scene.until_ns - scene.begin_ns > 6 * (scene.topology.stack.forming_s or 0) * SECOND
+@seeded_defect("membership settles", min_s=20.0, max_s=50.0)
+def a_member_is_missed_for_nothing(span: LogSpan) -> AlteredLog:
+    """A node loses sight of a running member, although no fault is active."""
+    running = [node for node in span.topology.cluster_nodes if span.is_up(node)]
+    is_long = span.until_ns - span.begin_ns > 6 * (span.topology.stack.forming_s or 0) * SECOND
     return (
-        _without(scene, *scene.random.sample(running, 2)) if len(running) > 1 and is_long and _settled(scene) else None
+        _with_member_unseen(span, *span.random.sample(running, 2)) if len(running) > 1 and is_long and _has_settled(span) else None
     )
 
 
-@plant("evidence", least_s=12.0, most_s=40.0)
-def a_node_is_not_heard(scene: Scene) -> Made:
-    node = pick(scene, scene.free()) if scene.quiet() else None
-    return node and scene.but(lambda event: event.node == node and event.source == "guest" and scene.within(event))
+@seeded_defect("evidence", min_s=12.0, max_s=40.0)
+def a_node_is_not_heard(span: LogSpan) -> AlteredLog:
+    node = pick(span, span.nodes_without()) if span.is_quiet() else None
+    return node and span.events_without(lambda event: event.node == node and event.source == "guest" and span.contains(event))
 
 
-@plant("cluster answers", least_s=35.0, most_s=70.0)
-def nobody_tells_the_state(scene: Scene) -> Made:
-    budget_s = max(service.failover_budget for service in scene.topology.services.values()) + sum(
-        record.impact.slower_s for record in fault_records(scene.history)
+@seeded_defect("cluster answers", min_s=35.0, max_s=70.0)
+def status_queries_get_no_answer(span: LogSpan) -> AlteredLog:
+    budget_s = max(service.failover_budget for service in span.topology.services.values()) + sum(
+        record.impact.slower_s for record in fault_records(span.history)
     )
-    if scene.until_ns - scene.begin_ns < (budget_s + 6) * SECOND or not scene.free():
+    if span.until_ns - span.begin_ns < (budget_s + 6) * SECOND or not span.nodes_without():
         return None
-    remaining = scene.but(lambda event: event.kind == "state" and scene.within(event))
+    remaining = span.events_without(lambda event: event.kind == "state" and span.contains(event))
     return [
         *remaining,
         *(
-            scene.tell(
+            span.event(
                 ns + 4 * SECOND,
                 "stack",
                 None,
                 "state.unknown",
                 asked_ns=ns,
                 unreachable=[],
-                nodes=list(scene.topology.cluster_nodes),
+                nodes=list(span.topology.cluster_nodes),
                 error="crm_mon: no answer",
             )
-            for ns in scene.every(5.0)
-            if ns + 4 * SECOND < scene.until_ns
+            for ns in span.timestamps(5.0)
+            if ns + 4 * SECOND < span.until_ns
         ),
     ]
 
 
-@plant("whole again", least_s=0.1, most_s=1.0)
-def something_is_left_broken(scene: Scene) -> Made:
-    problem = scene.random.choice(
+@seeded_defect("whole again", min_s=0.1, max_s=1.0)
+def problem_remains_after_recovery(span: LogSpan) -> AlteredLog:
+    problem = span.random.choice(
         (
             "the resource web failed on rs-01",
             "the configuration differs on rs-02",
@@ -474,34 +481,34 @@ def something_is_left_broken(scene: Scene) -> Made:
         replace(event, data=event.data | {"problems": [problem]})
         if event.kind == "whole" and not event.data.get("skipped")
         else event
-        for event in scene.events
+        for event in span.events
     ]
-    return events if events != list(scene.events) else None
+    return events if events != list(span.events) else None
 
 
-@plant("single VIP owner", least_s=1.0)
-def two_nodes_answer_the_clients(scene: Scene) -> Made:
-    choice = _pick_stable_service(scene)
-    if choice is None or scene.topology.services[choice[0]].real_servers:
+@seeded_defect("single VIP owner", min_s=1.0)
+def two_nodes_answer_the_clients(span: LogSpan) -> AlteredLog:
+    choice = _pick_stable_service(span)
+    if choice is None or span.topology.services[choice[0]].real_servers:
         return None
     service, _, owner, other = choice
     answers = [
         event
-        for event in scene.history.between(scene.begin_ns, scene.until_ns)
+        for event in span.history.between(span.begin_ns, span.until_ns)
         if event.kind == "reply" and event.data["service"] == service and event.data.get("from") == owner
     ]
-    by_turns = {id(event) for event in answers[1::2]}
+    alternate_ids = {id(event) for event in answers[1::2]}
     return (
-        len(by_turns) > 3
+        len(alternate_ids) > 3
         and [
-            replace(event, node=other, data=event.data | {"from": other}) if id(event) in by_turns else event
-            for event in scene.events
+            replace(event, node=other, data=event.data | {"from": other}) if id(event) in alternate_ids else event
+            for event in span.events
         ]
         or None
     )
 
 
-@plant("liveness at the end", "moved only for cause", "healthy cluster fences nobody", least_s=3.0, most_s=20.0)
-def no_answer_though_nothing_happened(scene: Scene) -> Made:
-    service = pick(scene, (name for name in scene.topology.services if scene.served(name)))
-    return _unanswered(scene, service, "reply") if service and scene.quiet() else None
+@seeded_defect("liveness at the end", "moved only for cause", "healthy cluster fences nobody", min_s=3.0, max_s=20.0)
+def no_answer_though_nothing_happened(span: LogSpan) -> AlteredLog:
+    service = pick(span, (name for name in span.topology.services if span.is_served(name)))
+    return _unanswered(span, service, "reply") if service and span.is_quiet() else None

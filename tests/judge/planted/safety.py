@@ -8,395 +8,396 @@ from fenceline.core.clock import SECOND
 from fenceline.judge.timeline.fault_records import fault_records
 from fenceline.judge.timeline.history import PAUSED, Key
 from fenceline.model.event import Event, is_fencing
-from tests.judge.planted.scenes import Made, Scene, add, keys_of, pick, plant
+from tests.judge.seeded_defects.log_span import AlteredLog, LogSpan, add, keys_of, pick, seeded_defect
 
 # -- exclusive resources --
 
 
-def _exclusive(scene: Scene, kind: str) -> tuple[Key, str, str] | None:
-    shared = scene.topology.cluster_mountpoints
-    return pick(scene, (pair for pair in scene.pairs(kind) if pair[0][1] not in shared))
+def _pick_exclusive_resource(span: LogSpan, kind: str) -> tuple[Key, str, str] | None:
+    """Return (key, its holder, a running node without it) for a resource that only one node may hold."""
+    shared = span.topology.cluster_mountpoints
+    return pick(span, (pair for pair in span.holder_pairs(kind) if pair[0][1] not in shared))
 
 
-@plant("single mount", least_s=0.2)
-def second_mount(scene: Scene) -> Made:
-    choice = _exclusive(scene, "mount")
-    return choice and add(scene, scene.holds(choice[2], choice[0]))
+@seeded_defect("single mount", min_s=0.2)
+def second_mount(span: LogSpan) -> AlteredLog:
+    choice = _pick_exclusive_resource(span, "mount")
+    return choice and add(span, span.ownership_events(choice[2], choice[0]))
 
 
-def _taken_early(scene: Scene, kind: str) -> Made:
+def _taken_before_fencing(span: LogSpan, kind: str) -> AlteredLog:
     """The new owner does not wait for the fencing."""
-    for cut in scene.history.events_of("power.off"):
-        for service in scene.topology.services.values():
+    for power_off in span.history.events_of("power.off"):
+        for service in span.topology.services.values():
             for key in keys_of(service) if service.active == "one" else ():
-                held = scene.history.facts.get(key, ())
+                intervals = span.history.facts.get(key, ())
                 old = next(
                     (
                         interval
-                        for interval in held
-                        if interval.node == cut.node and interval.end and interval.end.event is cut
+                        for interval in intervals
+                        if interval.node == power_off.node and interval.end and interval.end.event is power_off
                     ),
                     None,
                 )
                 new = next(
                     (
                         interval
-                        for interval in held
-                        if interval.node != cut.node and interval.start.latest_ns > cut.t_ns
+                        for interval in intervals
+                        if interval.node != power_off.node and interval.start.latest_ns > power_off.t_ns
                     ),
                     None,
                 )
-                if key[0] != kind or key[1] in scene.topology.cluster_mountpoints or not old or not new:
+                if key[0] != kind or key[1] in span.topology.cluster_mountpoints or not old or not new:
                     continue
-                early_ns = cut.t_ns - scene.random.randrange(SECOND // 5, 2 * SECOND)
+                early_ns = power_off.t_ns - span.random.randrange(SECOND // 5, 2 * SECOND)
                 if old.start.latest_ns < early_ns - SECOND:
                     return [
-                        replace(event, t_ns=early_ns) if event is new.start.event else event for event in scene.events
+                        replace(event, t_ns=early_ns) if event is new.start.event else event for event in span.events
                     ]
     return None
 
 
-@plant("single mount")
-def mounted_before_the_fencing(scene: Scene) -> Made:
-    return _taken_early(scene, "mount")
+@seeded_defect("single mount")
+def mounted_before_the_fencing(span: LogSpan) -> AlteredLog:
+    return _taken_before_fencing(span, "mount")
 
 
-@plant("fence before takeover")
-def taken_before_the_fencing(scene: Scene) -> Made:
-    return _taken_early(scene, scene.random.choice(("mount", "address")))
+@seeded_defect("fence before takeover")
+def taken_before_the_fencing(span: LogSpan) -> AlteredLog:
+    return _taken_before_fencing(span, span.random.choice(("mount", "address")))
 
 
-@plant("single mount")
-def released_after_the_takeover(scene: Scene) -> Made:
-    for key, held in scene.history.intervals_by_key("mount"):
-        for old, new in zip(held, held[1:], strict=False):
+@seeded_defect("single mount")
+def released_after_the_takeover(span: LogSpan) -> AlteredLog:
+    for key, intervals in span.history.intervals_by_key("mount"):
+        for old, new in zip(intervals, intervals[1:], strict=False):
             if (
                 old.node != new.node
                 and old.end
                 and old.end.event
                 and old.end.event.kind == "mount"
-                and key[1] not in scene.topology.cluster_mountpoints
+                and key[1] not in span.topology.cluster_mountpoints
             ):
-                late_ns = new.start.latest_ns + scene.random.randrange(SECOND // 5, 3 * SECOND)
-                return [replace(event, t_ns=late_ns) if event is old.end.event else event for event in scene.events]
+                late_ns = new.start.latest_ns + span.random.randrange(SECOND // 5, 3 * SECOND)
+                return [replace(event, t_ns=late_ns) if event is old.end.event else event for event in span.events]
     return None
 
 
-@plant("single writer", least_s=0.3)
-def second_writer(scene: Scene) -> Made:
+@seeded_defect("single writer", min_s=0.3)
+def second_writer(span: LogSpan) -> AlteredLog:
     luns = {
-        part.mountpoint: lun
-        for service in scene.topology.services.values()
-        for part in service.filesystems
-        for lun in part.disks.values()
+        resource.mountpoint: lun
+        for service in span.topology.services.values()
+        for resource in service.filesystems
+        for lun in resource.disks.values()
     }
-    choice = _exclusive(scene, "mount")
+    choice = _pick_exclusive_resource(span, "mount")
     if choice is None or choice[0][1] not in luns:
         return None
     lun = luns[choice[0][1]]
-    if not any(event.node == choice[1] and event.data["lun"] == lun for event in scene.history.events_of("write")):
+    if not any(event.node == choice[1] and event.data["lun"] == lun for event in span.history.events_of("write")):
         return None  # this disk is not observed
-    return add(scene, (scene.tell(ns, "storage", choice[2], "write", lun=lun, count=3) for ns in scene.every(1.0)))
+    return add(span, (span.event(ns, "storage", choice[2], "write", lun=lun, count=3) for ns in span.timestamps(1.0)))
 
 
-@plant("single writer", least_s=0.3)
-def writes_after_its_fencing(scene: Scene) -> Made:
-    for cut in scene.history.events_of("power.off"):
-        last = [event for event in scene.history.events_of("write") if event.node == cut.node and event.t_ns < cut.t_ns]
+@seeded_defect("single writer", min_s=0.3)
+def writes_after_its_fencing(span: LogSpan) -> AlteredLog:
+    for power_off in span.history.events_of("power.off"):
+        writes = [event for event in span.history.events_of("write") if event.node == power_off.node and event.t_ns < power_off.t_ns]
         on_ns = next(
             (
                 event.t_ns
-                for event in scene.history.events_of("power.on")
-                if event.node == cut.node and event.t_ns > cut.t_ns
+                for event in span.history.events_of("power.on")
+                if event.node == power_off.node and event.t_ns > power_off.t_ns
             ),
-            scene.history.log_end_ns,
+            span.history.log_end_ns,
         )
-        if last and on_ns - cut.t_ns > SECOND:
-            at_ns = cut.t_ns + scene.random.randrange(SECOND // 5, SECOND)
-            return add(scene, [scene.tell(at_ns, "storage", cut.node, "write", lun=last[-1].data["lun"], count=1)])
+        if writes and on_ns - power_off.t_ns > SECOND:
+            at_ns = power_off.t_ns + span.random.randrange(SECOND // 5, SECOND)
+            return add(span, [span.event(at_ns, "storage", power_off.node, "write", lun=writes[-1].data["lun"], count=1)])
     return None
 
 
-@plant("single writer", least_s=0.3)
-def second_primary(scene: Scene) -> Made:
-    for disk in scene.topology.storage.drbd:
+@seeded_defect("single writer", min_s=0.3)
+def second_primary(span: LogSpan) -> AlteredLog:
+    for disk in span.topology.storage.drbd:
         key: Key = ("primary", disk.name)
-        owners = scene.held(key)
-        other = pick(scene, scene.free(key))
+        owners = span.holders(key)
+        other = pick(span, span.nodes_without(key))
         if owners and other and not disk.dual_primary:
-            return add(scene, scene.holds(other, key))
+            return add(span, span.ownership_events(other, key))
     return None
 
 
-@plant("no split brain")
-def replicas_of_two_histories(scene: Scene) -> Made:
-    disk = pick(scene, scene.topology.storage.drbd)
-    node = pick(scene, scene.free())
+@seeded_defect("no split brain")
+def drbd_split_brain(span: LogSpan) -> AlteredLog:
+    disk = pick(span, span.topology.storage.drbd)
+    node = pick(span, span.nodes_without())
     return (
         disk
         and node
         and add(
-            scene,
+            span,
             [
-                scene.tell(
-                    scene.begin_ns,
+                span.event(
+                    span.begin_ns,
                     "guest",
                     node,
                     "drbd.helper",
                     resource=disk.name,
                     status=None,
-                    helper=scene.random.choice(("initial-split-brain", "split-brain")),
+                    helper=span.random.choice(("initial-split-brain", "split-brain")),
                 )
             ],
         )
     )
 
 
-def _long_enough(scene: Scene) -> bool:
-    return scene.until_ns - scene.begin_ns > (scene.topology.stack.handover_s + 1) * SECOND
+def _outlasts_handover(span: LogSpan) -> bool:
+    return span.until_ns - span.begin_ns > (span.topology.stack.handover_s + 1) * SECOND
 
 
-@plant("single VIP owner", least_s=0.3)
-def second_address(scene: Scene) -> Made:
-    choice = _exclusive(scene, "address")
-    return choice and _long_enough(scene) and add(scene, scene.holds(choice[2], choice[0])) or None
+@seeded_defect("single VIP owner", min_s=0.3)
+def second_address(span: LogSpan) -> AlteredLog:
+    choice = _pick_exclusive_resource(span, "address")
+    return choice and _outlasts_handover(span) and add(span, span.ownership_events(choice[2], choice[0])) or None
 
 
-@plant("single VIP owner", least_s=3.0)
-def another_mac_answers(scene: Scene) -> Made:
-    choice = _exclusive(scene, "address")
-    if choice is None or not _long_enough(scene):
+@seeded_defect("single VIP owner", min_s=3.0)
+def another_mac_answers(span: LogSpan) -> AlteredLog:
+    choice = _pick_exclusive_resource(span, "address")
+    if choice is None or not _outlasts_handover(span):
         return None
     claims = [
         event
-        for event in scene.history.between(scene.begin_ns, scene.until_ns)
+        for event in span.history.between(span.begin_ns, span.until_ns)
         if event.kind == "arp" and event.node == choice[1] and event.data["ip"] == choice[0][1]
     ]
     # Both nodes answer ARP requests, so they are seen to answer alternately.
     return (
         len(claims) > 2
-        and add(scene, (scene.claim(event.t_ns + 1_000_000, choice[2], choice[0][1]) for event in claims[:-1]))
+        and add(span, (span.arp_event(event.t_ns + 1_000_000, choice[2], choice[0][1]) for event in claims[:-1]))
         or None
     )
 
 
-@plant("single VIP owner")
-def a_stranger_answers(scene: Scene) -> Made:
-    choice = pick(scene, scene.pairs("address"))
-    return choice and add(scene, [scene.claim(scene.begin_ns, None, choice[0][1])])
+@seeded_defect("single VIP owner")
+def unknown_mac_answers(span: LogSpan) -> AlteredLog:
+    choice = pick(span, span.holder_pairs("address"))
+    return choice and add(span, [span.arp_event(span.begin_ns, None, choice[0][1])])
 
 
-@plant("one instance")
-def second_daemon(scene: Scene) -> Made:
-    choice = None if scene.topology.stack.runs_everywhere else _exclusive(scene, "listen")
-    return choice and add(scene, scene.holds(choice[2], choice[0]))
+@seeded_defect("one instance")
+def second_daemon(span: LogSpan) -> AlteredLog:
+    choice = None if span.topology.stack.runs_everywhere else _pick_exclusive_resource(span, "listen")
+    return choice and add(span, span.ownership_events(choice[2], choice[0]))
 
 
-@plant("fence before takeover")
-def taken_from_a_node_that_only_hangs(scene: Scene) -> Made:
+@seeded_defect("fence before takeover")
+def taken_from_a_node_that_only_hangs(span: LogSpan) -> AlteredLog:
     """A takeover from a hanging node, which may resume with all its resources."""
-    paused = [interval for views in scene.history.power.values() for interval in views if interval.value == PAUSED]
+    paused = [interval for views in span.history.power.values() for interval in views if interval.value == PAUSED]
     for interval in paused:
-        end_ns = scene.history.log_end_ns if interval.end is None else interval.end.earliest_ns
+        end_ns = span.history.log_end_ns if interval.end is None else interval.end.earliest_ns
         if end_ns - interval.start.latest_ns < SECOND:
             continue
-        begin_ns = scene.random.randint(interval.start.latest_ns + SECOND // 2, end_ns - SECOND // 4)
-        span = scene.at(begin_ns, begin_ns + SECOND // 5, scene.random)
-        keys = [key for key in scene.exclusive_keys() if interval.node in span.held(key)]
-        key, other = pick(scene, keys), pick(scene, span.free(*keys))
-        if key and other and scene.topology.stack.handover_s == 0:
-            return add(scene, [scene.fact(span.begin_ns, other, key, True)])
+        begin_ns = span.random.randint(interval.start.latest_ns + SECOND // 2, end_ns - SECOND // 4)
+        window = span.with_span(begin_ns, begin_ns + SECOND // 5, span.random)
+        keys = [key for key in span.exclusive_keys() if interval.node in window.holders(key)]
+        key, other = pick(span, keys), pick(span, window.nodes_without(*keys))
+        if key and other and span.topology.stack.handover_s == 0:
+            return add(span, [span.ownership_event(window.begin_ns, other, key, True)])
     return None
 
 
 # -- fencing ----------------------------------------------------------------------------------------------------------
 
 
-def _fence_request(scene: Scene, node: str, action: str = "off") -> list[Event]:
+def _fence_request(span: LogSpan, node: str, action: str = "off") -> list[Event]:
     return [
-        scene.tell(scene.begin_ns, "bmc", node, "bmc.request", action=action, **{"from": "10.0.0.12"}),
-        scene.tell(scene.begin_ns + 10_000_000, "bmc", node, "bmc.done", action=action, ok=True, error=None),
+        span.event(span.begin_ns, "bmc", node, "bmc.request", action=action, **{"from": "10.0.0.12"}),
+        span.event(span.begin_ns + 10_000_000, "bmc", node, "bmc.done", action=action, ok=True, error=None),
     ]
 
 
-def _stopped(scene: Scene, node: str, why: str = "fence") -> list[Event]:
-    """Return the log with ``node`` off during the scene, and dropped by the other members."""
-    begin_ns, on_ns = scene.begin_ns + 5_000_000, scene.end_ns
-    others = [member for member in scene.topology.cluster_nodes if member != node]
-    new = _fence_request(scene, node) if why == "fence" else []
-    new.append(scene.tell(begin_ns, "machine", node, "power.off", why=why))
+def _with_node_off(span: LogSpan, node: str, why: str = "fence") -> list[Event]:
+    """Return the log with ``node`` off during the span, and dropped by the other members."""
+    begin_ns, on_ns = span.begin_ns + 5_000_000, span.end_ns
+    others = [member for member in span.topology.cluster_nodes if member != node]
+    new = _fence_request(span, node) if why == "fence" else []
+    new.append(span.event(begin_ns, "machine", node, "power.off", why=why))
     new += [
-        scene.tell(begin_ns + SECOND, "guest", member, "quorum", quorate=True, members=others, ring=99)
+        span.event(begin_ns + SECOND, "guest", member, "quorum", quorate=True, members=others, ring=99)
         for member in others
     ]
     if on_ns is not None:
-        new.append(scene.tell(on_ns, "machine", node, "power.on"))
-        new.append(scene.tell(on_ns + SECOND // 2, "guest", node, "agent.start"))
+        new.append(span.event(on_ns, "machine", node, "power.on"))
+        new.append(span.event(on_ns + SECOND // 2, "guest", node, "agent.start"))
         new += [
-            scene.tell(
-                on_ns + SECOND, "guest", member, "quorum", quorate=True, ring=103, members=scene.topology.cluster_nodes
+            span.event(
+                on_ns + SECOND, "guest", member, "quorum", quorate=True, ring=103, members=span.topology.cluster_nodes
             )
-            for member in scene.topology.cluster_nodes
+            for member in span.topology.cluster_nodes
         ]
     until_ns = None if on_ns is None else on_ns + SECOND // 2
-    its = ("guest", "client", "storage", "wire", "stack")
-    gone = scene.but(
+    node_sources = ("guest", "client", "storage", "wire", "stack")
+    remaining = span.events_without(
         lambda event: (
             event.node == node
-            and event.source in its
+            and event.source in node_sources
             and event.t_ns > begin_ns
             and (until_ns is None or event.t_ns < until_ns)
         )
     )
-    return [*gone, *new]
+    return [*remaining, *new]
 
 
-def _fences(scene: Scene) -> bool:
-    return scene.topology.fencing.method in ("ipmi", "levels")
+def _has_power_fencing(span: LogSpan) -> bool:
+    return span.topology.fencing.method in ("ipmi", "levels")
 
 
-def _idle(scene: Scene) -> list[str]:
-    """Return the members that were up throughout the scene and ran no service."""
-    return scene.free(*(key for service in scene.topology.services.values() for key in keys_of(service)))
+def _idle_members(span: LogSpan) -> list[str]:
+    """Return the members that were up throughout the span and ran no service."""
+    return span.nodes_without(*(key for service in span.topology.services.values() for key in keys_of(service)))
 
 
-@plant("fence before takeover", least_s=2.0)
-def the_device_lies(scene: Scene) -> Made:
-    node = pick(scene, scene.free()) if _fences(scene) else None
-    return node and add(scene, _fence_request(scene, node, scene.random.choice(("off", "reset"))))
+@seeded_defect("fence before takeover", min_s=2.0)
+def fence_device_reports_false_success(span: LogSpan) -> AlteredLog:
+    node = pick(span, span.nodes_without()) if _has_power_fencing(span) else None
+    return node and add(span, _fence_request(span, node, span.random.choice(("off", "reset"))))
 
 
-def _healthy(scene: Scene) -> bool:
-    """Return whether the scene lies between readiness and the first fault."""
-    ready_ns, fault_ns = scene.history.ready_ns(), scene.history.first_fault_ns()
-    return ready_ns is not None and ready_ns < scene.begin_ns and (fault_ns is None or scene.until_ns < fault_ns)
+def _is_before_first_fault(span: LogSpan) -> bool:
+    """Return whether the span lies between readiness and the first fault."""
+    ready_ns, fault_ns = span.history.ready_ns(), span.history.first_fault_ns()
+    return ready_ns is not None and ready_ns < span.begin_ns and (fault_ns is None or span.until_ns < fault_ns)
 
 
-@plant("fence before takeover", least_s=4.0)
-def another_node_is_cut(scene: Scene) -> Made:
+@seeded_defect("fence before takeover", min_s=4.0)
+def another_node_is_cut(span: LogSpan) -> AlteredLog:
     """One node's fence device is called, and another node goes off."""
-    some = scene.free()
-    if not _fences(scene) or len(some) < 2 or scene.history.first_fault_ns() is None:
+    candidates = span.nodes_without()
+    if not _has_power_fencing(span) or len(candidates) < 2 or span.history.first_fault_ns() is None:
         return None
-    asked, cut = scene.random.sample(some, 2)
+    requested, victim = span.random.sample(candidates, 2)
     return [
-        replace(event, node=asked)
+        replace(event, node=requested)
         if event.kind.startswith("bmc.")
         and event.data.get("action") == "off"
-        and scene.begin_ns <= event.t_ns <= scene.begin_ns + SECOND
+        and span.begin_ns <= event.t_ns <= span.begin_ns + SECOND
         else event
-        for event in _stopped(scene, cut)
+        for event in _with_node_off(span, victim)
     ]
 
 
-@plant("healthy cluster fences nobody", least_s=4.0)
-def fenced_before_any_fault(scene: Scene) -> Made:
-    node = pick(scene, _idle(scene)) if _fences(scene) and _healthy(scene) else None
-    return node and _stopped(scene, node)
+@seeded_defect("healthy cluster fences nobody", min_s=4.0)
+def fenced_before_any_fault(span: LogSpan) -> AlteredLog:
+    node = pick(span, _idle_members(span)) if _has_power_fencing(span) and _is_before_first_fault(span) else None
+    return node and _with_node_off(span, node)
 
 
-@plant("healthy cluster fences nobody", least_s=4.0)
-def rebooted_before_any_fault(scene: Scene) -> Made:
-    node = pick(scene, _idle(scene)) if _healthy(scene) else None
-    return node and _stopped(scene, node, "reboot")
+@seeded_defect("healthy cluster fences nobody", min_s=4.0)
+def rebooted_before_any_fault(span: LogSpan) -> AlteredLog:
+    node = pick(span, _idle_members(span)) if _is_before_first_fault(span) else None
+    return node and _with_node_off(span, node, "reboot")
 
 
-@plant("fenced only for cause", "one fault, one fencing", least_s=4.0)
-def fenced_without_a_cause(scene: Scene) -> Made:
+@seeded_defect("fenced only for cause", "one fault, one fencing", min_s=4.0)
+def fenced_without_a_cause(span: LogSpan) -> AlteredLog:
     """A node is fenced that no fault or split affected, or long after the fault."""
-    first_ns = scene.history.first_fault_ns()
-    if not _fences(scene) or first_ns is None or scene.begin_ns < first_ns:
+    first_ns = span.history.first_fault_ns()
+    if not _has_power_fencing(span) or first_ns is None or span.begin_ns < first_ns:
         return None
-    costs = [record.impact for record in fault_records(scene.history) if record.begin.t_ns < scene.begin_ns]
-    touched = frozenset().union(*(cost.lost | cost.victims for cost in costs))
-    is_split = any(cost.unheard or cost.unsteady for cost in costs)
-    node = pick(scene, (node for node in _idle(scene) if scene.quiet() or not is_split and node not in touched))
-    return node and _stopped(scene, node)
+    impacts = [record.impact for record in fault_records(span.history) if record.begin.t_ns < span.begin_ns]
+    touched = frozenset().union(*(impact.lost | impact.victims for impact in impacts))
+    is_split = any(impact.unheard or impact.unsteady for impact in impacts)
+    node = pick(span, (node for node in _idle_members(span) if span.is_quiet() or not is_split and node not in touched))
+    return node and _with_node_off(span, node)
 
 
-@plant("fenced only for cause", "evidence", least_s=4.0)
-def a_machine_ends_by_itself(scene: Scene) -> Made:
+@seeded_defect("fenced only for cause", "evidence", min_s=4.0)
+def a_machine_ends_by_itself(span: LogSpan) -> AlteredLog:
     """After the first fault, an unaffected node panics or reboots by itself."""
-    first_ns = scene.history.first_fault_ns()
-    if first_ns is None or scene.begin_ns < first_ns:
+    first_ns = span.history.first_fault_ns()
+    if first_ns is None or span.begin_ns < first_ns:
         return None
-    node = pick(scene, (node for node in scene.free() if scene.quiet() or scene.untouched(node)))
-    return node and _stopped(scene, node, scene.random.choice(("panic", "reboot", "poweroff", "crash")))
+    node = pick(span, (node for node in span.nodes_without() if span.is_quiet() or span.is_unaffected(node)))
+    return node and _with_node_off(span, node, span.random.choice(("panic", "reboot", "poweroff", "crash")))
 
 
-@plant("one fault, one fencing", "fenced only for cause", least_s=2.0, most_s=4.0)
-def shot_again_while_it_boots(scene: Scene) -> Made:
-    for cut in scene.history.events_of("power.off"):
-        on = next(
+@seeded_defect("one fault, one fencing", "fenced only for cause", min_s=2.0, max_s=4.0)
+def fenced_again_while_booting(span: LogSpan) -> AlteredLog:
+    for power_off in span.history.events_of("power.off"):
+        power_on = next(
             (
                 event
-                for event in scene.history.events_of("power.on")
-                if event.node == cut.node and event.t_ns > cut.t_ns
+                for event in span.history.events_of("power.on")
+                if event.node == power_off.node and event.t_ns > power_off.t_ns
             ),
             None,
         )
-        if is_fencing(cut) and on and _fences(scene):
-            return _stopped(scene.at(on.t_ns + SECOND // 4, on.t_ns + 4 * SECOND, scene.random), cut.node)
+        if is_fencing(power_off) and power_on and _has_power_fencing(span):
+            return _with_node_off(span.with_span(power_on.t_ns + SECOND // 4, power_on.t_ns + 4 * SECOND, span.random), power_off.node)
     return None
 
 
-@plant("one fault, one fencing", "fenced only for cause", least_s=4.0)
-def fenced_once_more(scene: Scene) -> Made:
+@seeded_defect("one fault, one fencing", "fenced only for cause", min_s=4.0)
+def fenced_once_more(span: LogSpan) -> AlteredLog:
     """A node that was fenced and has rejoined is fenced again, without a new fault."""
-    done = [
-        event for event in scene.history.events_of("power.off") if is_fencing(event) and event.t_ns < scene.begin_ns
+    fencings = [
+        event for event in span.history.events_of("power.off") if is_fencing(event) and event.t_ns < span.begin_ns
     ]
-    faults = [event.t_ns for event in scene.history.events_of("fault.begin")]
+    faults = [event.t_ns for event in span.history.events_of("fault.begin")]
     node = pick(
-        scene,
-        {event.node for event in done if not any(event.t_ns < ns < scene.begin_ns for ns in faults)}
-        & set(_idle(scene)),
+        span,
+        {event.node for event in fencings if not any(event.t_ns < ns < span.begin_ns for ns in faults)}
+        & set(_idle_members(span)),
     )
-    return node and _stopped(scene, node)
+    return node and _with_node_off(span, node)
 
 
-@plant("no service without quorum")
-def started_without_quorum(scene: Scene) -> Made:
-    for node, views in scene.history.quorum.items():
+@seeded_defect("no service without quorum")
+def started_without_quorum(span: LogSpan) -> AlteredLog:
+    for node, views in span.history.quorum.items():
         for view in views:
-            end_ns = scene.history.log_end_ns if view.end is None else view.end.earliest_ns
+            end_ns = span.history.log_end_ns if view.end is None else view.end.earliest_ns
             begin_ns = view.start.latest_ns + SECOND * 3 // 10
-            ignores = scene.topology.stack.quorum.without_quorum == "ignore"
-            if view.value or end_ns - begin_ns < SECOND * 3 // 10 or ignores:
+            ignores_quorum = span.topology.stack.quorum.without_quorum == "ignore"
+            if view.value or end_ns - begin_ns < SECOND * 3 // 10 or ignores_quorum:
                 continue
-            span = scene.at(begin_ns, begin_ns + SECOND // 5, scene.random)
-            key = pick(scene, (key for key in scene.exclusive_keys() if span.up(node) and node not in span.held(key)))
+            window = span.with_span(begin_ns, begin_ns + SECOND // 5, span.random)
+            key = pick(span, (key for key in span.exclusive_keys() if window.is_up(node) and node not in window.holders(key)))
             if key:
-                return add(scene, span.holds(node, key))
+                return add(span, window.ownership_events(node, key))
     return None
 
 
-@plant("no service without quorum", least_s=25.0, most_s=40.0)
-def kept_without_quorum(scene: Scene) -> Made:
+@seeded_defect("no service without quorum", min_s=25.0, max_s=40.0)
+def kept_without_quorum(span: LogSpan) -> AlteredLog:
     """The owner of the services loses quorum, and keeps them for longer than allowed."""
-    settings = scene.topology.stack.quorum
-    choice = pick(scene, (pair for kind in ("mount", "address") for pair in scene.pairs(kind, one_only=False)))
+    settings = span.topology.stack.quorum
+    choice = pick(span, (pair for kind in ("mount", "address") for pair in span.holder_pairs(kind, active_passive_only=False)))
     if (
         choice is None
-        or not scene.up(choice[1])
+        or not span.is_up(choice[1])
         or settings.without_quorum not in ("stop", "suicide")
-        or scene.until_ns - scene.begin_ns < (settings.stop_within + 1) * SECOND
+        or span.until_ns - span.begin_ns < (settings.stop_within + 1) * SECOND
     ):
         return None
-    owner, members = choice[1], list(scene.topology.cluster_nodes)
+    owner, members = choice[1], list(span.topology.cluster_nodes)
     # A lone node of three or more that claims quorum is a violation too.
     claims = len(members) > 2 and settings.policy == "majority" and not settings.last_man_standing
     new = [
-        scene.tell(
-            scene.begin_ns,
+        span.event(
+            span.begin_ns,
             "guest",
             owner,
             "quorum",
             members=[owner],
             ring=99,
-            quorate=claims and scene.random.random() < 0.5,
+            quorate=claims and span.random.random() < 0.5,
         )
     ]
-    if scene.end_ns is not None:
-        new.append(scene.tell(scene.end_ns, "guest", owner, "quorum", quorate=True, members=members, ring=103))
-    return [*scene.but(lambda event: event.kind == "quorum" and event.node == owner and scene.within(event)), *new]
+    if span.end_ns is not None:
+        new.append(span.event(span.end_ns, "guest", owner, "quorum", quorate=True, members=members, ring=103))
+    return [*span.events_without(lambda event: event.kind == "quorum" and event.node == owner and span.contains(event)), *new]

@@ -1,6 +1,6 @@
 """The log of a passing run as material for seeded defects.
 
-A ``Scene`` finds what was stable during a span, and adds events as the observers would have reported them.
+A ``LogSpan`` finds what was stable during a span, and adds events as the observers would have reported them.
 """
 
 from __future__ import annotations
@@ -22,17 +22,17 @@ from fenceline.model.impact import Impact
 from fenceline.model.topology import Service, Topology
 
 #: The events that repeat while nothing happens, and the interval that is enough for the judge.
-STEADY = {"reply": SECOND // 10, "reply.routed": SECOND // 4, "tick": SECOND // 4, "arp": SECOND}
+PERIODIC_INTERVAL_NS = {"reply": SECOND // 10, "reply.routed": SECOND // 4, "tick": SECOND // 4, "arp": SECOND}
 #: How late an agent reports a port, which it polls, and anything else, of which it is notified.
-LATE_NS = {"listen": 120_000_000}
-_LATE_NS = 20_000_000
+POLLED_LATE_NS = {"listen": 120_000_000}
+_DEFAULT_LATE_NS = 20_000_000
 #: A fault that ended this long ago grants no exemption in any cluster.
-LONG_NS = 40 * SECOND
+EXEMPTION_LIMIT_NS = 40 * SECOND
 _NONE: frozenset = frozenset()
 
 
 @dataclass(frozen=True)
-class Scene:
+class LogSpan:
     """A passing log and a span in it. ``end_ns`` is None if the span lasts to the end of the log."""
 
     events: tuple[Event, ...]
@@ -46,11 +46,11 @@ class Scene:
         """The history of the unchanged log."""
         return build_history(self.events, self.topology)
 
-    def at(self, begin_ns: int, end_ns: int | None, random: Random) -> Scene:
+    def with_span(self, begin_ns: int, end_ns: int | None, random: Random) -> LogSpan:
         """Return the same log with another span."""
-        scene = replace(self, begin_ns=begin_ns, end_ns=end_ns, random=random)
-        scene.__dict__["history"] = self.history
-        return scene
+        span = replace(self, begin_ns=begin_ns, end_ns=end_ns, random=random)
+        span.__dict__["history"] = self.history
+        return span
 
     @property
     def until_ns(self) -> int:
@@ -59,16 +59,16 @@ class Scene:
 
     # -- stable state --
 
-    def up(self, node: str) -> bool:
+    def is_up(self, node: str) -> bool:
         """Return whether ``node`` was running and its agent reported throughout the span."""
         if not any(
-            piece.start.latest_ns < self.begin_ns
-            and (piece.end is None or piece.end.latest_ns > self.until_ns)
+            interval.start.latest_ns < self.begin_ns
+            and (interval.end is None or interval.end.latest_ns > self.until_ns)
             and any(
                 event.node == node and event.source == "guest"
-                for event in self.history.between(piece.start.latest_ns, self.begin_ns)
+                for event in self.history.between(interval.start.latest_ns, self.begin_ns)
             )
-            for piece in self.history.running_intervals(node)
+            for interval in self.history.running_intervals(node)
         ):
             return False
         return not any(
@@ -76,7 +76,7 @@ class Scene:
             for event in self.history.events_of("agent.start")
         )
 
-    def held(self, key: Key) -> list[str]:
+    def holders(self, key: Key) -> list[str]:
         """Return the nodes that held ``key`` throughout the span."""
         return [interval.node for interval in self.history.facts.get(key, ()) if self._lasts(interval)]
 
@@ -85,7 +85,7 @@ class Scene:
             interval.end is None or interval.end.latest_ns > self.until_ns
         )
 
-    def free(self, *keys: Key) -> list[str]:
+    def nodes_without(self, *keys: Key) -> list[str]:
         """Return the nodes that were up and quorate throughout the span, and never held any of ``keys``."""
 
         def touches(interval: Interval) -> bool:
@@ -98,7 +98,7 @@ class Scene:
             node
             for node in self.topology.cluster_nodes
             if node not in taken
-            and self.up(node)
+            and self.is_up(node)
             and any(interval.value and self._lasts(interval) for interval in self.history.quorum.get(node, ()))
         ]
 
@@ -113,42 +113,42 @@ class Scene:
             and not (key[0] == "listen" and self.topology.stack.runs_everywhere)
         ]
 
-    def pairs(self, kind: str, one_only: bool = True) -> Iterator[tuple[Key, str, str]]:
+    def holder_pairs(self, kind: str, active_passive_only: bool = True) -> Iterator[tuple[Key, str, str]]:
         """Return (key, its holder, a running node without it) for each resource of this ``kind``.
 
         The holder of a mount need not be running.
         """
         for service in self.topology.services.values():
-            for part in service.group:
-                key = resource_key(part)
-                if key and key[0] == kind and not (one_only and service.active == "all"):
-                    for owner in (holder for holder in self.held(key) if kind == "mount" or self.up(holder)):
-                        yield from ((key, owner, node) for node in self.free(key) if node != owner)
+            for resource in service.group:
+                key = resource_key(resource)
+                if key and key[0] == kind and not (active_passive_only and service.active == "all"):
+                    for owner in (holder for holder in self.holders(key) if kind == "mount" or self.is_up(holder)):
+                        yield from ((key, owner, node) for node in self.nodes_without(key) if node != owner)
 
-    def served(self, service: str) -> bool:
+    def is_served(self, service: str) -> bool:
         """Return whether clients were answered throughout the span, which shows that no fault prevented that."""
         replies = [
             event
             for event in self.history.between(self.begin_ns - SECOND, self.until_ns)
             if event.kind == "reply" and event.data.get("service") == service
         ]
-        return bool(replies) and all(event.data["ok"] for event in replies) and not self.expects(service)
+        return bool(replies) and all(event.data["ok"] for event in replies) and not self.expects_outage(service)
 
-    def expects(self, service: str) -> bool:
+    def expects_outage(self, service: str) -> bool:
         """Return whether the scenario expects ``service`` to be down during the span."""
         return any(is_expected(self.history, service, ns) for ns in (self.begin_ns, self.until_ns))
 
-    def untouched(self, node: str) -> bool:
+    def is_unaffected(self, node: str) -> bool:
         """Return whether all faults so far affected only other members."""
         for record in fault_records(self.history):
             if record.begin.t_ns > self.until_ns:
                 continue
-            cost = record.impact
+            impact = record.impact
             others = (
-                cost.lost | cost.left | cost.unfit | cost.victims | {ineligible for _, ineligible in cost.unfit_for}
+                impact.lost | impact.left | impact.unfit | impact.victims | {ineligible for _, ineligible in impact.unfit_for}
             )
-            rest = replace(
-                cost,
+            other_effects = replace(
+                impact,
                 lost=_NONE,
                 left=_NONE,
                 unfit=_NONE,
@@ -158,26 +158,26 @@ class Scene:
                 devices_out=_NONE,
                 disarmed=_NONE,
             )
-            if rest != Impact() or node in others or not others <= set(self.topology.cluster_nodes):
+            if other_effects != Impact() or node in others or not others <= set(self.topology.cluster_nodes):
                 return False
         return True
 
-    def quiet(self) -> bool:
+    def is_quiet(self) -> bool:
         """Return whether all faults ended so long before the span that they explain nothing."""
         return all(
             record.begin.t_ns > self.until_ns
-            or (record.ended_ns is not None and record.ended_ns < self.begin_ns - LONG_NS)
+            or (record.ended_ns is not None and record.ended_ns < self.begin_ns - EXEMPTION_LIMIT_NS)
             for record in fault_records(self.history)
         )
 
     # -- building events --
 
-    def tell(self, t_ns: int, source: str, node: str | None, kind: str, /, **data: Any) -> Event:
+    def event(self, t_ns: int, source: str, node: str | None, kind: str, /, **data: Any) -> Event:
         """Return one event, with the lateness of its observer."""
-        late_ns = LATE_NS.get(kind, _LATE_NS) if source == "guest" else 0
+        late_ns = POLLED_LATE_NS.get(kind, _DEFAULT_LATE_NS) if source == "guest" else 0
         return Event(int(t_ns), source, node, kind, data, late_ns)
 
-    def fact(self, t_ns: int, node: str, key: Key, present: bool) -> Event:
+    def ownership_event(self, t_ns: int, node: str, key: Key, present: bool) -> Event:
         """Report that ``node`` acquires or releases ``key``."""
         kind, value = key
         data: dict[str, Any] = {
@@ -186,37 +186,37 @@ class Scene:
             "listen": {"port": value, "present": present},
             "primary": {"resource": value, "role": "Primary" if present else "Secondary"},
         }[kind]
-        return self.tell(t_ns, "guest", node, "drbd.role" if kind == "primary" else kind, **data)
+        return self.event(t_ns, "guest", node, "drbd.role" if kind == "primary" else kind, **data)
 
-    def holds(self, node: str, *keys: Key) -> list[Event]:
+    def ownership_events(self, node: str, *keys: Key) -> list[Event]:
         """Report that ``node`` holds ``keys`` during the span, acquiring them in order."""
-        events = [self.fact(self.begin_ns + index * 10_000_000, node, key, True) for index, key in enumerate(keys)]
+        events = [self.ownership_event(self.begin_ns + index * 10_000_000, node, key, True) for index, key in enumerate(keys)]
         if self.end_ns is not None:
             events += [
-                self.fact(self.end_ns + index * 10_000_000, node, key, False)
+                self.ownership_event(self.end_ns + index * 10_000_000, node, key, False)
                 for index, key in enumerate(reversed(keys))
             ]
         return events
 
-    def claim(self, t_ns: int, node: str | None, ip: str, how: str = "reply") -> Event:
+    def arp_event(self, t_ns: int, node: str | None, ip: str, how: str = "reply") -> Event:
         """Report an ARP claim for ``ip``."""
         address = "00:16:3e:00:00:66"
         if node:
-            ways = self.topology.networks_with("service")
+            networks = self.topology.networks_with("service")
             address = mac(
-                self.topology, node, next(network for network in ways if network in self.topology.networks_of(node))
+                self.topology, node, next(network for network in networks if network in self.topology.networks_of(node))
             )
-        return self.tell(t_ns, "wire", node, "arp", ip=ip, mac=address, how=how)
+        return self.event(t_ns, "wire", node, "arp", ip=ip, mac=address, how=how)
 
-    def every(self, seconds: float) -> range:
+    def timestamps(self, seconds: float) -> range:
         """Return evenly spaced timestamps within the span."""
         return range(self.begin_ns, self.until_ns, round(seconds * SECOND))
 
-    def but(self, is_gone: Callable[[Event], bool]) -> list[Event]:
+    def events_without(self, is_removed: Callable[[Event], bool]) -> list[Event]:
         """Return the events without the removed ones."""
-        return [event for event in self.events if not is_gone(event)]
+        return [event for event in self.events if not is_removed(event)]
 
-    def within(self, event: Event) -> bool:
+    def contains(self, event: Event) -> bool:
         """Return whether ``event`` is within the span."""
         return self.begin_ns <= event.t_ns <= self.until_ns
 
@@ -226,13 +226,13 @@ def thinned(events: Iterable[Event]) -> list[Event]:
     last: dict[tuple, int] = {}
     kept = []
     for event in sorted(events, key=lambda event: event.t_ns):
-        if event.kind in STEADY and event.data.get("ok", True) and event.data.get("how") != "gratuitous":
-            about = event.kind, event.node, event.data.get("service"), event.data.get("ip")
-            if event.t_ns - last.get(about, -SECOND) < STEADY[event.kind] * 0.9:
+        if event.kind in PERIODIC_INTERVAL_NS and event.data.get("ok", True) and event.data.get("how") != "gratuitous":
+            stream = event.kind, event.node, event.data.get("service"), event.data.get("ip")
+            if event.t_ns - last.get(stream, -SECOND) < PERIODIC_INTERVAL_NS[event.kind] * 0.9:
                 continue
-            last[about] = event.t_ns
+            last[stream] = event.t_ns
         elif event.kind == "reply":  # From here on, every reply counts again.
-            last = {about: ns for about, ns in last.items() if about[0] != "reply"}
+            last = {stream: ns for stream, ns in last.items() if stream[0] != "reply"}
         if event.kind != "log":
             kept.append(event)
     return kept
@@ -243,74 +243,74 @@ def stretched(events: list[Event], kind: str, seconds: float) -> list[Event]:
 
     Only periodic events are repeated in that time. Writes are not.
     """
-    place = next(index for index, event in enumerate(events) if event.kind == kind) + 1
-    at_ns, more_ns = events[place - 1].t_ns, round(seconds * SECOND)
+    split_index = next(index for index, event in enumerate(events) if event.kind == kind) + 1
+    at_ns, more_ns = events[split_index - 1].t_ns, round(seconds * SECOND)
     last = {
         (event.kind, event.data.get("service"), event.data.get("ip"), event.kind == "tick" and event.node): event
-        for event in events[:place]
-        if event.kind in STEADY
+        for event in events[:split_index]
+        if event.kind in PERIODIC_INTERVAL_NS
     }
-    extended = [*events[:place], *(moved(event, more_ns) for event in events[place:])]
+    extended = [*events[:split_index], *(shifted(event, more_ns) for event in events[split_index:])]
     for event in last.values():
-        pause_ns = STEADY[event.kind]
+        pause_ns = PERIODIC_INTERVAL_NS[event.kind]
         if at_ns - event.t_ns < max(3 * pause_ns, SECOND) and event.data.get("ok", True):
-            extended += [moved(event, by_ns) for by_ns in range(pause_ns, at_ns + more_ns - event.t_ns, pause_ns)]
+            extended += [shifted(event, by_ns) for by_ns in range(pause_ns, at_ns + more_ns - event.t_ns, pause_ns)]
     return sorted(extended, key=lambda event: event.t_ns)
 
 
-def moved(event: Event, by_ns: int) -> Event:
+def shifted(event: Event, by_ns: int) -> Event:
     """Return ``event`` shifted to a later time."""
     data = {key: value + by_ns if key in ("sent_ns", "asked_ns") else value for key, value in event.data.items()}
     return replace(event, t_ns=event.t_ns + by_ns, data=data)
 
 
 def keys_of(service: Service) -> list[Key]:
-    """Return the keys that the owner of ``service`` holds."""
-    return [key for part in service.group if (key := resource_key(part)) is not None]
+    """Return the keys of the resources of ``service``, such as ("mount", "/srv/www") or ("listen", 80)."""
+    return [key for resource in service.group if (key := resource_key(resource)) is not None]
 
 
 # -- seeded defects --
 
-#: Returns an altered log, or nothing if the defect does not fit into the scene.
-Made = list[Event] | None
+#: Returns an altered log, or nothing if the defect does not fit into the span.
+AlteredLog = list[Event] | None
 
 
 @dataclass(frozen=True)
-class Plant:
-    """A defect that violates one of ``invariants`` if it lasts at least ``least_s``.
+class Defect:
+    """A defect that violates one of ``invariants`` if it lasts at least ``min_s``.
 
-    Durations beyond ``most_s`` make no difference.
+    Durations beyond ``max_s`` make no difference.
     """
 
     invariants: tuple[str, ...]
     name: str
-    make: Callable[[Scene], Made]
-    least_s: float
-    most_s: float
+    make: Callable[[LogSpan], AlteredLog]
+    min_s: float
+    max_s: float
 
 
-PLANTS: list[Plant] = []
+DEFECTS: list[Defect] = []
 
 
-def plant(*invariants: str, least_s: float = 0.5, most_s: float = 20.0) -> Callable[[Callable[[Scene], Made]], None]:
+def seeded_defect(*invariants: str, min_s: float = 0.5, max_s: float = 20.0) -> Callable[[Callable[[LogSpan], AlteredLog]], None]:
     """Register a defect that violates one of ``invariants``.
 
     It must do so under any active fault, or else check itself that no fault justifies it.
     """
 
-    def mark(make: Callable[[Scene], Made]) -> None:
-        PLANTS.append(Plant(invariants, make.__name__.replace("_", " "), make, least_s, most_s))
+    def register(make: Callable[[LogSpan], AlteredLog]) -> None:
+        DEFECTS.append(Defect(invariants, make.__name__.replace("_", " "), make, min_s, max_s))
 
-    return mark
+    return register
 
 
-def add(scene: Scene, events: Iterable[Event]) -> Made:
+def add(span: LogSpan, events: Iterable[Event]) -> AlteredLog:
     """Return the log with ``events`` added, if there are any."""
     new = list(events)
-    return [*scene.events, *new] if new else None
+    return [*span.events, *new] if new else None
 
 
-def pick(scene: Scene, candidates: Iterable[Any]) -> Any:
+def pick(span: LogSpan, candidates: Iterable[Any]) -> Any:
     """Return one of ``candidates``, or None if there are none."""
     ordered = sorted(candidates, key=str)
-    return scene.random.choice(ordered) if ordered else None
+    return span.random.choice(ordered) if ordered else None

@@ -1,3 +1,5 @@
+"""A fixture with the calendar that schedules a simulation in virtual time."""
+
 from __future__ import annotations
 
 import pytest
@@ -7,6 +9,6 @@ from fenceline.machines.virtual.calendar import Calendar
 
 @pytest.fixture
 def calendar(tmp_path):
-    made = Calendar(tmp_path / "clock", turn_limit_s=5)
-    yield made
-    made.close()
+    opened = Calendar(tmp_path / "clock", turn_limit_s=5)
+    yield opened
+    opened.close()

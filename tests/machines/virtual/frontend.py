@@ -26,49 +26,51 @@ class Frontend:
         self.calls: list[tuple[int, bytes]] = []
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self.socket.connect(str(device.path))
-        self.mine, theirs = socket.socketpair()
+        self.backend_channel, device_end = socket.socketpair()
         threading.Thread(target=self._answer, daemon=True).start()
-        self.features = struct.unpack("<Q", self.ask(1))[0]
-        self.protocol = struct.unpack("<Q", self.ask(15))[0]
-        self.tell(2, struct.pack("<Q", self.features))
-        self.tell(16, struct.pack("<Q", self.protocol))
-        self.tell(21, b"", [theirs.fileno()])
-        self.tell(5, struct.pack("<IIQQQQ", 1, 0, 0, SIZE, 0, 0), [self.memfd])
+        # The vhost-user handshake. Requests: 1, 2 GET_, SET_FEATURES; 15, 16 GET_, SET_PROTOCOL_FEATURES;
+        # 21 SET_BACKEND_REQ_FD; 5 SET_MEM_TABLE; 8, 9, 10, 18 SET_VRING_NUM, _ADDR, _BASE, _ENABLE.
+        self.features = struct.unpack("<Q", self.query(1))[0]
+        self.protocol = struct.unpack("<Q", self.query(15))[0]
+        self.send(2, struct.pack("<Q", self.features))
+        self.send(16, struct.pack("<Q", self.protocol))
+        self.send(21, b"", [device_end.fileno()])
+        self.send(5, struct.pack("<IIQQQQ", 1, 0, 0, SIZE, 0, 0), [self.memfd])
         self._available, self._used, self._next = [0] * rings, [0] * rings, [0] * rings
         for ring in range(rings):
             base = ring * _RING
-            self.tell(8, struct.pack("<II", ring, ENTRIES))
-            self.tell(10, struct.pack("<II", ring, 0))
-            self.tell(9, struct.pack("<IIQQQQ", ring, 0, base, base + 0x800, base + 0x400, 0))
-            self.tell(18, struct.pack("<II", ring, 1))
-        theirs.close()
+            self.send(8, struct.pack("<II", ring, ENTRIES))
+            self.send(10, struct.pack("<II", ring, 0))
+            self.send(9, struct.pack("<IIQQQQ", ring, 0, base, base + 0x800, base + 0x400, 0))
+            self.send(18, struct.pack("<II", ring, 1))
+        device_end.close()
 
     def at(self, number: int) -> int:
         return 0x10000 + number * 0x1000
 
-    def tell(self, request: int, payload: bytes, fds: list[int] | None = None) -> bytes:
+    def send(self, request: int, payload: bytes, fds: list[int] | None = None) -> bytes:
         """Send a message that needs a reply, let the device handle it, and return the reply."""
         socket.send_fds(self.socket, [_HEADER.pack(request, 1 | 8, len(payload)) + payload], fds or [])
-        return self._hear()
+        return self._receive_reply()
 
-    def ask(self, request: int, payload: bytes = b"") -> bytes:
+    def query(self, request: int, payload: bytes = b"") -> bytes:
         self.socket.sendall(_HEADER.pack(request, 1, len(payload)) + payload)
-        return self._hear()
+        return self._receive_reply()
 
-    def _hear(self) -> bytes:
+    def _receive_reply(self) -> bytes:
         self.socket.setblocking(False)
-        got: list[bytes] = []
+        replies: list[bytes] = []
 
-        def there() -> bool:
+        def has_reply() -> bool:
             try:
-                got.append(self.socket.recv(4096))
+                replies.append(self.socket.recv(4096))
             except BlockingIOError:
                 return False
             return True
 
-        self.calendar.serve(there, "the test")
+        self.calendar.serve(has_reply, "the test")
         self.socket.setblocking(True)
-        return got[0][_HEADER.size :]
+        return replies[0][_HEADER.size :]
 
     def offer(self, ring: int, *buffers: tuple[int, int, bool], kick: bool = True) -> int:
         """Make a chain of (address, length, device-writable) available, and return its head."""
@@ -84,17 +86,17 @@ class Frontend:
         self._available[ring] += 1
         struct.pack_into("<H", self.memory, at + 2, self._available[ring] & 0xFFFF)
         if kick:
-            self.tell(35, struct.pack("<II", ring, 0))
+            self.send(35, struct.pack("<II", ring, 0))  # VRING_KICK
         return first % ENTRIES
 
     def used(self, ring: int) -> list[tuple[int, int]]:
         """Return (head, bytes written) for the chains that the device has returned since the last call."""
-        at, found = ring * _RING + 0x800, []
+        at, chains = ring * _RING + 0x800, []
         until = struct.unpack_from("<H", self.memory, at + 2)[0]
         while self._used[ring] < until:
-            found.append(struct.unpack_from("<II", self.memory, at + 4 + 8 * (self._used[ring] % ENTRIES)))
+            chains.append(struct.unpack_from("<II", self.memory, at + 4 + 8 * (self._used[ring] % ENTRIES)))
             self._used[ring] += 1
-        return found
+        return chains
 
     def put(self, address: int, data: bytes) -> None:
         self.memory[address : address + len(data)] = data
@@ -105,16 +107,16 @@ class Frontend:
     def _answer(self) -> None:
         while True:
             try:
-                data = self.mine.recv(4096)
+                data = self.backend_channel.recv(4096)
             except OSError:
                 return
             if not data:
                 return
             request, _, size = _HEADER.unpack_from(data)
             self.calls.append((request, data[_HEADER.size : _HEADER.size + size]))
-            self.mine.sendall(_HEADER.pack(request, 5, 8) + bytes(8))
+            self.backend_channel.sendall(_HEADER.pack(request, 5, 8) + bytes(8))
 
     def close(self) -> None:
         self.socket.close()
-        self.mine.close()
+        self.backend_channel.close()
         os.close(self.memfd)

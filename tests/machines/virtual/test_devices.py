@@ -61,7 +61,7 @@ def request(guest, kind, sector, data=b"", length=0):
 
 
 def test_a_guest_finds_size_and_features_of_its_disk(guest):
-    assert struct.unpack_from("<Q", guest.ask(24, struct.pack("<III", 0, 8, 0) + bytes(8)), 12)[0] == 64
+    assert struct.unpack_from("<Q", guest.query(24, struct.pack("<III", 0, 8, 0) + bytes(8)), 12)[0] == 64
     assert guest.features >> 32 & 1 and guest.features >> 9 & 1
     assert guest.protocol == 1 << 3 | 1 << 5 | 1 << 9 | 1 << 14
 
@@ -138,7 +138,7 @@ def test_requests_of_a_powered_off_machine_are_dropped(guest, disk):
 
 def test_an_unknown_request_is_an_error(guest):
     with pytest.raises(MachineError, match="no such kernel sends: 77"):
-        guest.tell(77, b"")
+        guest.send(77, b"")
 
 
 def test_a_frame_goes_from_a_guest_to_the_switch_and_back(calendar, tmp_path):
