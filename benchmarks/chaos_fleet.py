@@ -54,7 +54,7 @@ def main(arguments: list[str]) -> int:
             host="127.0.0.1",
             dashboard_address=None,
             memory_limit=0,
-            resources={fleet.CLUSTER: 1},
+            resources={fleet.CLUSTER_RESOURCE: 1},
             silence_logs=logging.ERROR,
         ) as cluster,
     ):

@@ -24,7 +24,7 @@ from functools import cached_property
 from itertools import pairwise, product
 from pathlib import Path
 
-from fenceline.chaos.campaign_store import NAME, CampaignStore
+from fenceline.chaos.campaign_store import STORE_FILE, CampaignStore
 from fenceline.chaos.confirmation import Confirmation, ConfirmPlan
 from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.outcome import Outcome
@@ -190,7 +190,7 @@ def run_next_episodes(defects: list[SeededDefect], folder: Path, jobs: int) -> N
         {dump_schedule(schedule): schedule for schedule in (defect.next_episode() for defect in defects)}.values()
     )
     plan = replace(_PLAN, episodes=len(schedules))
-    campaign_folder = folder / str(len(list(folder.glob(f"*/{NAME}"))))
+    campaign_folder = folder / str(len(list(folder.glob(f"*/{STORE_FILE}"))))
     with closing(CampaignStore(campaign_folder, plan)) as store:
         Confirmation(
             campaign_folder,
@@ -208,7 +208,7 @@ def run_next_episodes(defects: list[SeededDefect], folder: Path, jobs: int) -> N
 
 def load_outcomes(defects: list[SeededDefect], folder: Path) -> None:
     """Record in ``cases`` the outcomes of all episodes under ``folder``."""
-    for path in folder.glob(f"*/{NAME}"):
+    for path in folder.glob(f"*/{STORE_FILE}"):
         with closing(CampaignStore(path.parent, _PLAN)) as store:
             results = [
                 (parse_schedule(parse_yaml(entry.schedule), str(path)), entry.outcome)

@@ -13,7 +13,7 @@ import threading
 from pathlib import Path
 
 from fenceline.chaos.outcome import Outcome
-from fenceline.chaos.schedule import SCHEDULE, Schedule, dump_schedule
+from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, dump_schedule
 from fenceline.chaos.workers.process import serve
 from fenceline.model.verdict import Verdict
 from tests.small_disk import fill
@@ -34,7 +34,7 @@ def main() -> None:
         threading.Event().wait(behaviours.get("takes", 0.0))
         run = folder / "run"
         run.mkdir(parents=True)
-        (run / SCHEDULE).write_text(dump_schedule(schedule))
+        (run / SCHEDULE_FILE).write_text(dump_schedule(schedule))
         (run / "events.jsonl").write_text("x" * 5000)
         (run / "timeline.svg").write_text('<svg><g id="a"/></svg>')
         if behaviour == "fill":

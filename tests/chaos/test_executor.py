@@ -13,7 +13,7 @@ import pytest
 from fenceline.chaos.episode import EpisodeRunner
 from fenceline.chaos.executor import ScheduleExecutor, run_chaos
 from fenceline.chaos.history import open_chaos_history
-from fenceline.chaos.schedule import SCHEDULE, ScheduleError, load_schedule, parse_schedule
+from fenceline.chaos.schedule import SCHEDULE_FILE, ScheduleError, load_schedule, parse_schedule
 from fenceline.cluster.cluster import ClusterOptions
 from fenceline.core.errors import ClusterError, FaultError
 from fenceline.core.progress import Progress
@@ -275,7 +275,7 @@ def test_the_chaos_step_generates_runs_and_saves_a_schedule(stage, tickle, tmp_p
     profile = tmp_path / "mine.yaml"
     profile.write_text("faults: {tickle: 1}\nrest: [100ms, 300ms]\nlasts: [100ms, 200ms]\nanchored: 0\nmoving: 0\n")
     run_chaos(stage, str(profile), 1.0, 7)
-    generated = load_schedule(stage.run.folder / SCHEDULE)
+    generated = load_schedule(stage.run.folder / SCHEDULE_FILE)
     assert generated.seed == 7 and len(generated.actions) >= 2
     assert len(event_data(stage, "chaos.hit")) + len(event_data(stage, "chaos.skipped")) == len(generated.actions)
     tickle.update((A, B))
@@ -296,7 +296,7 @@ def test_an_episode_is_a_judged_run(tickle, tmp_path, monkeypatch):
     assert outcome.verdict is Verdict.INVALID and "no client probed" in outcome.reason
     assert outcome.confirmed == 1 and [hit[1] for hit in outcome.hits] == ["tickle"]
     folder = Path(outcome.folder)
-    assert load_schedule(folder / SCHEDULE).actions[0].fault == "tickle" and (folder / "verdict.json").exists()
+    assert load_schedule(folder / SCHEDULE_FILE).actions[0].fault == "tickle" and (folder / "verdict.json").exists()
     with open_chaos_history(tmp_path / "history.sqlite") as history:
         assert [row[3] for row in history.episodes()] == ["INVALID"]
 

@@ -31,7 +31,7 @@ from tests.fakecluster import ROOT
 pytest.importorskip("distributed", reason="pytest-fenceline[fleet] is not installed")
 
 from fenceline.chaos.workers import fleet as fleet_module
-from fenceline.chaos.workers.fleet import CLUSTER, Fleet, identity_mismatch  # noqa: E402
+from fenceline.chaos.workers.fleet import CLUSTER_RESOURCE, Fleet, identity_mismatch  # noqa: E402
 
 IDENTITY = {"code": "abc", "guest image": "def"}
 #: Does what `fenceline worker` does, but with fake workers that need no cluster.
@@ -215,4 +215,4 @@ def test_a_packed_folder_is_restored(tmp_path):
 def test_worker_identities_are_compared(identity, reason):
     mismatch = identity_mismatch(IDENTITY, identity)
     assert (mismatch is None) if reason is None else reason in mismatch
-    assert CLUSTER
+    assert CLUSTER_RESOURCE

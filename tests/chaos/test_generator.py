@@ -11,7 +11,7 @@ import sys
 import pytest
 import yaml
 
-from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
+from fenceline.chaos.generation.generator import Situation, ScheduleGenerator
 from fenceline.chaos.generation.moments import failover_moments
 from fenceline.chaos.generation.survivability import Footprint, Survivability
 from fenceline.chaos.profile import Profile, known_profiles, load_profile
@@ -258,7 +258,7 @@ def test_a_profile_without_applicable_faults_is_refused(web):
 def test_preferred_hits_are_generated_more_often(web):
     generator = ScheduleGenerator(web, load_profile("everything"))
 
-    def prefer(hit: Hit) -> float:
+    def prefer(hit: Situation) -> float:
         return 100.0 if hit.fault == "reset" else 1.0
 
     plain, guided = (

@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from benchmarks.chaos_guidance import Model
-from fenceline.chaos.generation.generator import Hit, ScheduleGenerator
+from fenceline.chaos.generation.generator import Situation, ScheduleGenerator
 from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.history import open_chaos_history
 from fenceline.chaos.outcome import Outcome
@@ -16,7 +16,7 @@ from fenceline.chaos.schedule import dump_schedule
 from fenceline.model.verdict import Verdict
 from fenceline.report.coverage import coverage_svg, coverage_text
 
-STEADY, FENCING = Hit("steady", "stun", "serves"), Hit("fencing", "stun", "serves")
+STEADY, FENCING = Situation("steady", "stun", "serves"), Situation("fencing", "stun", "serves")
 
 
 @pytest.fixture
@@ -27,13 +27,13 @@ def generator(web):
 def test_a_frequent_hit_has_less_weight():
     guide = Guide(Counter({STEADY: 5, FENCING: 1}))
     assert guide.prefer(FENCING) > guide.prefer(STEADY)
-    assert guide.prefer(Hit("fencing", "hang", "serves")) > guide.prefer(FENCING)
+    assert guide.prefer(Situation("fencing", "hang", "serves")) > guide.prefer(FENCING)
 
 
 def test_a_new_pair_of_faults_has_more_weight_than_a_known_one():
-    known = Hit("steady", "stun", "serves", ("disk-full",))
+    known = Situation("steady", "stun", "serves", ("disk-full",))
     guide = Guide(Counter({known: 4}))
-    assert guide.prefer(Hit("steady", "stun", "serves", ("io-load",))) > guide.prefer(known) > 0
+    assert guide.prefer(Situation("steady", "stun", "serves", ("io-load",))) > guide.prefer(known) > 0
 
 
 def test_guided_schedules_hit_more_transient_states(generator):
@@ -90,7 +90,7 @@ def test_a_mutation_differs_from_its_base(generator):
 
 def test_an_attempted_hit_has_less_weight_even_if_it_missed(generator):
     guide = Guide()
-    aimed = generator.predicted_hits(guide.schedule(generator, 1, 60))
+    aimed = generator.predicted_situations(guide.schedule(generator, 1, 60))
     assert aimed and all(guide.prefer(hit) < Guide().prefer(hit) for hit in aimed)
 
 
@@ -107,8 +107,8 @@ def test_the_history_keeps_hits_and_the_corpus(tmp_path, generator):
         assert history.learn(base, outcome, "2026-01-01")
         assert not history.learn(base, outcome, "2026-01-01"), "one episode counts once"
     with open_chaos_history(path) as history:
-        assert history.hits("web-iscsi") == {Hit("fencing", "stun", "serves", ("disk-full", "hang")): 1}
-        assert history.hits("ledger-drbd") == {} and history.hit_counts() == {("fencing", "stun", "serves"): 1}
+        assert history.hits("web-iscsi") == {Situation("fencing", "stun", "serves", ("disk-full", "hang")): 1}
+        assert history.hits("ledger-drbd") == {} and history.coverage_counts() == {("fencing", "stun", "serves"): 1}
         assert history.corpus("web-iscsi") == [(base, 1)] and history.corpus("ledger-drbd") == []
 
 
@@ -160,7 +160,7 @@ def test_guided_schedules_cover_more_ordered_pairs_of_faults(web):
             {
                 (before, hit.fault, hit.role)
                 for schedule in schedules
-                for hit in generator.predicted_hits(schedule)
+                for hit in generator.predicted_situations(schedule)
                 for before in hit.earlier_faults
             }
         )

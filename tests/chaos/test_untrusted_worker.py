@@ -21,7 +21,7 @@ from fenceline.chaos.outcome import Outcome, checked_outcome, outcome_to_json
 from fenceline.chaos.workers import archive
 from fenceline.chaos.workers.answer import receive
 from fenceline.chaos.workers.archive import BadArchiveError, packed, unpack
-from fenceline.chaos.workers.fleet import CLUSTER, Fleet
+from fenceline.chaos.workers.fleet import CLUSTER_RESOURCE, Fleet
 from fenceline.chaos.workers.pool import Job
 from fenceline.chaos.workers.remote_scenarios import pack_project
 from fenceline.cli.commands.nightly import write_reports
@@ -158,7 +158,7 @@ def test_bad_answers_break_only_their_episodes_and_no_script_reaches_the_reports
         processes=False,
         protocol="tcp",
         host="127.0.0.1",
-        resources={CLUSTER: 1},
+        resources={CLUSTER_RESOURCE: 1},
         dashboard_address="127.0.0.1:0",
         local_directory=tmp_path / "dask",
     ) as cluster:

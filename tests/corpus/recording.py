@@ -54,6 +54,6 @@ def run_episodes(name: str, folder: Path) -> None:
     )
     wanted = [schedule for schedule in schedules if schedule.actions][: _FEWER_EPISODES.get(name, _EPISODES)]
     folder.mkdir(parents=True, exist_ok=True)
-    with episode_runner(folder, current_project(), "virtual", None, None, lambda _: None, reuse_worlds=True) as runner:
+    with episode_runner(folder, current_project(), "virtual", None, None, lambda _: None, reuse_simulations=True) as runner:
         for schedule in wanted:
             print(f"{name}, seed {schedule.seed}: {runner.run(schedule, 'corpus').verdict}", flush=True)

@@ -1,4 +1,7 @@
-"""Finds the failover moments that came shortly before an action, so that the action can be anchored to one."""
+"""Finds the moments of a failover, such as "fencing starts", that came shortly before an action of a schedule.
+
+The action can then be anchored: it waits for that moment instead of a fixed time.
+"""
 
 from __future__ import annotations
 
@@ -26,15 +29,15 @@ def moments_before(outcome: Outcome, number: int, service: str | None = None) ->
         events, topology = load_run(Path(outcome.folder))
     except (OSError, ValueError, TopologyError):
         return []
-    hit = next((event for event in events if event.kind == "chaos.hit" and event.data["number"] == number), None)
+    injection = next((event for event in events if event.kind == "chaos.hit" and event.data["number"] == number), None)
     schedule_start = next((event for event in events if event.kind == "chaos"), None)
-    if hit is None or schedule_start is None:
+    if injection is None or schedule_start is None:
         return []
     recent = []
     for candidate in failover_moments(topology, service or next(iter(topology.services))):
         predicate = anchor_predicate(candidate.text, lambda text: text.removeprefix("node "))
         # An anchored action waits for the first occurrence of its moment.
         first = next((event for event in events if event.t_ns >= schedule_start.t_ns and predicate(event)), None)
-        if first is not None and 0 <= hit.t_ns - first.t_ns <= _MAX_DISTANCE_S * 1e9:
-            recent.append((candidate.text, (hit.t_ns - first.t_ns) / 1e9))
+        if first is not None and 0 <= injection.t_ns - first.t_ns <= _MAX_DISTANCE_S * 1e9:
+            recent.append((candidate.text, (injection.t_ns - first.t_ns) / 1e9))
     return sorted(recent, key=lambda pair: pair[1])

@@ -1,4 +1,7 @@
-"""A campaign runs episodes in parallel until its time is up. It can be interrupted at any time, and resumed."""
+"""A campaign runs episodes (chaos schedules on a cluster) in parallel until its time is up.
+
+It can be interrupted at any time, and resumed. A session is one such period of running.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +21,10 @@ from fenceline.chaos.generation.guide import Guide
 from fenceline.chaos.outcome import Outcome, checked_outcome
 from fenceline.chaos.plan import CampaignPlan, Plan
 from fenceline.chaos.schedule import Schedule, dump_schedule, parse_schedule
-from fenceline.chaos.workers.answer import redraw_page
+from fenceline.chaos.workers.answer import regenerate_page
 from fenceline.chaos.workers.fleet import Fleet
 from fenceline.chaos.workers.pool import Job, WorkerMessage, WorkerPool
-from fenceline.chaos.workers.process import OUTCOME, save_outcome
+from fenceline.chaos.workers.process import OUTCOME_FILE, save_outcome
 from fenceline.core.clock import HOST_CLOCK
 from fenceline.core.disk_space import (
     DiskFullError,
@@ -121,7 +124,7 @@ class Campaign:
         self._report_progress(force=True)
 
     def _close(self, reserve: contextlib.ExitStack) -> None:
-        """Stop the workers, remove what unfinished episodes left, and record the finished ones in that space."""
+        """Stop the workers, remove the files of unfinished episodes, and use the freed space to record the others."""
         was_busy = bool(self.workers.busy)
         if was_busy:
             with contextlib.suppress(OSError):  # the terminal may be gone, or the output may be on the full disk
@@ -141,9 +144,8 @@ class Campaign:
         if was_busy:
             self.reap()  # a worker may have been killed, or interrupted between two steps
         for number, outcome in finished.items():
-            save_outcome(
-                self._episode_folder(number), outcome
-            )  # The next session finds it there if the store has no space.
+            # The next session finds the outcome there if the store has no space.
+            save_outcome(self._episode_folder(number), outcome)
         for number, outcome in finished.items():
             self.store.end(number, outcome, outcome.seconds)
         self._save_elapsed_time()
@@ -153,7 +155,7 @@ class Campaign:
             return False
         return self.store.elapsed_s + self.clock() - self._last_report_s < self.plan.time
 
-    # -- one episode ---------------------------------------------------------------------------------------
+    # One episode.
 
     def _episode_folder(self, number: int) -> Path:
         return self.folder / EPISODES / f"{number:05d}"
@@ -198,8 +200,7 @@ class Campaign:
         return False
 
     def _recover_outcome(self, number: int) -> bool:
-        """Record an outcome that an earlier session saved only in the episode's folder. Return whether there was
-        one."""
+        """Record an outcome that an earlier session saved only in the episode's folder. Return whether it exists."""
         outcome = self._saved_outcome(number)
         if outcome is None or self._is_broken_by_full_disk(number, outcome):
             return False
@@ -207,7 +208,7 @@ class Campaign:
 
     def _saved_outcome(self, number: int) -> Outcome | None:
         try:
-            text = (self._episode_folder(number) / OUTCOME).read_text()
+            text = (self._episode_folder(number) / OUTCOME_FILE).read_text()
         except (OSError, ValueError):
             return None
         return checked_outcome(text, self._episode_folder(number))
@@ -255,13 +256,12 @@ class Campaign:
         episode = next(episode for episode in self.store.episodes() if episode.number == number)
         is_new = self._learn(episode.schedule, outcome)
         self.log_progress(
-            f"episode {number}: {outcome.verdict}: {outcome.reason}"
-            + (" (a new course)" if is_new else " (new state sequence)")
+            f"episode {number}: {outcome.verdict}: {outcome.reason}" + (" (new state sequence)" if is_new else "")
         )
         if outcome.verdict is Verdict.PASS and not self._needs_full_folder(number):
             trim(self._episode_folder(number))
         elif outcome.folder:
-            redraw_page(Path(outcome.folder))
+            regenerate_page(Path(outcome.folder))
         for removed in enforce_limit(self.folder / EPISODES, self.plan.disk, self._deletion_order()):
             self.log_progress(f"  disk limit reached: removed the large files of episode {removed}")
 
@@ -283,6 +283,7 @@ class Campaign:
         return [*passed, *repeated, *first]
 
     def _learn(self, text: str, outcome: Outcome) -> bool:
+        """Pass an episode, with its schedule as YAML ``text``, to the guide. Return whether its states are new."""
         if self.guide is None:
             return False
         return self.guide.learn(parse_schedule(parse_yaml(text), "campaign"), outcome.hits, outcome.course)
@@ -301,7 +302,7 @@ class Campaign:
         outcomes = [episode.outcome for episode in self.store.episodes() if episode.outcome is not None]
         elapsed_s = self.store.elapsed_s
         finding_count = len({outcome.broken for outcome in outcomes if outcome.failed})
-        running = "; ".join(f"{order.number} on {order.topology}" for order in self.workers.busy.values()) or "nothing"
+        running = "; ".join(f"{job.number} on {job.topology}" for job in self.workers.busy.values()) or "nothing"
         remaining_minutes = max(0.0, self.plan.time - elapsed_s) / 60
         self.log_progress(
             f"{len(outcomes)} episodes, {len(outcomes) * 3600 / max(elapsed_s, 1.0):.0f} an hour; {finding_count} "

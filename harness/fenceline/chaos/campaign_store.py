@@ -1,5 +1,6 @@
-"""The record of a campaign's episodes. It is an SQLite file that survives ``kill -9``, so no episode is lost or counted
-twice.
+"""The record of a chaos campaign's episodes.
+
+It is an SQLite file that survives ``kill -9``, so no episode is lost or counted twice.
 """
 
 from __future__ import annotations
@@ -22,8 +23,9 @@ from fenceline.core.paths import confined
 from fenceline.model.documents import parse_yaml
 from fenceline.report.allure_html import RESULTS
 
-NAME = "campaign.sqlite"
+STORE_FILE = "campaign.sqlite"
 EPISODES = "episodes"
+#: The table ``fact`` has "plan" (the plan's hash) and "spent" (the running time in seconds).
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS fact (name TEXT PRIMARY KEY, value TEXT NOT NULL);
 CREATE TABLE IF NOT EXISTS episode (
@@ -58,7 +60,7 @@ class CampaignStore:
     """
 
     def __init__(self, folder: Path, plan: CampaignPlan) -> None:
-        self.path = confined(folder, NAME)
+        self.path = confined(folder, STORE_FILE)
         confined(folder, RESULTS)
         episodes = confined(folder, EPISODES)
         for path in (*episodes.glob("*"), *episodes.glob("*/*")):
@@ -123,11 +125,11 @@ class CampaignStore:
             folder=str(episode_folder if run.name in (episode_folder.name, "..") else episode_folder / run.name),
         )
 
-    def check(self, own: Sequence[Path], planned: Sequence[str] = ()) -> None:
+    def check(self, project_folders: Sequence[Path], planned: Sequence[str] = ()) -> None:
         """Validate the episodes of earlier sessions. They are untrusted, because the file may come from another user.
 
         Args:
-            own: The topology folders of the user's project.
+            project_folders: The topology folders of the user's project.
             planned: Topologies that the command has checked already.
 
         Raises:
@@ -143,7 +145,7 @@ class CampaignStore:
         schedules = [parse_schedule(raw, str(self.path)) for raw, _ in entries]
         for schedule in {schedule.topology: schedule for schedule in schedules}.values():
             if schedule.topology not in planned:
-                check_topology_path(schedule, self.path, own)
+                check_topology_path(schedule, self.path, project_folders)
 
     def unfinished(self) -> list[Episode]:
         """Return the episodes that were started and have no outcome."""

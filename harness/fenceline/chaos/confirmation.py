@@ -1,4 +1,7 @@
-"""Confirms a campaign's findings by running their schedules again, on a new cluster and possibly another driver."""
+"""Confirms a campaign's findings by running their schedules again, on a new cluster and possibly another driver.
+
+A finding is one kind of failure on one topology.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,10 @@ FindingKey = tuple[str, str]
 
 @dataclass(frozen=True)
 class ConfirmPlan:
-    """The plan of a confirmation on ``driver``. It has no time limit, because the number of episodes is fixed."""
+    """The plan of a confirmation on ``driver``; ``Plan`` describes the other fields.
+
+    It has no time limit, because the number of episodes is fixed.
+    """
 
     driver: str
     length: float

@@ -1,4 +1,4 @@
-"""Runs one episode: a schedule on a cluster from the pool.
+"""Runs one episode: a schedule (a list of timed faults) on a cluster from the pool.
 
 An episode is an ordinary scenario with a schedule in place of its steps, so it is built, healed and judged in the same
 way.
@@ -13,7 +13,7 @@ from pathlib import Path
 from fenceline.chaos.executor import ScheduleExecutor
 from fenceline.chaos.history import ChaosHistory
 from fenceline.chaos.outcome import InterruptedAfterVerdict, Outcome
-from fenceline.chaos.schedule import SCHEDULE, Schedule, check_schedule, dump_schedule, service_of, topology_of
+from fenceline.chaos.schedule import SCHEDULE_FILE, Schedule, check_schedule, dump_schedule, service_of, topology_of
 from fenceline.chaos.states import track_states
 from fenceline.core.disk_space import DiskFullError, is_full, reporting_full_disk, reports_full_disk, require_space
 from fenceline.core.errors import FencelineError
@@ -74,7 +74,7 @@ class EpisodeRunner:
         check_schedule(schedule, topology, origin)
         title = title_of(schedule)
         folder = Run.new_folder(self.base, f"{title} on {topology.name} seed {schedule.seed}")
-        (folder / SCHEDULE).write_text(dump_schedule(schedule))
+        (folder / SCHEDULE_FILE).write_text(dump_schedule(schedule))
         info = RunInfo(title, origin, ("chaos",), schedule.seed, schedule.driver)
         context = ScenarioContext(Run(folder, info, self.pool.log), self.pool, self.topologies)
         error: BaseException | None = None
@@ -135,28 +135,30 @@ class EpisodeRunner:
 def outcome_of(judgement: Judgement, context: ScenarioContext) -> Outcome:
     """Return the outcome of an episode, from its judgement and its event log."""
     events = context.run.log.events()
-    hits = [event.data for event in events if event.kind == "chaos.hit"]
+    # A "chaos.hit" event describes one injection, and its "in_force" lists the active faults. The "course" of
+    # "chaos.end" is the sequence of cluster states.
+    injections = [event.data for event in events if event.kind == "chaos.hit"]
     state, faults = (
         _situation_at_violation(judgement, events, context.cluster.topology) if context.has_cluster else ("", ())
     )
     violated = tuple(result.check for result in judgement.results if result.verdict is Verdict.FAIL)
     return Outcome(
-        judgement.verdict,
-        judgement.reason,
-        violated if judgement.verdict is Verdict.FAIL else (),
-        str(context.run.folder),
-        sum(event.kind == "fault.confirmed" for event in events),
-        tuple(
-            (hit["state"], hit["fault"], role, "+".join(sorted(set(hit["in_force"]))))
-            for hit in hits
-            for role in sorted(set(hit["roles"].values()))
+        verdict=judgement.verdict,
+        reason=judgement.reason,
+        broken=violated if judgement.verdict is Verdict.FAIL else (),
+        folder=str(context.run.folder),
+        confirmed=sum(event.kind == "fault.confirmed" for event in events),
+        hits=tuple(
+            (injection["state"], injection["fault"], role, "+".join(sorted(set(injection["in_force"]))))
+            for injection in injections
+            for role in sorted(set(injection["roles"].values()))
         ),
-        tuple(next((event.data["course"] for event in reversed(events) if event.kind == "chaos.end"), ())),
-        tuple(round(outage.seconds, 3) for outage in judgement.failovers if outage.end_ns is not None),
-        (judgement.figures.get("redundancy") or {}).get("seconds"),
-        float(judgement.figures.get("seconds", 0.0)),
-        state,
-        faults,
+        course=tuple(next((event.data["course"] for event in reversed(events) if event.kind == "chaos.end"), ())),
+        failovers_s=tuple(round(outage.seconds, 3) for outage in judgement.failovers if outage.end_ns is not None),
+        redundancy_s=(judgement.figures.get("redundancy") or {}).get("seconds"),
+        seconds=float(judgement.figures.get("seconds", 0.0)),
+        state=state,
+        faults=faults,
     )
 
 

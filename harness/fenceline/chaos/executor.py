@@ -1,4 +1,4 @@
-"""Executes a schedule on a scenario's cluster, with one thread for each action.
+"""Executes a schedule (a list of timed faults) on a scenario's cluster, with one thread for each action.
 
 An action that is impossible at its time is skipped, for example if its target is powered off. Skipped actions and
 faults without effect are recorded in the event log.
@@ -16,11 +16,11 @@ from fenceline.chaos.generation.generator import ScheduleGenerator
 from fenceline.chaos.profile import PROFILES, load_profile
 from fenceline.chaos.schedule import (
     ACTIVE_NODE_NOW,
-    SCHEDULE,
+    SCHEDULE_FILE,
     Action,
     Schedule,
     dump_schedule,
-    own_duration_s,
+    intrinsic_duration_s,
     resolve_roles,
     service_of,
 )
@@ -108,7 +108,7 @@ class ScheduleExecutor:
             self._stop(threads, armed)
             with contextlib.suppress(ValueError):
                 log.listeners.remove(self._on_event)
-        log.record("scenario", None, "chaos.end", {"course": self.tracker.states})
+        log.record("scenario", None, "chaos.end", {"course": self.tracker.states})  # the sequence of states
         self.context.moments.mark_fault()
         return self.tracker
 
@@ -116,7 +116,7 @@ class ScheduleExecutor:
         with self._lock:
             self.tracker.add_event(event)
 
-    # -- threads -------------------------------------------------------------------------------------------
+    # Threads.
 
     def _start_timed(self, number: int, action: Action, start_ns: int) -> Task:
         def run() -> None:
@@ -147,7 +147,7 @@ class ScheduleExecutor:
         for anchored in armed:
             with contextlib.suppress(FaultError):  # The event that it waits for may never occur.
                 anchored.wait(remaining_s())
-        if self.schedule.stays:
+        if self.schedule.stays:  # The episode lasts its full length.
             self.context.clock.sleep(remaining_s())
 
     def _stop(self, threads: list[Task], armed: list[AnchoredAction]) -> None:
@@ -178,7 +178,7 @@ class ScheduleExecutor:
         except Exception as error:  # An error must not vanish with its thread.
             self.context.run.broken(error)
 
-    # -- one action ----------------------------------------------------------------------------------------
+    # One action.
 
     def _execute(self, number: int, action: Action) -> None:
         fault, reason = self._prepare(action)
@@ -191,7 +191,7 @@ class ScheduleExecutor:
         active = self._inject(number, action, fault)
         if active is None:
             return
-        seconds = action.lasts if action.lasts is not None else own_duration_s(fault)
+        seconds = action.lasts if action.lasts is not None else intrinsic_duration_s(fault)
         if seconds is None and not self.heals_all:
             return
         self._finished.wait(self.schedule.length if seconds is None else seconds)
@@ -239,7 +239,7 @@ class ScheduleExecutor:
         """Inject ``fault`` and return it. If it has no effect, undo it and return None."""
         faults = self.context.cluster.faults
         earlier_ids = [active.id for active in faults.active]
-        self._record_hit(number, action, fault)
+        self._record_situation(number, action, fault)
         self.context.progress(f"  {action.fault} {' '.join(fault.targets)}".rstrip())
         try:
             active = faults.inject(fault, generated=True)
@@ -255,7 +255,8 @@ class ScheduleExecutor:
             self.confirmed += 1
         return active
 
-    def _record_hit(self, number: int, action: Action, fault: Any) -> None:
+    def _record_situation(self, number: int, action: Action, fault: Any) -> None:
+        """Log the cluster's state, the targets' roles and the active faults just before ``fault`` is injected."""
         with self._lock:
             state, activity = str(self.tracker.state), self.tracker.activity
             roles = {str(node): self.tracker.role(node, action.fault) for node in fault.targets} or {
@@ -291,7 +292,7 @@ def run_chaos(context: ScenarioContext, profile: str, seconds: float, seed: int)
         topology, load_profile(profile, (project.root / PROFILES,)), context.service, profile, changes, topology_name
     )
     schedule = generator.generate(seed, seconds)
-    (context.run.folder / SCHEDULE).write_text(dump_schedule(schedule))
+    (context.run.folder / SCHEDULE_FILE).write_text(dump_schedule(schedule))
     host = local_environment(context.cluster.driver.name)
     executor = ScheduleExecutor(
         context, schedule, lambda fault: next(iter(unmet_requirements([fault], host)), None), heals_all=True

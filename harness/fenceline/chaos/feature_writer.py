@@ -81,13 +81,14 @@ def injection_step(action: Action, writer: StepWriter) -> str:
     step = writer.injection_step(action)
     if step is not None:
         return step
-    parameters = " ".join(shlex.quote(f"{name}={_parameter_text(value)}") for name, value in action.parameters.items())
+    parameters = " ".join(shlex.quote(f"{name}={_step_value_text(value)}") for name, value in action.parameters.items())
     return f'the fault "{action.fault}" is injected with {parameters}'
 
 
-def _parameter_text(value: object) -> str:
+def _step_value_text(value: object) -> str:
+    """Return a parameter's value as a step takes it: "a,b" for a list, and "a,b|c" for a list of lists."""
     if isinstance(value, list | tuple):
-        return ("|" if any(isinstance(item, list | tuple) for item in value) else ",").join(map(_parameter_text, value))
+        return ("|" if any(isinstance(item, list | tuple) for item in value) else ",").join(map(_step_value_text, value))
     return str(value)
 
 
@@ -117,7 +118,7 @@ def _when_steps(schedule: Schedule, writer: StepWriter) -> Iterator[str]:
         timed.append((action.at, number, injection_step(action, writer)))
         if action.lasts is not None and _needs_healing_step(action):
             timed.append((action.at + action.lasts, number, writer.healing_step(action)))
-        end_s = max(end_s, action.at + (action.lasts or _own_duration_s(action)))
+        end_s = max(end_s, action.at + (action.lasts or _intrinsic_duration_s(action)))
     now_s = 0.0
     for at_s, _, step in sorted(timed):
         pause_s = round(at_s - now_s, 6)
@@ -131,7 +132,7 @@ def _when_steps(schedule: Schedule, writer: StepWriter) -> Iterator[str]:
         yield "all scheduled steps have run within 60 seconds"
 
 
-def _own_duration_s(action: Action) -> float:
+def _intrinsic_duration_s(action: Action) -> float:
     """Return the duration of a fault that ends by itself, or 0 for any other fault."""
     # The duration does not depend on the node.
     named = resolve_roles(action.fault, action.parameters, lambda text: text.replace(" ", "-"))

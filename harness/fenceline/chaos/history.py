@@ -1,4 +1,8 @@
-"""The coverage and findings of all campaigns so far. They are stored in the history file, next to the runs' figures."""
+"""The coverage and findings (kinds of failure) of all chaos campaigns so far.
+
+They are stored in the history file, next to the runs' figures. In the tables, ``course`` is an episode's sequence of
+cluster states, ``beside`` has the other active faults joined by "+", and ``night`` is a campaign's name.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,7 @@ from pathlib import Path
 
 import yaml
 
-from fenceline.chaos.generation.generator import Hit
+from fenceline.chaos.generation.generator import Situation
 from fenceline.chaos.outcome import Outcome
 from fenceline.chaos.schedule import Schedule, ScheduleError, dump_schedule, parse_schedule
 from fenceline.chaos.states import sequence_key
@@ -63,7 +67,7 @@ class ChaosHistory:
         if not inserted.rowcount:
             return False
         self._db.executemany(
-            "INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)", [(inserted.lastrowid, *hit) for hit in outcome.hits]
+            "INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)", [(inserted.lastrowid, *situation) for situation in outcome.hits]
         )
         if not outcome.course:
             return False
@@ -77,8 +81,8 @@ class ChaosHistory:
             )
         return not was_known
 
-    def hits(self, topology: str | None = None) -> Counter[Hit]:
-        """Return how often each situation was hit, on ``topology`` or on any."""
+    def hits(self, topology: str | None = None) -> Counter[Situation]:
+        """Return how often each situation occurred, on ``topology`` or on any."""
         rows = self._db.execute(
             "SELECT state, fault, role, beside, count(*) FROM chaos_injection JOIN chaos_episode ON episode = id "
             "WHERE ? IS NULL OR topology = ? GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3, 4",
@@ -86,16 +90,16 @@ class ChaosHistory:
         )
         return Counter(
             {
-                Hit(state, fault, role, tuple(filter(None, beside.split("+")))): count
-                for state, fault, role, beside, count in rows
+                Situation(state, fault, role, tuple(filter(None, other_faults.split("+")))): count
+                for state, fault, role, other_faults, count in rows
             }
         )
 
-    def hit_counts(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:
-        """Return how often each (state, fault, role) was hit, whichever other faults were active."""
+    def coverage_counts(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:
+        """Return how often each (state, fault, role) occurred, whichever other faults were active."""
         counts: Counter[tuple[str, str, str]] = Counter()
-        for hit, count in self.hits(topology).items():
-            counts[hit.state, hit.fault, hit.role] += count
+        for situation, count in self.hits(topology).items():
+            counts[situation.state, situation.fault, situation.role] += count
         return counts
 
     def corpus(self, topology: str) -> list[tuple[Schedule, int]]:
@@ -114,9 +118,7 @@ class ChaosHistory:
         return schedules
 
     def record_finding(self, campaign: str, topology: str, kind: str, count: int, folder: str) -> None:
-        """Record that ``campaign`` had ``count`` failures of ``kind``, the last in ``folder``. This replaces an earlier
-        count.
-        """
+        """Record, or update, that ``campaign`` had ``count`` failures of ``kind``, the last in ``folder``."""
         self._db.execute(
             "INSERT OR REPLACE INTO chaos_finding VALUES (?, ?, ?, ?, ?)", (kind, campaign, topology, count, folder)
         )
@@ -130,9 +132,7 @@ class ChaosHistory:
         )
 
     def failovers(self, topology: str, before: str) -> list[float]:
-        """Return the failover times, in seconds, of the episodes on ``topology`` that started before ``before`` (ISO
-        time).
-        """
+        """Return the failover times in seconds of the episodes on ``topology`` before the ISO time ``before``."""
         rows = self._db.execute(
             "SELECT outage.seconds FROM outage JOIN run ON outage.run = run.id WHERE run.topology = ? AND "
             "run.begun < ? AND run.scenario LIKE 'chaos:%' AND outage.finished ORDER BY run.begun, outage.number",

@@ -1,4 +1,4 @@
-"""Sets up an episode runner with its own cluster pool on this host."""
+"""Sets up a runner for episodes (runs of a chaos schedule), with its own cluster pool on this host."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def episode_runner(
     uri: str | None,
     history: Path | None,
     log_progress: Callable[[str], None],
-    reuse_worlds: bool = False,
+    reuse_simulations: bool = False,
 ) -> Iterator[EpisodeRunner]:
     """Yield a runner for machines of ``driver``. Its clusters are removed when the block ends, even on Ctrl-C.
 
@@ -31,14 +31,15 @@ def episode_runner(
         uri: The libvirt URI, or None for a private daemon.
         history: The SQLite file in which results are recorded, if any.
         log_progress: Receives each line of progress.
-        reuse_worlds: Whether simulated clusters are reused too. That is faster, but such runs cannot be replayed.
+        reuse_simulations: Whether clusters in virtual time are reused too. That is faster, but such runs cannot be
+            replayed.
     """
     host = local_environment(driver, uri)
 
     def unsupported_reason(fault: str) -> str | None:
         return next(iter(unmet_requirements([fault], host)), None)
 
-    pool = ClusterPool(ClusterOptions(driver, uri), Progress(log_progress), reuse_simulations=reuse_worlds)
+    pool = ClusterPool(ClusterOptions(driver, uri), Progress(log_progress), reuse_simulations=reuse_simulations)
     try:
         yield EpisodeRunner(pool, folder, project.topologies, unsupported_reason, history)
     finally:

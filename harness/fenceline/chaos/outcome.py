@@ -1,4 +1,4 @@
-"""The result of an episode, in the form that workers send to their campaign."""
+"""The result of an episode (one run of a chaos schedule), in the form that workers send to their campaign."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def outcome_from_json(text: str) -> Outcome:
                 **raw,
                 "verdict": Verdict(raw["verdict"]),
                 "broken": tuple(raw["broken"]),
-                "hits": tuple(tuple(hit) for hit in raw["hits"]),
+                "hits": tuple(tuple(injection) for injection in raw["hits"]),
                 "course": tuple(raw["course"]),
                 "failovers_s": tuple(raw["failovers_s"]),
                 "faults": tuple(raw["faults"]),
@@ -112,7 +112,7 @@ def checked_outcome(text: str, episode_folder: Path) -> Outcome:
         *outcome.course,
         *outcome.faults,
         outcome.state,
-        *(name for hit in outcome.hits for name in hit),
+        *(name for injection in outcome.hits for name in injection),
     )
     if not all(abs(time_s) <= _MAX_SECONDS for time_s in times_s) or not all(map(str.isprintable, names)):
         return malformed

@@ -1,4 +1,4 @@
-"""The plan of a campaign, which is a YAML file (docs/reference/chaos-files.md).
+"""The plan of a campaign (a long series of chaos episodes), which is a YAML file; see docs/reference/chaos-files.md.
 
 ::
 

@@ -48,6 +48,7 @@ def schedule_of_run(folder: Path) -> Schedule:
         length_s = math.ceil((end_ns - ready.t_ns) / SECOND)
     if not actions:
         raise ScheduleError(f"{folder}: no fault was injected in this run, so there is nothing to replay")
+    # "given" has the topology's name and overrides from the scenario's Given step.
     given = facts.get("given") or {"topology": str((folder / "topology.yaml").absolute())}
     return parse_schedule(
         {
@@ -56,7 +57,7 @@ def schedule_of_run(folder: Path) -> Schedule:
             "seed": facts.get("seed"),
             "driver": facts.get("driver_used", facts.get("driver")),
             "length": length_s,
-            "stays": True,
+            "stays": True,  # Run for the full length.
             "actions": actions,
         },
         str(folder),

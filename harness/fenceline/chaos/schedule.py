@@ -1,4 +1,4 @@
-"""A schedule lists the faults of an episode with their times. It is a YAML file, generated or written by hand.
+"""A schedule lists the faults of an episode (one chaos run) with their times. It is a generated or handwritten file.
 
 ::
 
@@ -41,7 +41,7 @@ from fenceline.scenario.roles import assign_roles
 #: The role of the node that is active when the action is executed.
 ACTIVE_NODE_NOW = "the node that serves now"
 #: The name of the schedule's file in a run folder.
-SCHEDULE = "schedule.yaml"
+SCHEDULE_FILE = "schedule.yaml"
 
 
 class ScheduleError(FencelineError):
@@ -82,17 +82,17 @@ class Action(Strict):
         return f"{round(self.delay * 1000)} ms after {self.after}" if self.delay else f"when {self.after}"
 
     def __str__(self) -> str:
-        parameters = " ".join(f"{name}={_parameter_text(value)}" for name, value in self.parameters.items())
+        parameters = " ".join(f"{name}={_value_text(value)}" for name, value in self.parameters.items())
         return f"{self.when}: {self.fault} {parameters}".rstrip() + (f", for {self.lasts:g} s" if self.lasts else "")
 
 
-def own_duration_s(fault: Fault) -> float | None:
+def intrinsic_duration_s(fault: Fault) -> float | None:
     """Return after how many seconds ``fault`` ends by itself, or None if it stays active until it is healed."""
     return duration_of(fault) or (0.0 if isinstance(fault, OneShot) else None)
 
 
-def _parameter_text(value: Any) -> str:
-    return ",".join(map(_parameter_text, value)) if isinstance(value, list | tuple) else str(value)
+def _value_text(value: Any) -> str:
+    return ",".join(map(_value_text, value)) if isinstance(value, list | tuple) else str(value)
 
 
 class Schedule(Strict):

@@ -1,8 +1,8 @@
-"""Shrinks a failing schedule to the smallest one that still violates the same invariant.
+"""Shrinks a failing chaos schedule to the smallest one that still violates the same invariant.
 
 The schedule is first repeated, to measure its failure rate. Then actions are removed (delta debugging), parameters are
-simplified, and times are made earlier or anchored to a moment. A change is kept only if the failure rate is not
-significantly lower.
+simplified, and times are made earlier or anchored to a moment of the failover, such as "fencing starts". A change is
+kept only if the failure rate is not significantly lower.
 """
 
 from __future__ import annotations
@@ -25,8 +25,9 @@ _ALPHA = 0.05
 _MAX_RUNS = 12
 #: A candidate is given up after this many runs that neither passed nor failed.
 _MAX_UNDECIDED = 2
-#: The first action is not moved before this time, and gaps are not made shorter than the next constant.
+#: The first action is not moved before this time.
 _EARLIEST_S = 2.0
+#: Gaps between actions are not made shorter than this.
 _MIN_GAP_S = 1.0
 
 RunSchedule = Callable[[Schedule], Outcome]
@@ -114,13 +115,11 @@ class Shrinker:
         moments: Moments | None = None,
         times: int = 5,
     ) -> None:
-        self._run_schedule, self._remaining_s, self._log_progress, self._moments, self._times = (
-            run_schedule,
-            remaining_s,
-            log_progress,
-            moments,
-            times,
-        )
+        self._run_schedule = run_schedule
+        self._remaining_s = remaining_s
+        self._log_progress = log_progress
+        self._moments = moments
+        self._times = times
         self._rates: dict[str, Rate] = {}
         self._result: ShrinkResult | None = None
         self.invariant = ""
@@ -225,7 +224,7 @@ class Shrinker:
         self._log_progress(f"  {description}: {rate.failures} of {rate.runs}{': kept' if kept else ''}")
         return kept
 
-    # -- fewer actions -------------------------------------------------------------------------------------
+    # Fewer actions.
 
     def _remove_actions(self, result: ShrinkResult) -> Iterator[Schedule]:
         """Delta debugging (Zeller's ddmin) over the actions."""
@@ -252,7 +251,7 @@ class Shrinker:
                     return
                 parts = min(len(actions), parts * 2)
 
-    # -- simpler parameters --------------------------------------------------------------------------------
+    # Simpler parameters.
 
     def _simplify_parameters(self, result: ShrinkResult) -> Iterator[Schedule]:
         for number in range(len(result.schedule.actions)):
@@ -271,7 +270,7 @@ class Shrinker:
                 if self._still_fails(smaller, f"{action.fault}: {description}"):
                     yield smaller
 
-    # -- earlier, anchored ---------------------------------------------------------------------------------
+    # Earlier or anchored actions.
 
     def _move_earlier(self, result: ShrinkResult) -> Iterator[Schedule]:
         """Move the first action as early as possible. Then halve each gap for as long as the schedule still fails."""
@@ -280,14 +279,11 @@ class Shrinker:
             yield smaller
         for number in range(1, len(result.schedule.actions)):
             while True:
-                gap, at_s = _gap_s(result.schedule, number), result.schedule.actions[number].at
-                if gap is None or at_s is None or gap <= _MIN_GAP_S:
+                gap_s, at_s = _gap_s(result.schedule, number), result.schedule.actions[number].at
+                if gap_s is None or at_s is None or gap_s <= _MIN_GAP_S:
                     break
-                smaller = _moved(
-                    result.schedule,
-                    number,
-                    at_s - round(max(gap / 2, gap - _MIN_GAP_S if gap < 2 * _MIN_GAP_S else 0), 1),
-                )
+                reduction_s = max(gap_s / 2, gap_s - _MIN_GAP_S if gap_s < 2 * _MIN_GAP_S else 0)
+                smaller = _moved(result.schedule, number, at_s - round(reduction_s, 1))
                 if smaller is None or not self._still_fails(
                     smaller, f"{result.schedule.actions[number].fault} sooner, at {smaller.actions[number].at:g} s"
                 ):
@@ -309,7 +305,7 @@ class Shrinker:
                     yield smaller
                     break
 
-    # -- the end -------------------------------------------------------------------------------------------
+    # The final check.
 
     def _is_confirmed(self, result: ShrinkResult, accepted: list[Schedule]) -> bool:
         """Repeat the final schedule, and return whether it is accepted.
@@ -317,7 +313,8 @@ class Shrinker:
         If it fails significantly less often than the original, the last change is undone and the search continues.
         """
         result.after = self.repeat(result.schedule)
-        if len(accepted) == 1 or result.after.failures and not result.after.is_lower(result.before):
+        fails_as_often = result.after.failures and not result.after.is_lower(result.before)
+        if len(accepted) == 1 or fails_as_often:
             return True
         self._log_progress(f"  the last change made the failure rarer ({result.after}) and is undone")
         accepted.pop()
@@ -331,7 +328,7 @@ def _simpler_forms(action: Action) -> Iterator[tuple[str, Action]]:
     for name, value in action.parameters.items():
         if default_of(cls, name) is not None:
             remaining = {other: other_value for other, other_value in action.parameters.items() if other != name}
-            yield f"{name} as by default", action.model_copy(update={"parameters": remaining})
+            yield f"{name} at its default", action.model_copy(update={"parameters": remaining})
         if isinstance(value, int | float) and not isinstance(value, bool):
             rounder = float(f"{value:.1g}")
             if rounder != value and name in types_of(cls):

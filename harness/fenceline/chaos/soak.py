@@ -1,4 +1,4 @@
-"""A soak test samples one cluster after every episode, and reports which of its resources grow.
+"""A soak test samples one cluster after every chaos episode, and reports which figures grow, such as memory use.
 
 Memory and open files are compared only within one boot. With many series, some would grow by chance, so a trend counts
 only if its p-value times the number of series is below 5 % (the Bonferroni correction).
@@ -40,7 +40,7 @@ class Soak:
     path: Path
     series: dict[str, list[Sample]] = field(default_factory=dict)
     #: The time from the first sample to the last, on the cluster's clock.
-    lasted_s: float = 0.0
+    elapsed_s: float = 0.0
     _start_s: float | None = None
 
     def __post_init__(self) -> None:
@@ -50,8 +50,8 @@ class Soak:
         """Return the hours since the first call. ``now_s`` is the time on the cluster's clock."""
         if self._start_s is None:
             self._start_s = now_s
-        self.lasted_s = now_s - self._start_s
-        return self.lasted_s / 3600
+        self.elapsed_s = now_s - self._start_s
+        return self.elapsed_s / 3600
 
     def sample(self, cluster: Any, hours: float, failovers_s: Sequence[float]) -> list[str]:
         """Sample ``cluster`` at the time ``hours``, and add the failover times of its last episode.

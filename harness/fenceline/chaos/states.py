@@ -54,13 +54,16 @@ class StateTracker:
         self.topology = topology
         self._members = topology.cluster_nodes
         self._power: dict[str, str] = {}
+        # By node: (whether it is quorate, the members that it lists).
         self._quorum: dict[str, tuple[bool, frozenset[str]]] = {}
-        self._changed_ns = -_REPLY_VALID_NS
+        self._membership_changed_ns = -_REPLY_VALID_NS
         self._fencing_since_ns: dict[str, int] = {}
+        # By resource, such as ("mount", "/srv/www"): the nodes that hold it.
         self._holders: dict[tuple[str, str | int], set[str]] = {}
         # By service: (time of the last good reply, the node that sent it).
         self._last_good_replies: dict[str, tuple[int, str | None]] = {}
         self._last_request_ns: dict[str, int] = {}
+        # By (DRBD resource, node): whether the replica is up to date.
         self._replicas: dict[tuple[str, str], bool] = {}
         self._leader: str | None = None
         self._has_leader = True
@@ -72,23 +75,19 @@ class StateTracker:
         """Update the state with the next event."""
         self._now_ns = max(self._now_ns, event.t_ns)
         node, kind, data = event.node, event.kind, event.data
+        is_power_cut = data.get("action") in POWER_CUT_ACTIONS
         if kind.startswith("power.") and node is not None:
             self._add_power_event(event, node)
         elif kind == "quorum" and node in self._members and not self.topology.stack.moves_addresses_only:
             membership = bool(data.get("quorate")), frozenset(data.get("members") or ())
             if self._quorum.get(node) != membership:
-                self._quorum[node], self._changed_ns = membership, event.t_ns
-        elif kind == "bmc.request" and data.get("action") in POWER_CUT_ACTIONS and node is not None:
+                self._quorum[node], self._membership_changed_ns = membership, event.t_ns
+        elif kind == "bmc.request" and is_power_cut and node is not None:
             self._fencing_since_ns[node] = event.t_ns
-        elif (
-            kind == "bmc.done"
-            and data.get("action") in POWER_CUT_ACTIONS
-            and node is not None
-            and self._power.get(node) == "off"
-        ):
+        elif kind == "bmc.done" and is_power_cut and node is not None and self._power.get(node) == "off":
             self._fencing_since_ns.pop(node, None)  # It was already off, so no power event will follow.
         elif kind == "agent.start" and node is not None:
-            self._forget(node)
+            self._drop_resources_of(node)
         elif kind in ("mount", "address", "listen", "drbd.role") and node is not None:
             self._add_resource_event(event, node)
         elif kind == "drbd.disk" and node is not None:
@@ -118,26 +117,26 @@ class StateTracker:
         self._power[node] = event.kind.removeprefix("power.")
         if event.kind == "power.off":
             self._fencing_since_ns.pop(node, None)
-            self._forget(node)
+            self._drop_resources_of(node)
             self._quorum.pop(node, None)
         if is_fencing(event):
-            self._changed_ns = event.t_ns
+            self._membership_changed_ns = event.t_ns
 
-    def _forget(self, node: str) -> None:
+    def _drop_resources_of(self, node: str) -> None:
         for holders in self._holders.values():
             holders.discard(node)
 
     def _add_resource_event(self, event: Event, node: str) -> None:
         data = event.data
-        key = (
-            ("mount", data["mountpoint"])
-            if event.kind == "mount"
-            else ("address", str(data["ip"]).split("/")[0])
-            if event.kind == "address"
-            else ("listen", int(data["port"]))
-            if event.kind == "listen"
-            else ("primary", str(data["resource"]))
-        )
+        key: tuple[str, str | int]
+        if event.kind == "mount":
+            key = "mount", data["mountpoint"]
+        elif event.kind == "address":
+            key = "address", str(data["ip"]).split("/")[0]
+        elif event.kind == "listen":
+            key = "listen", int(data["port"])
+        else:
+            key = "primary", str(data["resource"])
         is_held = bool(data.get("mounted") or data.get("present") or data.get("role") == "Primary")
         holders = self._holders.setdefault(key, set())
         (holders.add if is_held else holders.discard)(node)
@@ -169,7 +168,7 @@ class StateTracker:
                 continue
             last_ns, _ = self._last_good_replies.get(name, (-10 * SECOND, None))
             if self._last_request_ns[name] - last_ns < _REPLY_VALID_NS // 3:
-                continue
+                continue  # It answered recently.
             resources = [(resource, key) for resource in service.group if (key := resource_key(resource)) is not None]
             holders = [
                 self._holders.get(key, set()) & {node for node in self._members if self._is_running(node)}
@@ -213,7 +212,7 @@ class StateTracker:
             return State.DETECTING, ""
         if not self._has_leader and self.topology.stack.has_leader:
             return State.ELECTING, ""
-        if self._now_ns - self._changed_ns < _FORMING_NS:
+        if self._now_ns - self._membership_changed_ns < _FORMING_NS:
             return State.FORMING, ""
         if not all(self._replicas.values()):
             return State.RESYNCING, ""
@@ -237,8 +236,10 @@ class StateTracker:
     # Roles.
 
     def role(self, node: str | None, fault: str = "") -> str:
-        """Return the role that coverage records for ``node`` as the target of ``fault``. None means the whole
-        cluster."""
+        """Return the role that coverage records for ``node`` as the target of ``fault``. None means the whole cluster.
+
+        "serves" is an active node, "stands by" a standby, and "coordinator" a standby that is Pacemaker's DC.
+        """
         if part := affected_part_of(fault):
             return part
         if node is None:

@@ -55,33 +55,33 @@ class StepWriter:
         """Return the ``When`` step that injects ``action``, or None if no step can express its parameters."""
         key = f"{action.fault} {action.parameters}"
         if key not in self._step_cache:
-            self._step_cache[key] = self._find(action, "inject_steps")
+            self._step_cache[key] = self._find_step(action, "inject_steps")
         return self._step_cache[key]
 
     def healing_step(self, action: Action) -> str:
         """Return the ``When`` step that heals ``action``."""
         if ACTIVE_NODE_NOW in action.parameters.values():
             return f'the fault "{action.fault}" is healed'
-        return self._find(action, "heal_steps") or f'the fault "{action.fault}" is healed'
+        return self._find_step(action, "heal_steps") or f'the fault "{action.fault}" is healed'
 
-    def _find(self, action: Action, which: str) -> str | None:
+    def _find_step(self, action: Action, steps_attribute: str) -> str | None:
         cls = FAULTS[action.fault]
         active_nodes = self._possible_active_nodes  # The step must have the same meaning whichever node is active.
         try:
             wanted = [
-                make_fault(action.fault, **resolve_roles(action.fault, action.parameters, self._name_of(node)))
+                make_fault(action.fault, **resolve_roles(action.fault, action.parameters, self._node_resolver(node)))
                 for node in active_nodes
             ]
         except FencelineError:
             return None
-        for step_text in getattr(cls, which, ()):
+        for step_text in getattr(cls, steps_attribute, ()):
             if "when" in step_text.texts:
-                step = self._fill_in(cls, step_text, action, wanted, active_nodes, which == "inject_steps")
+                step = self._fill_in(cls, step_text, action, wanted, active_nodes, steps_attribute == "inject_steps")
                 if step is not None:
                     return step
         return None
 
-    def _name_of(self, active_node: str) -> Callable[[str], str]:
+    def _node_resolver(self, active_node: str) -> Callable[[str], str]:
         node_by_role = {role: node for node, role in self._role_of.items()}
         return lambda text: (
             active_node if text == ACTIVE_NODE_NOW else node_by_role.get(text, text.removeprefix("node "))
@@ -96,12 +96,13 @@ class StepWriter:
         active_nodes: Sequence[str],
         must_match_fully: bool,
     ) -> str | None:
+        """Return ``step_text`` with placeholder values that give the ``wanted`` faults, or None if there are none."""
         placeholders = step_text.placeholders("when")
         candidates = [list(self._candidates(cls, name, kind, action, wanted)) for name, kind in placeholders]
         for combination in itertools.islice(itertools.product(*candidates), _MAX_COMBINATIONS):
             filled = dict(zip((name for name, _ in placeholders), combination, strict=True))
             if all(
-                self._means(
+                self._produces_fault(
                     cls,
                     step_text,
                     {name: fill.values[number] for name, fill in filled.items()},
@@ -114,7 +115,7 @@ class StepWriter:
                 return _render(step_text, filled)
         return None
 
-    def _means(
+    def _produces_fault(
         self,
         cls: type[Fault],
         step_text: StepText,
@@ -123,11 +124,10 @@ class StepWriter:
         active_node: str,
         must_match_fully: bool,
     ) -> bool:
-        """Return whether the step with these ``values`` produces the fault ``wanted`` while ``active_node`` is
-        active."""
+        """Return whether the step with ``values`` produces the fault ``wanted`` while ``active_node`` is active."""
         context = SimpleNamespace(
             cluster=SimpleNamespace(topology=self.topology, serving=lambda service: active_node),
-            node=self._name_of(active_node),
+            node=self._node_resolver(active_node),
         )
         types = types_of(cls)
         try:
@@ -152,7 +152,7 @@ class StepWriter:
     ) -> Iterator[_Candidate]:
         count = len(wanted)
         values = tuple(getattr(fault, name, None) for fault in wanted)
-        if "|" in kind:
+        if "|" in kind:  # a list of choices, each TEXT or TEXT=VALUE
             for choice in kind.split("|"):
                 text, _, meaning = choice.partition("=")
                 yield _Candidate(text, (meaning or text,) * count)

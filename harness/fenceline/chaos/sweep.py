@@ -1,7 +1,7 @@
-"""A sweep injects a second fault just after each event of a base run.
+"""A sweep injects a second fault just after each event of a base run, to find windows in which the cluster is unsafe.
 
 The base schedule is run once in virtual time. Each further run is identical to it, to the nanosecond, until its second
-fault.
+fault. A moment is the name of an event, such as "fencing starts".
 """
 
 from __future__ import annotations
@@ -144,9 +144,9 @@ def check_sweep(plan: SweepPlan, topology: Topology) -> None:
         ScheduleError: If the fault cannot be injected there.
         FaultError: If there is no such moment.
     """
-    begin = Point(0, 0.0, "the begin")
+    start = Point(0, 0.0, "the start")
     check_schedule(
-        plan.base.with_actions([second_action(plan, begin, parameters) for parameters in variants(plan, topology)]),
+        plan.base.with_actions([second_action(plan, start, parameters) for parameters in variants(plan, topology)]),
         topology,
         "the second fault",
     )
@@ -219,7 +219,7 @@ def features_of(
             action = action.model_copy(update={"at": None, "after": anchor[0], "delay": round(anchor[1], 3)})
         schedule = plan.base.with_actions([*plan.base.actions, action])
         notes = [
-            f"found by fenceline sweep: {plan.second_fault} {_parameter_text(parameters)} at {point.at_s:.9f} s, "
+            f"found by fenceline sweep: {plan.second_fault} {_assignments_text(parameters)} at {point.at_s:.9f} s, "
             "just after "
             f"{point.description}",
             f"to the nanosecond: fenceline replay {outcome.folder} --until 'event {point.number}'",
@@ -227,7 +227,7 @@ def features_of(
         yield number, feature_text(FailingSchedule(schedule, outcome.broken[0], "1 of 1"), topology, notes)
 
 
-def _parameter_text(parameters: dict[str, Any]) -> str:
+def _assignments_text(parameters: dict[str, Any]) -> str:
     return " ".join(f"{name}={value}" for name, value in parameters.items())
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from fenceline.chaos.local_runner import episode_runner
-from fenceline.chaos.schedule import SCHEDULE, check_topology_path, load_schedule
+from fenceline.chaos.schedule import SCHEDULE_FILE, check_topology_path, load_schedule
 from fenceline.core.errors import FencelineError
 from fenceline.core.places import shipped
 from fenceline.core.project import Project, ini_paths
@@ -128,7 +128,7 @@ def run_again(
     """
     if missing := [key for key in ("origin", "seed") if saved.facts.get(key) is None]:
         raise NotReplayableError(f"{saved.folder / 'run.json'} has no {missing[0]}: run the scenario again")
-    file = run_file(saved.folder, SCHEDULE)
+    file = run_file(saved.folder, SCHEDULE_FILE)
     if file.is_file():
         schedule = load_schedule(file)
         check_topology_path(schedule, file, project.topologies)

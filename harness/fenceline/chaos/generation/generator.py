@@ -1,4 +1,8 @@
-"""Generates schedules. The same seed, topology, profile and version give the same schedule on every host."""
+"""Generates schedules (lists of timed faults) from a profile (weights of faults).
+
+The same seed, topology, profile and version give the same schedule on every host. An action is injected either at a
+fixed time, or is anchored: it waits for a moment of a failover, such as "fencing starts".
+"""
 
 from __future__ import annotations
 
@@ -17,7 +21,7 @@ from fenceline.chaos.schedule import (
     ACTIVE_NODE_NOW,
     Action,
     Schedule,
-    own_duration_s,
+    intrinsic_duration_s,
     resolve_roles,
     service_of,
     topology_key,
@@ -44,20 +48,20 @@ _GUIDED_CANDIDATES = 12
 _IN_FAILOVER_SHARE, _ANCHORED_SHARE = 0.35, 0.4
 #: The extra weight of the first action that takes a node down. Every state except "steady" needs such a loss.
 _FIRST_LOSS_WEIGHT = 4.0
-#: Assumed durations, used only to predict the state that an action will hit.
+#: Assumed durations, used only to predict the cluster's state at an action.
 _FENCING_S, _TAKEOVER_S = 1.5, 6.0
 #: A numeric parameter is its sample value times one of these.
-_FACTORS = (0.5, 1.0, 1.0, 2.0)
+_SCALE_FACTORS = (0.5, 1.0, 1.0, 2.0)
 
 
 @dataclass(frozen=True)
-class Hit:
+class Situation:
     """The situation in which a fault is injected.
 
     Attributes:
         state: The cluster's state, a value of ``State``.
         fault: The fault's name.
-        role: The role of its target.
+        role: The role of its target, such as "serves" (the active node) or "stands by".
         concurrent_faults: The names of the other active faults.
         earlier_faults: (name, role of the target) of each earlier fault of the schedule.
     """
@@ -69,15 +73,15 @@ class Hit:
     earlier_faults: tuple[tuple[str, str], ...] = ()
 
 
-#: Returns the relative weight of a hit. 1 is neutral.
-HitWeight = Callable[[Hit], float]
+#: Returns the relative weight of a situation. 1 is neutral.
+SituationWeight = Callable[[Situation], float]
 
 
 @dataclass(frozen=True)
-class _Draft:
+class _PlannedAction:
     action: Action
     footprint: Footprint
-    hit: Hit
+    situation: Situation
     #: The nodes that the cluster may lose through this action, which would start a failover.
     lost_nodes: frozenset[str] = frozenset()
 
@@ -109,7 +113,7 @@ class ScheduleGenerator:
         self.service = service_of(topology, service)
         self.title, self.changes = title, changes
         self._key, self._version = topology_key(topology), version(DISTRIBUTION)
-        self._survival = Survivability(topology)
+        self._survivability = Survivability(topology)
         self._step_writer = StepWriter(topology, self.service)
         self._detection_s = common_impacts.member_timeout_s(topology)
         self._moments: tuple[Moment, ...] = failover_moments(topology, self.service)
@@ -126,33 +130,33 @@ class ScheduleGenerator:
             raise FaultError(f"no fault of the profile {title or 'given'} applies to the topology {topology.name}")
         self.names, self._weights = list(weights), list(weights.values())
 
-    def generate(self, seed: int, length_s: float, driver: str = "auto", prefer: HitWeight | None = None) -> Schedule:
-        """Return a schedule of ``length_s`` seconds. With ``prefer``, the choice of actions is guided by its
-        weights."""
+    def generate(self, seed: int, length_s: float, driver: str = "auto", prefer: SituationWeight | None = None) -> Schedule:
+        """Return a schedule of ``length_s`` seconds. If ``prefer`` is given, its weights guide the choice of actions.
+        """
         stream = RandomStream(seed, self._key, self.profile.key, "schedule")
         return self._schedule(seed, length_s, driver, self._fill(stream, [], 0.0, length_s, prefer))
 
-    def mutate(self, base: Schedule, seed: int, prefer: HitWeight | None = None) -> Schedule:
+    def mutate(self, base: Schedule, seed: int, prefer: SituationWeight | None = None) -> Schedule:
         """Return a schedule that starts with some actions of ``base`` and continues differently."""
         stream = RandomStream(seed, base.key, "grow")
         # Keeping all of them would only repeat ``base``.
         kept = base.actions[: stream.below(max(1, len(base.actions) - 1)) + 1]
         start_s = max((action.at for action in kept if action.at is not None), default=0.0)
         start_s = round(start_s + stream.between(*self.profile.rest), 1)
-        drafts = self._fill(stream, self._drafts_of(kept, base.length), start_s, base.length, prefer)
-        return self._schedule(seed, base.length, base.driver, drafts)
+        plan = self._fill(stream, self._plan_actions(kept, base.length), start_s, base.length, prefer)
+        return self._schedule(seed, base.length, base.driver, plan)
 
-    def predicted_hits(self, schedule: Schedule) -> list[Hit]:
+    def predicted_situations(self, schedule: Schedule) -> list[Situation]:
         """Predict the situation in which each action of ``schedule`` will be injected."""
-        return [draft.hit for draft in self._drafts_of(schedule.actions, schedule.length)]
+        return [planned.situation for planned in self._plan_actions(schedule.actions, schedule.length)]
 
-    def _drafts_of(self, actions: Sequence[Action], length_s: float) -> list[_Draft]:
-        drafts: list[_Draft] = []
+    def _plan_actions(self, actions: Sequence[Action], length_s: float) -> list[_PlannedAction]:
+        plan: list[_PlannedAction] = []
         for action in actions:
-            drafts.append(self._draft_of(action, length_s, drafts))
-        return drafts
+            plan.append(self._plan_action(action, length_s, plan))
+        return plan
 
-    def _schedule(self, seed: int, length_s: float, driver: str, drafts: Sequence[_Draft]) -> Schedule:
+    def _schedule(self, seed: int, length_s: float, driver: str, plan: Sequence[_PlannedAction]) -> Schedule:
         return Schedule(
             fenceline=self._version,
             topology=self.topology_name,
@@ -164,57 +168,58 @@ class ScheduleGenerator:
             profile=self.title or None,
             ground=self.profile.ground,
             length=length_s,
-            actions=_sorted_by_time([draft.action for draft in drafts]),
+            actions=_sorted_by_time([planned.action for planned in plan]),
         )
 
     # Choosing actions.
 
     def _fill(
-        self, stream: RandomStream, drafts: list[_Draft], start_s: float, length_s: float, prefer: HitWeight | None
-    ) -> list[_Draft]:
-        all_drafts = list(drafts)
+        self, stream: RandomStream, plan: list[_PlannedAction], start_s: float, length_s: float, prefer: SituationWeight | None
+    ) -> list[_PlannedAction]:
+        """Return ``plan`` with further actions from ``start_s`` until ``length_s``."""
+        extended_plan = list(plan)
         now_s = start_s or stream.between(*self.profile.rest)
-        if not all_drafts and now_s >= length_s > self.profile.rest[0]:  # The schedule would be empty.
+        if not extended_plan and now_s >= length_s > self.profile.rest[0]:  # The schedule would be empty.
             now_s = (self.profile.rest[0] + length_s) / 2
         while now_s < length_s:
-            draft = self._next_draft(stream, all_drafts, now_s, length_s, prefer)
-            if draft is not None:
-                all_drafts.append(draft)
+            planned = self._next_action(stream, extended_plan, now_s, length_s, prefer)
+            if planned is not None:
+                extended_plan.append(planned)
             now_s = round(now_s + stream.between(*self.profile.rest), 1)
-        return all_drafts
+        return extended_plan
 
-    def _next_draft(
-        self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float, prefer: HitWeight | None
-    ) -> _Draft | None:
-        candidates: list[_Draft] = []
+    def _next_action(
+        self, stream: RandomStream, plan: Sequence[_PlannedAction], now_s: float, length_s: float, prefer: SituationWeight | None
+    ) -> _PlannedAction | None:
+        candidates: list[_PlannedAction] = []
         for _ in range(_MAX_ATTEMPTS if prefer is None else 2 * _GUIDED_CANDIDATES):
-            draft = self._candidate(stream, drafts, now_s, length_s, prefer is not None)
-            if draft is not None and self._is_compatible(draft.footprint, [other.footprint for other in drafts]):
-                candidates.append(draft)
+            planned = self._candidate(stream, plan, now_s, length_s, prefer is not None)
+            if planned is not None and self._is_compatible(planned.footprint, [other.footprint for other in plan]):
+                candidates.append(planned)
                 if prefer is None or len(candidates) == _GUIDED_CANDIDATES:
                     break
         if not candidates:
             return None
         if prefer is None:
             return candidates[0]
-        no_node_lost_yet = not any(draft.lost_nodes for draft in drafts)
+        no_node_lost_yet = not any(planned.lost_nodes for planned in plan)
         return stream.weighted_choice(
             candidates,
             [
-                max(1e-9, prefer(draft.hit)) * (_FIRST_LOSS_WEIGHT if no_node_lost_yet and draft.lost_nodes else 1.0)
-                for draft in candidates
+                max(1e-9, prefer(planned.situation)) * (_FIRST_LOSS_WEIGHT if no_node_lost_yet and planned.lost_nodes else 1.0)
+                for planned in candidates
             ],
         )
 
     def _choose_timing(
-        self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float, guided: bool
+        self, stream: RandomStream, plan: Sequence[_PlannedAction], now_s: float, length_s: float, guided: bool
     ) -> dict[str, Any]:
         """Return the timing fields of the next action: ``at``, or ``after`` and ``delay``.
 
         Guided generation may also place the action inside a failover that one of ``drafts`` starts.
         """
         loss_times_s = (
-            [draft.action.at for draft in drafts if draft.lost_nodes and draft.action.at is not None] if guided else []
+            [planned.action.at for planned in plan if planned.lost_nodes and planned.action.at is not None] if guided else []
         )
         if loss_times_s and stream.happens(_IN_FAILOVER_SHARE):
             # Each phase of the failover is equally likely, however short it is.
@@ -232,30 +237,31 @@ class ScheduleGenerator:
                 return {"at": at_s}
         anchored_share = self.profile.anchored and (_ANCHORED_SHARE if guided else self.profile.anchored)
         # An action whose moment never comes would be wasted.
-        lost = frozenset().union(*(draft.lost_nodes for draft in drafts))
+        lost = frozenset().union(*(planned.lost_nodes for planned in plan))
         possible_moments = [
             moment for moment in self._moments if not (guided and moment.loss_of and lost.isdisjoint(moment.loss_of))
         ]
-        if drafts and possible_moments and stream.happens(anchored_share):
+        if plan and possible_moments and stream.happens(anchored_share):
             return {"after": stream.choice(possible_moments).text, "delay": stream.choice(DELAYS_S)}
         return {"at": now_s}
 
     def _candidate(
-        self, stream: RandomStream, drafts: Sequence[_Draft], now_s: float, length_s: float, guided: bool
-    ) -> _Draft | None:
+        self, stream: RandomStream, plan: Sequence[_PlannedAction], now_s: float, length_s: float, guided: bool
+    ) -> _PlannedAction | None:
+        """Return a random next action, or None if the chosen fault does not apply."""
         name = stream.weighted_choice(self.names, self._weights)
         node_order = tuple(stream.shuffled(self.topology.preferred_nodes(self.service)))
         sample = stream.choice(chaos_samples(FAULTS[name]))
         fault = self._sample_fault(name, sample, node_order)
-        if fault is None or not drafts and self._is_ineffective_at_start(fault):
+        if fault is None or (not plan and self._is_ineffective_at_start(fault)):
             return None
         fault = self._varied(stream, fault)
         ends_by_itself = duration_of(fault) is not None
-        timing = self._choose_timing(stream, drafts, now_s, length_s, guided)
+        timing = self._choose_timing(stream, plan, now_s, length_s, guided)
         seconds = min(stream.between(*self.profile.lasts), round(max(1.0, length_s - timing.get("at", now_s)), 1))
         if ends_by_itself:
             fault = _with_parameter(fault, "seconds", seconds) or fault
-        stays = own_duration_s(fault) is None and self.profile.staying and stream.happens(self.profile.staying)
+        stays_active = intrinsic_duration_s(fault) is None and self.profile.staying and stream.happens(self.profile.staying)
         parameters = self._parameters(fault)
         on_active_node = self._retargeted_to_active_node(parameters, type(fault))
         # Some steps can only name the active node.
@@ -265,48 +271,47 @@ class ScheduleGenerator:
             or (not self._has_step(name, parameters) and self._has_step(name, on_active_node))
         ):
             parameters = on_active_node
-        if guided and (survivor := self._surviving_target(parameters.get("node"), timing, drafts)):
+        if guided and (survivor := self._surviving_target(parameters.get("node"), timing, plan)):
             parameters = parameters | {"node": survivor}
             if getattr(fault, "on_serving_node", None) or not self._has_step(name, parameters):
                 return None
         try:
             action = Action.model_validate(
-                {"fault": name, "with": parameters, **timing, **({} if ends_by_itself or stays else {"for": seconds})}
+                {"fault": name, "with": parameters, **timing, **({} if ends_by_itself or stays_active else {"for": seconds})}
             )
             is_retargeted = guided or ACTIVE_NODE_NOW in parameters.values()
             if is_retargeted and any(incompatibility(variant, self.topology) for variant in self._faults(action)):
                 return None
-            return self._draft_of(action, length_s, drafts)
+            return self._plan_action(action, length_s, plan)
         except FencelineError:
             return None  # The fault does not apply to one of the nodes that may be active then.
 
     def _is_ineffective_at_start(self, fault: Any) -> bool:
         """Return whether ``fault`` needs an inactive node, but targets the node that is active at the start."""
-        home = self.topology.preferred_nodes(self.service)[0]
-        return getattr(fault, "on_serving_node", None) is False and home in fault.targets
+        initial_node = self.topology.preferred_nodes(self.service)[0]
+        return getattr(fault, "on_serving_node", None) is False and initial_node in fault.targets
 
-    def _surviving_target(self, node: str | None, timing: dict[str, Any], drafts: Sequence[_Draft]) -> str | None:
+    def _surviving_target(self, node: str | None, timing: dict[str, Any], plan: Sequence[_PlannedAction]) -> str | None:
         """Return the node that takes over, if ``node`` will probably be down at that time and the action be skipped."""
-        lost = next((draft.lost_nodes for draft in reversed(drafts) if draft.lost_nodes), frozenset())
-        state = self._predict_state(timing.get("at"), timing.get("after"), drafts)
+        lost = next((planned.lost_nodes for planned in reversed(plan) if planned.lost_nodes), frozenset())
+        state = self._predict_state(timing.get("at"), timing.get("after"), plan)
         if state not in (State.FENCING, State.TAKING_OVER) or node not in (ACTIVE_NODE_NOW, *lost):
             return None
         return next(
             (candidate for candidate in self.topology.preferred_nodes(self.service) if candidate not in lost), None
         )
 
-    def _draft_of(self, action: Action, length_s: float, drafts: Sequence[_Draft]) -> _Draft:
+    def _plan_action(self, action: Action, length_s: float, plan: Sequence[_PlannedAction]) -> _PlannedAction:
         footprint = self.footprint(action, length_s)
         impact = footprint.impacts[0]  # The impact if the service has not moved.
-        lost_nodes = (impact.lost | self._survival.victims(impact)) & set(self.topology.service_nodes)
-        return _Draft(action, footprint, self._predict_hit(action, footprint, drafts), lost_nodes)
+        lost_nodes = (impact.lost | self._survivability.victims(impact)) & set(self.topology.service_nodes)
+        return _PlannedAction(action, footprint, self._predict_situation(action, footprint, plan), lost_nodes)
 
     def _has_step(self, name: str, parameters: dict[str, Any]) -> bool:
         return self._step_writer.injection_step(Action.model_construct(fault=name, parameters=parameters)) is not None
 
     def _parameters(self, fault: Any) -> dict[str, Any]:
-        """Return the parameters of ``fault`` for a schedule: without defaults, and with nodes in the topology's
-        order."""
+        """Return the parameters of ``fault`` for a schedule: without defaults, and with nodes in topology order."""
         parameters, nodes = {}, list(self.topology.nodes)
         for parameter in dataclasses.fields(fault):
             value = getattr(fault, parameter.name)
@@ -334,7 +339,7 @@ class ScheduleGenerator:
         for name, kind in types_of(type(fault)).items():
             if not isinstance(kind, Number) or isinstance(kind, Count) or name not in step_parameters:
                 continue
-            value = _rounded(getattr(fault, name) * stream.choice(_FACTORS))
+            value = _rounded(getattr(fault, name) * stream.choice(_SCALE_FACTORS))
             fault = _with_parameter(fault, name, value) or fault
         return fault
 
@@ -362,17 +367,18 @@ class ScheduleGenerator:
         is_admin = family(action.fault) == "administration"
         if action.at is None:
             return Footprint(0.0, length_s, math.inf, impacts, claims, is_admin)
-        seconds = action.lasts if action.lasts is not None else self._ends_after(action)
+        seconds = action.lasts if action.lasts is not None else self._intrinsic_duration_s(action)
         end_s = max(length_s, action.at) if seconds is None else action.at + seconds
-        return Footprint(action.at, end_s, self._survival.recovered_s(end_s, impacts), impacts, claims, is_admin)
+        return Footprint(action.at, end_s, self._survivability.recovered_s(end_s, impacts), impacts, claims, is_admin)
 
     def _faults(self, action: Action) -> list[Any]:
+        """Return the faults that ``action`` may become: one for each node that its target may be."""
         node_by_role = assign_roles(self.topology, self.service, self.topology.preferred_nodes(self.service)[0])
 
-        def node_of(serving: str) -> Callable[[str], str]:
+        def node_of(active_node: str) -> Callable[[str], str]:
             def name(text: str) -> str:
                 if text == ACTIVE_NODE_NOW:
-                    return serving
+                    return active_node
                 return node_by_role.get(text, text.removeprefix("node "))
 
             return name
@@ -384,8 +390,8 @@ class ScheduleGenerator:
             for node in possible_active_nodes
         ]
 
-    def _ends_after(self, action: Action) -> float | None:
-        return own_duration_s(self._faults(action)[0])  # The duration does not depend on the target.
+    def _intrinsic_duration_s(self, action: Action) -> float | None:
+        return intrinsic_duration_s(self._faults(action)[0])  # The duration does not depend on the target.
 
     def _impacts_and_claims(self, action: Action) -> tuple[tuple, frozenset]:
         key = f"{action.fault} {action.parameters}"
@@ -412,14 +418,14 @@ class ScheduleGenerator:
         if any(footprint.clashes(other) for other in others):
             return False
         if self.profile.ground == "survivable":
-            return self._survival.is_survivable([footprint, *overlapping])
+            return self._survivability.is_survivable([footprint, *overlapping])
         if self.profile.ground == "maintenance":
             if footprint.is_admin:
-                return self._survival.is_survivable([footprint, *(other for other in overlapping if other.is_admin)])
+                return self._survivability.is_survivable([footprint, *(other for other in overlapping if other.is_admin)])
             return all(other.is_admin for other in overlapping)
         return True
 
-    def _predict_hit(self, action: Action, footprint: Footprint, drafts: Sequence[_Draft]) -> Hit:
+    def _predict_situation(self, action: Action, footprint: Footprint, plan: Sequence[_PlannedAction]) -> Situation:
         """Predict the situation in which ``action`` will be injected."""
         key = f"{action.fault} {action.parameters}"
         if key not in self._role_of:
@@ -428,34 +434,34 @@ class ScheduleGenerator:
             sorted(
                 {
                     other.action.fault
-                    for other in drafts
+                    for other in plan
                     if other.action.at is not None
                     and action.at is not None
                     and other.footprint.begin_s <= action.at < other.footprint.end_s
                 }
             )
         )
-        return Hit(
-            self._predict_state(action.at, action.after, drafts),
+        return Situation(
+            self._predict_state(action.at, action.after, plan),
             action.fault,
             self._role_of[key],
             concurrent_faults,
-            tuple((other.hit.fault, other.hit.role) for other in drafts),
+            tuple((other.situation.fault, other.situation.role) for other in plan),
         )
 
-    def _predict_state(self, at_s: float | None, after: str | None, drafts: Sequence[_Draft]) -> State:
+    def _predict_state(self, at_s: float | None, after: str | None, plan: Sequence[_PlannedAction]) -> State:
         if at_s is None:
             return next((moment.state for moment in self._moments if moment.text == after), State.STEADY)
         losses = [
-            draft
-            for draft in drafts
-            if draft.lost_nodes
-            and draft.footprint.begin_s <= at_s < draft.footprint.recovered_s
-            and draft.action.at is not None
+            planned
+            for planned in plan
+            if planned.lost_nodes
+            and planned.footprint.begin_s <= at_s < planned.footprint.recovered_s
+            and planned.action.at is not None
         ]
         if not losses:
             return State.STEADY
-        since_s = at_s - max(draft.footprint.begin_s for draft in losses)
+        since_s = at_s - max(planned.footprint.begin_s for planned in losses)
         if since_s < self._detection_s:
             return State.DETECTING
         since_s -= self._detection_s

@@ -1,4 +1,4 @@
-"""The moments of a failover that a generated action may wait for."""
+"""The moments of a failover (events such as "fencing starts") that a generated action may wait for."""
 
 from __future__ import annotations
 

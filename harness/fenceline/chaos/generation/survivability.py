@@ -1,4 +1,4 @@
-"""Decides from their impacts whether a cluster must survive a combination of faults.
+"""Decides whether a cluster must survive a combination of faults, from their impacts (what each one takes away).
 
 A fault's effect outlasts the fault, because a lost or fenced node has to boot and join again.
 """
@@ -20,6 +20,8 @@ from fenceline.model.topology import Topology
 REJOIN_S = 25.0
 #: How long the effect of a fault may last if no node is lost: the time to heal it and form a new membership.
 SETTLE_S = 3.0
+#: A combination with more possible results is not checked. It is unlikely to be survivable.
+_MAX_OUTCOMES = 512
 
 
 @dataclass(frozen=True)
@@ -105,8 +107,8 @@ class Survivability:
             tuple(dict.fromkeys(outcome for impact in action.impacts for outcome in self.outcomes(impact)))
             for action in footprints
         ]
-        if math.prod(map(len, outcomes_per_action)) > 512:
-            return False  # Too many cases to check, and unlikely to be survivable.
+        if math.prod(map(len, outcomes_per_action)) > _MAX_OUTCOMES:
+            return False
         return all(
             self.services_are_required(_combined(impacts)) for impacts in itertools.product(*outcomes_per_action)
         )

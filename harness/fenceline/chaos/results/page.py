@@ -16,7 +16,7 @@ from fenceline.report.coverage import coverage_svg, coverage_text
 
 def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path) -> str:
     """Return the HTML of the campaign's report. Its links are relative to ``folder``."""
-    counts = history.hit_counts()
+    counts = history.coverage_counts()
     states, faults = [str(state) for state in State], sorted({fault for _, fault, _ in counts})
     notes = [summary.tally]
     if summary.inconclusive_reason:
@@ -26,10 +26,10 @@ def campaign_page(summary: CampaignSummary, history: ChaosHistory, folder: Path)
     return chaos_page(
         summary.name,
         rows,
-        [_episode_line(episode, folder) for episode in summary.episodes],
+        [_episode_row(episode, folder) for episode in summary.episodes],
         coverage_svg(counts, states, faults),
         coverage_text(counts, states, faults),
-        _times(summary, history),
+        _time_series(summary, history),
         notes,
     )
 
@@ -52,7 +52,7 @@ def _link(run_folder: str, folder: Path) -> str:
     return os.path.relpath(run_folder, folder) if run_folder and Path(run_folder).exists() else ""
 
 
-def _episode_line(episode: Episode, folder: Path) -> EpisodeRow:
+def _episode_row(episode: Episode, folder: Path) -> EpisodeRow:
     schedule, outcome = parse_yaml(episode.schedule), episode.outcome
     return EpisodeRow(
         episode.number,
@@ -67,10 +67,8 @@ def _episode_line(episode: Episode, folder: Path) -> EpisodeRow:
     )
 
 
-def _times(summary: CampaignSummary, history: ChaosHistory) -> list[tuple[str, list[float], list[float]]]:
-    """Return (title, seconds in this campaign, seconds in earlier ones) for each topology's failover and recovery
-    times.
-    """
+def _time_series(summary: CampaignSummary, history: ChaosHistory) -> list[tuple[str, list[float], list[float]]]:
+    """Return (title, seconds in this campaign, seconds in earlier ones) for failovers and recoveries, by topology."""
     series = []
     begun = min((episode.begun for episode in summary.episodes), default="")
     for topology in sorted({topology_of_episode(episode) for episode in summary.episodes}):

@@ -1,4 +1,4 @@
-"""Summarises a campaign: its new, known and vanished findings, and whether enough episodes reached a verdict."""
+"""Summarises a chaos campaign: its findings (kinds of failure), and whether enough episodes reached a verdict."""
 
 from __future__ import annotations
 
@@ -154,9 +154,11 @@ def summarize(
 
 
 def _finding(records: Iterable[tuple[str, str, str, int, str]], topology: str, kind: str, campaign: str) -> Finding:
+    """Return a finding as of ``campaign``, from the ``records`` of ``ChaosHistory.findings``."""
     matching = [row for row in records if row[1:3] == (topology, kind) and row[0] <= campaign]
-    last = matching[-1]
-    return Finding(topology, kind, last[3], last[4], matching[0][0], last[0], len(matching))
+    first_campaign = matching[0][0]
+    last_campaign, _, _, count, folder = matching[-1]
+    return Finding(topology, kind, count, folder, first_campaign, last_campaign, len(matching))
 
 
 def junit(summary: CampaignSummary) -> str:

@@ -1,4 +1,4 @@
-"""The answer of a worker on another host. It is untrusted: a bad one costs its own job and nothing else."""
+"""Receives the answer of a worker on another host. The answer is untrusted, and a bad one fails only its own job."""
 
 from __future__ import annotations
 
@@ -40,17 +40,18 @@ def receive(answer: object, job: Job) -> WorkerMessage:
             try:
                 with reporting_full_disk(job.folder):
                     unpack(archive, job.folder)
-                    _disarm(job.folder, has_allure_results=job.origin == PYTEST_ORIGIN)
+                    _neutralise_files(job.folder, has_allure_results=job.origin == PYTEST_ORIGIN)
             except (BadArchiveError, OSError) as error:
                 return failure(job, f"the worker's files cannot be saved: {error}")
             return WorkerMessage(0, job.number, outcome=outcome)
     return failure(job, "the worker's answer is malformed")
 
 
-def _disarm(folder: Path, has_allure_results: bool) -> None:
-    """Leave only data in ``folder``: it lies inside the user's project, and reports link to it.
+def _neutralise_files(folder: Path, has_allure_results: bool) -> None:
+    """Leave only harmless data in ``folder``, because it lies inside the user's project and reports link to it.
 
-    Allure's results are left to ``import_allure_results``.
+    SVG files are sanitised, and other files that could be executed get the suffix ``.untrusted``. Allure's results are
+    left to ``import_allure_results``.
     """
     for path in sorted(folder.rglob("*")):
         if not path.is_file() or (has_allure_results and path.parent == folder / "allure"):
@@ -60,14 +61,14 @@ def _disarm(folder: Path, has_allure_results: bool) -> None:
             path.unlink()
             replace_file(path, picture)
         elif not _DATA_FILE.fullmatch(path.name):
-            # the name may be too long for a further ending, or the new name may be taken
+            # The name may be too long for a further suffix, or the new name may be taken.
             with contextlib.suppress(OSError):
                 path.rename(f"{path}.untrusted")
             path.unlink(missing_ok=True)
 
 
-def redraw_page(run_folder: Path) -> None:
-    """Replace the page that a worker sent in ``run_folder`` with one that is drawn here from the event log."""
+def regenerate_page(run_folder: Path) -> None:
+    """Replace the report page that a worker sent in ``run_folder`` with one generated here from the event log."""
     from fenceline.report.run_page import PAGE, write_run_page
 
     with contextlib.suppress(Exception):  # any malformed log: the run then has no page

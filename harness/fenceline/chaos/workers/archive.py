@@ -1,4 +1,4 @@
-"""Folders as text, for the way to a worker and back: an xz-compressed tar archive in Base85.
+"""Packs a folder as text, to send it to or from a worker: an xz-compressed tar archive in Base85.
 
 An archive holds only folders and regular files. The receiver trusts nothing in it.
 """
@@ -53,11 +53,11 @@ def _contents(folder: Path) -> Iterator[Path]:
             confined(folder, name)
         except UnsafePathError:
             continue
-        if _is_plain(name.parts) and (path.is_file() or (path.is_dir() and not path.is_symlink())):
+        if _is_allowed_name(name.parts) and (path.is_file() or (path.is_dir() and not path.is_symlink())):
             yield name
 
 
-def _is_plain(parts: tuple[str, ...]) -> bool:
+def _is_allowed_name(parts: tuple[str, ...]) -> bool:
     return len(parts) <= _MAX_DEPTH and all(part.isprintable() and not part.startswith(".") for part in parts)
 
 
@@ -82,7 +82,7 @@ def unpack(text: str, folder: Path) -> None:
 
 
 class _BoundedReader(lzma.LZMAFile):
-    """tarfile reads an extended header into memory in one piece, whatever size the header claims."""
+    """Refuses large reads. tarfile reads an extended header into memory at once, whatever size the header claims."""
 
     def read(self, size: int | None = -1) -> bytes:
         if size is None or not 0 <= size <= _CHUNK_BYTES or self.tell() > 2 * MAX_UNPACKED_BYTES:
@@ -113,7 +113,7 @@ def _extract(text: str, folder: Path) -> None:
 def _extract_member(archive: tarfile.TarFile, member: tarfile.TarInfo, folder: Path) -> None:
     path = confined(folder, member.name)
     is_file = member.isreg() and not member.issparse() and member.size >= 0
-    if not (is_file or member.isdir()) or not _is_plain(PurePosixPath(member.name).parts):
+    if not (is_file or member.isdir()) or not _is_allowed_name(PurePosixPath(member.name).parts):
         raise BadArchiveError(f"{member.name[:200]!r} in the archive is not a plainly named file or folder")
     if member.isdir():
         path.mkdir(parents=True, exist_ok=True)

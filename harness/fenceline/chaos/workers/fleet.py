@@ -1,4 +1,4 @@
-"""Runs jobs on many hosts with dask.distributed (the extra ``pytest-fenceline[fleet]``).
+"""A fleet runs jobs on many hosts with dask.distributed (the extra ``pytest-fenceline[fleet]``).
 
 Each host runs ``fenceline worker SCHEDULER``, which announces its capacity, its code and its guest image. A worker that
 differs from the client is refused. If a worker is lost, another one repeats its job.
@@ -30,7 +30,7 @@ from fenceline.core.wait import Deadline
 from fenceline.report.untrusted import printable
 
 #: The dask resource of which each job takes one.
-CLUSTER = "fenceline-cluster"
+CLUSTER_RESOURCE = "fenceline-cluster"
 #: A job is BROKEN after it has lost this many workers, because it may be what kills them.
 RETRIES = 2
 #: How long the scheduler may take to answer.
@@ -46,7 +46,7 @@ _CANCELLED: set[str] = set()
 _EVERY_SESSION = "*"
 #: On a worker: an event for each running job, set when the job has cleaned up.
 _JOBS: set[threading.Event] = set()
-#: A worker that claims more clusters than this is not believed.
+#: The limit for the capacity that a worker may claim.
 _MAX_CLUSTERS = 1024
 
 
@@ -131,9 +131,9 @@ def run_episode_job(job: dict[str, Any]) -> dict[str, str]:
     """
     if "pool" not in _WORKER:
         raise RuntimeError("this dask worker was not started by `fenceline worker`")
-    identity = secrets.token_hex(4)
+    run_id = secrets.token_hex(4)
     with running_job(), contextlib.ExitStack() as undo:
-        folder = run_folder(identity, open_journal(identity, undo), undo) / f"{job['number']:05d}"
+        folder = run_folder(run_id, open_journal(run_id, undo), undo) / f"{job['number']:05d}"
         try:
             outcome = _run_in_pool(
                 Job(
@@ -152,7 +152,9 @@ def run_episode_job(job: dict[str, Any]) -> dict[str, str]:
 
 
 def _run_in_pool(job: Job) -> str:
-    """Give ``job`` to a free process and return its outcome. Every waiting thread distributes the messages of all.
+    """Give ``job`` to a free process and return its outcome.
+
+    Several threads wait here at once. Whichever reads a message from the pool passes it to the thread that it is for.
 
     Raises:
         HostError: If the process ended without an outcome, or the job was cancelled.
@@ -262,7 +264,7 @@ class Fleet:
             key=f"episode-{self._session}-{job.number}",
             pure=False,
             retries=RETRIES,
-            resources={CLUSTER: 1},
+            resources={CLUSTER_RESOURCE: 1},
             workers=sorted(self._eligible_workers()),
             allow_other_workers=False,
         )
@@ -366,9 +368,9 @@ class Fleet:
             return self._capacities
         self._polled_s = HOST_CLOCK.now()
         connected = self._client.scheduler_info(n_workers=-1)["workers"]
-        fresh = [address for address in connected if address not in self._is_eligible]
+        new_addresses = [address for address in connected if address not in self._is_eligible]
         for address, identity in (
-            self._client.run(worker_identity, workers=fresh, on_error="return").items() if fresh else ()
+            self._client.run(worker_identity, workers=new_addresses, on_error="return").items() if new_addresses else ()
         ):
             reason = identity_mismatch(self.identity, identity if isinstance(identity, dict) else None)
             self._is_eligible[address] = reason is None
@@ -377,7 +379,7 @@ class Fleet:
                     printable(f"the worker {connected[address].get('name', address)} at {address} is refused: {reason}")
                 )
         self._capacities = {
-            address: int(min(_MAX_CLUSTERS, info.get("resources", {}).get(CLUSTER, 0)))
+            address: int(min(_MAX_CLUSTERS, info.get("resources", {}).get(CLUSTER_RESOURCE, 0)))
             for address, info in connected.items()
             if self._is_eligible.get(address)
         }

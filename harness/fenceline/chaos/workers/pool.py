@@ -1,4 +1,4 @@
-"""The worker processes of a campaign on this host. Each runs one episode at a time, and is killed if it hangs."""
+"""The worker processes of a chaos campaign on this host. Each runs one episode at a time, and is killed if it hangs."""
 
 from __future__ import annotations
 
@@ -82,10 +82,13 @@ class _WorkerState:
         if self.job is None or self.hung:
             return False
         elapsed_s, timeout_s = HOST_CLOCK.now() - self.started_s, self.job.timeout_s
-        return elapsed_s > _MAX_TIMEOUT_FACTOR * timeout_s or (
-            elapsed_s > timeout_s
-            and elapsed_s - waited_s(self.initial_cpu_wait, waited_ns({"": [self.process.pid]}))[""] > timeout_s
-        )
+        if elapsed_s <= timeout_s:
+            return False
+        if elapsed_s > _MAX_TIMEOUT_FACTOR * timeout_s:
+            return True
+        # Both functions work on named groups of processes. There is only one group here, so its name is empty.
+        cpu_wait_s = waited_s(self.initial_cpu_wait, waited_ns({"": [self.process.pid]}))[""]
+        return elapsed_s - cpu_wait_s > timeout_s
 
 
 @dataclass
@@ -136,7 +139,7 @@ class WorkerPool:
             return
 
     def _start(self, worker: int) -> None:
-        # Its own process group keeps Ctrl-C from it, and lets us kill it together with its children.
+        # In its own process group, the worker gets no Ctrl-C, and can be killed together with its children.
         process = subprocess.Popen(
             self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
         )

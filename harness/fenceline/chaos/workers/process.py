@@ -1,8 +1,8 @@
 """A worker process that runs episodes on its own clusters, so that a crash or a hang affects nothing else.
 
-It reads one line of JSON for each episode: {number, schedule, folder, origin}. It writes {say} for progress and
-{number, outcome} for a result. The outcome is saved in the episode's folder first, so that it survives a crash of the
-campaign.
+It reads one line of JSON for each episode (a run of a chaos schedule): {number, schedule, folder, origin}. It writes
+{say: text} for progress and {number, outcome} for a result. The outcome is saved in the episode's folder first, so that
+it survives a crash of the campaign.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from fenceline.model.documents import parse_yaml
 from fenceline.model.load import TopologyError
 from fenceline.model.verdict import Verdict
 
-OUTCOME = "outcome.json"
+OUTCOME_FILE = "outcome.json"
 _REUSE = "reuse"
 _PR_SET_PDEATHSIG = 1  # of linux/prctl.h
 #: Runs one episode. Its arguments are the schedule, the parent of the run folder, and a text that says where the
@@ -62,7 +62,7 @@ def save_outcome(folder: Path, outcome: Outcome) -> None:
     """Write ``outcome`` into ``folder``, atomically. A failure is ignored, because the file only helps a restart."""
     with contextlib.suppress(OSError):
         folder.mkdir(parents=True, exist_ok=True)
-        replace_file(folder / OUTCOME, outcome_to_json(outcome))
+        replace_file(folder / OUTCOME_FILE, outcome_to_json(outcome))
 
 
 def send(answers: IO[str], **fields: Any) -> None:
@@ -122,7 +122,7 @@ def main(argv: list[str] | None = None) -> int:
             None,
             Path(history),
             lambda line: send(answers, say=line),
-            reuse_worlds=reuse == [_REUSE],
+            reuse_simulations=reuse == [_REUSE],
         ) as runner:
 
             def run_episode(schedule: Schedule, folder: Path, origin: str) -> Outcome:

@@ -1,4 +1,4 @@
-"""Runs the scenarios of a pytest session on a fleet, or on one host over SSH.
+"""Runs the scenarios of a pytest session on a fleet (workers under a dask scheduler), or on one host over SSH.
 
 Scenarios of one feature file are sent in small batches, so that they can share a cluster. A worker gets the project's
 text files and runs pytest on them. It returns pytest's reports, the run folders and the Allure results.
@@ -22,7 +22,7 @@ from typing import Annotated, Any, Literal, cast
 import pytest
 from pydantic import AfterValidator, BaseModel, Field, ValidationError
 
-from fenceline.chaos.workers.answer import PYTEST_ORIGIN, redraw_page
+from fenceline.chaos.workers.answer import PYTEST_ORIGIN, regenerate_page
 from fenceline.chaos.workers.archive import BadArchiveError, packed, unpack
 from fenceline.chaos.workers.fleet import is_cancelled, running_job
 from fenceline.chaos.workers.pool import STOP_TIMEOUT_S, Job, WorkerMessage
@@ -68,7 +68,7 @@ def run_scenario_job(job: dict[str, Any], output: int | None = None) -> dict[str
         return {"error": "it was cancelled"}
     try:
         with running_job(), tempfile.TemporaryDirectory(prefix="fenceline-features-") as base:
-            project, results, reports, log = (Path(base) / name for name in ("project", "left", "reports", "output"))
+            project, results, reports, log = (Path(base) / name for name in ("project", "results", "reports", "output"))
             unpack(request["project"], project)
             results.mkdir()
             command = [
@@ -95,13 +95,13 @@ def run_scenario_job(job: dict[str, Any], output: int | None = None) -> dict[str
                     stdout=file if output is None else output,
                     env={**os.environ, _REPORTS_VARIABLE: str(reports)},
                 )
-            note = _wait_for(process, job["within"], session)
+            stop_reason = _wait_for(process, job["within"], session)
             lines = reports.read_text().splitlines(keepends=True) if reports.exists() else []
             return {
                 "outcome": json.dumps(
                     {
                         "reports": [json.loads(line) for line in lines if line.endswith("\n")],
-                        "said": note + log.read_text(errors="replace")[-4000:],
+                        "said": stop_reason + log.read_text(errors="replace")[-4000:],
                     }
                 ),
                 "folder": packed(results),
@@ -110,9 +110,9 @@ def run_scenario_job(job: dict[str, Any], output: int | None = None) -> dict[str
         return {"error": f"the worker failed: {error}"}
 
 
-def _wait_for(process: subprocess.Popen, within_s: float, session: str) -> str:
+def _wait_for(process: subprocess.Popen, timeout_s: float, session: str) -> str:
     """Wait for pytest. If it is too slow or is cancelled, let it remove its machines and return the reason."""
-    deadline = Deadline(HOST_CLOCK, within_s)
+    deadline = Deadline(HOST_CLOCK, timeout_s)
     while deadline.remaining_s > 0 and not is_cancelled(session):
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(0.2)
@@ -123,7 +123,7 @@ def _wait_for(process: subprocess.Popen, within_s: float, session: str) -> str:
     except subprocess.TimeoutExpired:
         signal_child(process, signal.SIGKILL)
         process.wait()
-    return "cancelled\n" if is_cancelled(session) else f"ended, as it took longer than {within_s:g} s\n"
+    return "cancelled\n" if is_cancelled(session) else f"ended, as it took longer than {timeout_s:g} s\n"
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -190,7 +190,7 @@ class _Report(BaseModel):
 
 
 class _Result(BaseModel):
-    """The outcome of a job: pytest's reports, and the end of its output."""
+    """The outcome of a job: pytest's ``reports``, and in ``said`` the end of its output or an error message."""
 
     reports: list[_Report] = []
     said: _Text
@@ -339,7 +339,7 @@ def _report_job(
     try:
         result = _Result(said=message.text) if message.has_exited else _Result.model_validate_json(message.outcome)
         with reporting_full_disk(runs):
-            _keep_files(results, runs, allure, on_run_saved)
+            _save_results(results, runs, allure, on_run_saved)
     except ValidationError:
         result = _Result(said="the worker's answer is malformed")
     except DiskFullError as error:
@@ -372,8 +372,8 @@ def _report_job(
         raise disk_full
 
 
-def _keep_files(results: Path, runs: Path, allure: Path | None, on_run_saved: Callable[[Path], None]) -> None:
-    """Move a job's run folders and Allure results to their places. Nothing that is there already is replaced."""
+def _save_results(results: Path, runs: Path, allure: Path | None, on_run_saved: Callable[[Path], None]) -> None:
+    """Move a job's run folders into ``runs``, and its Allure results into ``allure``. No existing file is replaced."""
     moved = {}
     for source in sorted(path for path in (results / "runs").glob("*") if path.is_dir()):
         names = (f"{source.name}-{number}" if number > 1 else source.name for number in count(1))
@@ -388,7 +388,7 @@ def _keep_files(results: Path, runs: Path, allure: Path | None, on_run_saved: Ca
                 shutil.rmtree(target, ignore_errors=True)
             raise
         moved[source.name] = target
-        redraw_page(target)
+        regenerate_page(target)
         on_run_saved(target)
     if allure is not None:
         import_allure_results(results / "allure", allure, moved)

@@ -39,11 +39,12 @@ _MAX_OUTPUT_LINE_BYTES = 4096
 
 
 def serve(identity: dict[str, str], jobs: TextIO, answers: TextIO) -> None:
-    """On the remote host: run the job on each line of ``jobs``. When the input ends, interrupt the running job and wait
-    for it.
+    """On the remote host: run the job on each line of ``jobs``.
+
+    When the input ends, interrupt the running job and wait for it.
     """
-    if os.getpgrp() != os.getpid():  # sshd's child leads one already
-        os.setpgid(0, 0)  # one signal reaches pytest and what it started
+    if os.getpgrp() != os.getpid():  # A child of sshd already leads a process group.
+        os.setpgid(0, 0)  # One signal then reaches pytest and its children.
     # A background process ignores SIGINT, and pytest would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     print(json.dumps(identity), file=answers, flush=True)
@@ -55,7 +56,7 @@ def serve(identity: dict[str, str], jobs: TextIO, answers: TextIO) -> None:
             answer = run_scenario_job(job, sys.stderr.fileno())
             print(json.dumps({"number": job.get("number"), **answer}), file=answers, flush=True)
 
-    runner = threading.Thread(target=run_jobs, name="player", daemon=True)
+    runner = threading.Thread(target=run_jobs, name="jobs", daemon=True)
     runner.start()
     for line in jobs:
         waiting.put(line)
@@ -101,8 +102,8 @@ class SshWorker:
         self._job: Job | None = None
         self._answers: queue.Queue[dict[str, Any] | None] = queue.Queue()
         # ssh may be set up to pass variables on (SendEnv), and the other host decides about its own trust options
-        trusting = {permission.variable for permission in PERMISSIONS}
-        environment = {name: value for name, value in os.environ.items() if name not in trusting}
+        trust_variables = {permission.variable for permission in PERMISSIONS}
+        environment = {name: value for name, value in os.environ.items() if name not in trust_variables}
         try:
             self._process = subprocess.Popen(
                 self._command,
@@ -130,7 +131,7 @@ class SshWorker:
             raise
 
     def _read_answers(self) -> None:
-        """Queue each line as a JSON object, an empty one if the line is none; and None at the end."""
+        """Queue each line as a JSON object, or as {} if it is not one. Queue None at the end."""
         while line := self._stdout.readline(_MAX_ANSWER_BYTES):
             try:
                 answer = json.loads(line)

@@ -1,4 +1,4 @@
-"""Mutual TLS for a fleet: its certificates, and the rule that only a loopback address may do without them.
+"""Mutual TLS for a fleet (workers on several hosts under a dask scheduler). Only loopback may do without it.
 
 dask runs the code that a peer sends, so every port of a fleet must authenticate its peers
 (https://distributed.dask.org/en/stable/tls.html).
@@ -24,8 +24,8 @@ Role = Literal["scheduler", "worker", "client"]
 ROLES: tuple[Role, ...] = ("scheduler", "worker", "client")
 CA_FILE = "ca.pem"
 _DEFAULT_PORT = 8786  # dask's
-_OPTION = "--certificates DIR (pytest: --fenceline-certificates=DIR)"
-_CREATE = "fenceline certificates DIR"
+_CERTIFICATES_OPTION = "--certificates DIR (pytest: --fenceline-certificates=DIR)"
+_CREATE_COMMAND = "fenceline certificates DIR"
 
 
 class FleetSecurityError(FencelineError):
@@ -79,13 +79,13 @@ def endpoint(address: str, certificates: Path | None, role: Role) -> Endpoint:
     if parts.scheme == "tls":
         if certificates is None:
             raise FleetSecurityError(
-                f"{address} needs TLS certificates: create them with `{_CREATE}`, and pass {_OPTION}"
+                f"{address} needs TLS certificates: create them with `{_CREATE_COMMAND}`, and pass {_CERTIFICATES_OPTION}"
             )
         return Endpoint("tls", host, port, _security(certificates, role))
     if certificates is not None or not _is_loopback(host):
         raise FleetSecurityError(
             f"{address} has no TLS, so anyone who can reach it could run commands on the fleet; tcp:// is only for a "
-            f"loopback address without certificates. Use tls:// with {_OPTION}; `{_CREATE}` creates them"
+            f"loopback address without certificates. Use tls:// with {_CERTIFICATES_OPTION}; `{_CREATE_COMMAND}` creates them"
         )
     return Endpoint("tcp", host, port, Security(require_encryption=False))
 
@@ -112,10 +112,10 @@ def _security(folder: Path, role: Role) -> Any:
     except (OSError, ValueError) as error:
         raise FleetSecurityError(
             f"{folder}: a {role} needs {CA_FILE}, {certificate.name} and {key.name}, as "
-            f"`{_CREATE}` creates them: {error}"
+            f"`{_CREATE_COMMAND}` creates them: {error}"
         ) from error
     if expiry < datetime.now(UTC):
-        raise FleetSecurityError(f"{certificate} expired on {expiry:%Y-%m-%d}: create new ones with `{_CREATE}`")
+        raise FleetSecurityError(f"{certificate} expired on {expiry:%Y-%m-%d}: create new ones with `{_CREATE_COMMAND}`")
     return security
 
 

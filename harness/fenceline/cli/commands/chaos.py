@@ -125,7 +125,7 @@ def run(args: argparse.Namespace) -> int:
     try:
         with console_runner(folder, project, args.driver, args.libvirt_uri, history, reuse_worlds=args.keep) as runner:
             # A soak's duration is measured on the cluster's clock, which may be virtual.
-            while not outcomes or (soak.lasted_s if soak else HOST_CLOCK.now() - start_s) < args.time:
+            while not outcomes or (soak.elapsed_s if soak else HOST_CLOCK.now() - start_s) < args.time:
                 episode_seed = seed if not outcomes else seeds.below(2**32)
                 schedule = (
                     guide.schedule(generator, episode_seed, args.length, args.driver)
@@ -220,13 +220,13 @@ def load_schedule_or_run(name: str) -> Schedule:
         TopologyError: If its topology is missing, or lies outside the folders that the user named.
     """
     from fenceline.chaos.run_to_schedule import schedule_of_run
-    from fenceline.chaos.schedule import SCHEDULE, check_topology_path, load_schedule
+    from fenceline.chaos.schedule import SCHEDULE_FILE, check_topology_path, load_schedule
     from fenceline.model.run_folder import run_file
 
     path, project = Path(name), current_project()
     if path.suffix == ".feature":
         raise ChaosError(f"{name}: run the scenario first (pytest {name} -k WORD), then name its run folder")
-    file = run_file(path, SCHEDULE) if path.is_dir() else path
+    file = run_file(path, SCHEDULE_FILE) if path.is_dir() else path
     if (file.parent / "events.jsonl").exists():
         project.check_outside(file.parent)
     is_saved = file == path or file.is_file()
@@ -270,7 +270,7 @@ def coverage(args: argparse.Namespace) -> int:
         raise ChaosError(f"{path}: there is no history yet: fenceline chaos run fills it, or name one with --history")
     try:
         with open_chaos_history(path) as chaos_history:
-            counts, episodes = chaos_history.hit_counts(args.topology), chaos_history.episodes()
+            counts, episodes = chaos_history.coverage_counts(args.topology), chaos_history.episodes()
     except sqlite3.Error as error:
         raise ChaosError(f"{path}: not a usable history: {error}") from error
     if not episodes:
@@ -293,7 +293,7 @@ def shrink(args: argparse.Namespace) -> int:
 
     from fenceline.chaos.anchoring import moments_before
     from fenceline.chaos.feature_writer import FailingSchedule, feature_text
-    from fenceline.chaos.schedule import SCHEDULE, check_schedule, dump_schedule, topology_of
+    from fenceline.chaos.schedule import SCHEDULE_FILE, check_schedule, dump_schedule, topology_of
     from fenceline.chaos.shrink import Shrinker
     from fenceline.machines.drivers import is_repeatable
     from fenceline.report.history import NAME
@@ -321,7 +321,7 @@ def shrink(args: argparse.Namespace) -> int:
     ]
     text = feature_text(FailingSchedule(result.schedule, result.invariant, str(result.after)), topology, notes)
     try:
-        (folder / SCHEDULE).write_text(dump_schedule(result.schedule))
+        (folder / SCHEDULE_FILE).write_text(dump_schedule(result.schedule))
         feature.parent.mkdir(parents=True, exist_ok=True)
         feature.write_text(text)
     except OSError as error:
@@ -333,7 +333,7 @@ def shrink(args: argparse.Namespace) -> int:
     print("\n".join(f"  {action}" for action in result.schedule.actions))
     if result.last_failure is not None:
         print(f"last run folder: {result.last_failure.folder}")
-    print(folder / SCHEDULE)
+    print(folder / SCHEDULE_FILE)
     print(feature)
     return VIOLATED
 

@@ -57,7 +57,7 @@ def scheduler(args: argparse.Namespace) -> int:
 
 def worker(args: argparse.Namespace) -> int:
     """Run a scheduler's jobs until Ctrl-C. If the jobs arrive on standard input, run until that is closed."""
-    from fenceline.chaos.workers.fleet import CLUSTER, distributed, start_worker, stop_worker, unreachable
+    from fenceline.chaos.workers.fleet import CLUSTER_RESOURCE, distributed, start_worker, stop_worker, unreachable
     from fenceline.chaos.workers.identity import identity
     from fenceline.chaos.workers.process import worker_command
     from fenceline.chaos.workers.ssh import STDIN
@@ -83,7 +83,7 @@ def worker(args: argparse.Namespace) -> int:
             protocol=location.protocol,
             host=None if location.protocol == "tls" else location.bracketed_host,
             nthreads=args.clusters,
-            resources={CLUSTER: args.clusters},
+            resources={CLUSTER_RESOURCE: args.clusters},
             name=args.name or platform.node(),
             dashboard=False,
             death_timeout=args.patience,
