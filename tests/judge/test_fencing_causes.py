@@ -500,7 +500,7 @@ def test_no_side_survives_if_the_majority_is_off():
     log = base(3).fault(10, "power-cut", B, id=2, impact=Impact(lost=frozenset({B}))).off(10, B, "power_off")
     log.fault(20, "network-cut", A, impact=lost_links(A)).end(60)
     causes = Causes(build_history(log.events, log.topology))
-    assert not causes.splitting(C, ns(22)), "one of three has no quorum: it may fence nobody"
+    assert not causes.splits_against(C, ns(22)), "one of three has no quorum: it may fence nobody"
 
 
 def test_the_reaction_time_follows_from_the_topology():

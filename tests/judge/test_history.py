@@ -132,7 +132,7 @@ def test_a_restarted_agent_that_reports_the_same_changes_nothing():
 def test_a_resource_that_a_restarted_agent_does_not_report_has_ended():
     log = Log().mount(1, A).ticks(2, 3, A).agent(5, A)
     interval = history(log).facts[KEY][0]
-    assert interval.ended is Ended.VOID
+    assert interval.ended is Ended.AGENT_RESTARTED
     # it may have ended at any time since the agent's last report
     assert (interval.end.earliest_ns, interval.end.latest_ns) == (ns(2.75), ns(5))
 

@@ -1,4 +1,8 @@
-"""Helpers that all checks use to order events and to build their results."""
+"""Helpers that all checks use to order events and to build their results.
+
+The judge's evidence comes from an agent in each guest, whose reports arrive a little late. So each change (``Edge``)
+has an earliest and a latest possible time, and the order of two changes may be undecidable.
+"""
 
 from __future__ import annotations
 
@@ -63,15 +67,11 @@ def _reported_in_order(first: Event | None, second: Event | None) -> bool:
 
     The agent polls for ports. Before it reports them, it reports all address and mount notifications received so far.
     """
-    return (
-        first is not None
-        and second is not None
-        and first.node == second.node
-        and first.source == second.source == "guest"
-        and first.kind == "listen"
-        and second.kind in ("address", "mount")
-        and first.t_ns < second.t_ns
-    )
+    if first is None or second is None:
+        return False
+    is_same_agent = first.node == second.node and first.source == second.source == "guest"
+    is_port_then_notification = first.kind == "listen" and second.kind in ("address", "mount")
+    return is_same_agent and is_port_then_notification and first.t_ns < second.t_ns
 
 
 def check_overlap(left: Interval, right: Interval) -> tuple[Verdict, int]:
@@ -108,6 +108,7 @@ class Tally:
     exempt_spans: tuple[tuple[int, int], ...] = ()
     #: In order of increasing severity.
     SEVERITY = (Verdict.PASS, Verdict.UNKNOWN, Verdict.FAIL, Verdict.INVALID, Verdict.BROKEN)
+    #: (index in SEVERITY, time, reason, evidence)
     _problems: list[tuple[int, int, str, tuple[Event | None, ...]]] = field(default_factory=list)
 
     def add(self, verdict: Verdict, at_ns: int, reason: str, *events: Event | None) -> None:

@@ -1,4 +1,8 @@
-"""The check that the log is complete enough to support a verdict."""
+"""The check that the event log is complete enough to support a verdict.
+
+The evidence comes from the observer (the harness's client, which probes each service) and from an agent in each guest.
+A gap in it gives BROKEN (the harness failed), INVALID (a precondition did not hold) or UNKNOWN, and never FAIL.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +50,7 @@ def check_evidence(history: History) -> CheckResult:
     is_fencing_loop = _is_in_fencing_loop(history)
     for event in history.events_of("broken"):
         if is_fencing_loop and event.data.get("awaited"):
-            continue
+            continue  # a wait for the cluster timed out, which the fencing loop explains
         tally.add(
             Verdict.BROKEN,
             event.t_ns,
@@ -96,12 +100,8 @@ def _judge_faults(history: History, tally: Tally) -> None:
     for record in fault_records(history):
         if record.confirmed_ns is not None and record.unconfirmed is None:
             end_ns = scheduled_end_ns(record)
-            if (
-                end_ns is not None
-                and record.healed_ns is None
-                and end_ns > history.end_ns
-                and not targets_were_powered_off(history, record)
-            ):
+            is_cut_short = end_ns is not None and record.healed_ns is None and end_ns > history.end_ns
+            if end_ns is not None and is_cut_short and not targets_were_powered_off(history, record):
                 tally.add(
                     Verdict.UNKNOWN,
                     history.end_ns,
@@ -110,9 +110,9 @@ def _judge_faults(history: History, tally: Tally) -> None:
                 )
             continue
         if record in ignored:
-            continue  # it took effect, and "stops when told" reports the result
+            continue  # it took effect, and the invariant "stack stops on request" reports the result
         if record.begin.data.get("drawn"):
-            continue  # a generated fault still grants its exemptions, in case it had some effect
+            continue  # a fault that chaos generated still grants its exemptions, in case it had some effect
         detail = f": {record.unconfirmed}" if record.unconfirmed else ""
         tally.add(
             Verdict.INVALID,
@@ -198,17 +198,17 @@ def _judge_clients(history: History, tally: Tally) -> None:
 
 
 def _judge_guests(history: History, tally: Tally) -> None:
-    heard: dict[str, int] = {}
+    last_heard_ns: dict[str, int] = {}
     for event in history.events:
         if event.source == "guest" and event.node is not None and event.t_ns <= history.end_ns:
-            heard[event.node] = event.t_ns
+            last_heard_ns[event.node] = event.t_ns
     causes = Causes(history)
     for node in history.power:
         _judge_power(history, tally, node, causes)
     if history.by_kind.get("tick"):
         _judge_silences(history, tally, causes)
     for node in history.topology.cluster_nodes:
-        if node not in heard:
+        if node not in last_heard_ns:
             tally.add(
                 Verdict.INVALID,
                 history.start_ns,
@@ -224,12 +224,12 @@ def _judge_guests(history: History, tally: Tally) -> None:
             None,
         )
         # A node that has not reported since power-on is still booting, and holds nothing.
-        if running is not None and heard[node] >= running.start.latest_ns:
-            silent_ns = history.end_ns - heard[node]
+        if running is not None and last_heard_ns[node] >= running.start.latest_ns:
+            silent_ns = history.end_ns - last_heard_ns[node]
             if silent_ns > SILENCE_NS and history.by_kind.get("tick"):
                 tally.add(
                     Verdict.UNKNOWN,
-                    heard[node],
+                    last_heard_ns[node],
                     f"the agent of {node} was silent for the last {silent_ns / SECOND:.1f} s while its machine was "
                     "running: its resources are unknown",
                 )
@@ -249,9 +249,10 @@ def _judge_silences(history: History, tally: Tally, causes: Causes) -> None:
             last_heard_ns.pop(node, None)
         elif event.source == "guest":
             begin_ns = last_heard_ns.get(node, event.t_ns)
+            silent_ns = event.t_ns - begin_ns
             if (
-                event.t_ns - begin_ns > SILENCE_NS
-                and event.t_ns - begin_ns - _thinned_ns(history, "nodes", node, begin_ns, event.t_ns) > SILENCE_NS
+                silent_ns > SILENCE_NS
+                and silent_ns - _thinned_ns(history, "nodes", node, begin_ns, event.t_ns) > SILENCE_NS
                 and not any(causes.explains_stop(node, ns) for ns in (begin_ns + SECOND, event.t_ns))
             ):
                 tally.add(
@@ -267,7 +268,8 @@ def _judge_silences(history: History, tally: Tally, causes: Causes) -> None:
 def _thinned_ns(history: History, category: str, name: str, begin_ns: int, end_ns: int) -> int:
     """Return how much of the span was thinned out of the log while ``name`` was reporting or being probed.
 
-    ``category`` is "nodes" or "services", a key of the ``quiet`` events.
+    A long log drops repetitive events, and records a ``quiet`` event in their place. ``category`` is "nodes" or
+    "services", a key of that event.
     """
     return sum(
         max(0, min(end_ns, event.t_ns) - max(begin_ns, event.data["since_ns"]))
@@ -287,9 +289,10 @@ def _judge_power(history: History, tally: Tally, node: str, causes: Causes) -> N
         if interval.value != OFF or event is None:
             continue
         why = event.data.get("why")
-        if (why == "crash" or (is_self_shutdown(event) and (ready_ns is None or event.t_ns < ready_ns))) and (
-            event.t_ns <= history.end_ns and (fault_ns is None or event.t_ns < fault_ns)
-        ):
+        is_before_ready = ready_ns is None or event.t_ns < ready_ns
+        is_before_faults = event.t_ns <= history.end_ns and (fault_ns is None or event.t_ns < fault_ns)
+        has_crashed = why == "crash" or (is_self_shutdown(event) and is_before_ready)
+        if has_crashed and is_before_faults:
             tally.add(
                 Verdict.BROKEN,
                 event.t_ns,

@@ -1,4 +1,7 @@
-"""Expected violations: a scenario with a seeded defect must violate the invariant that it names."""
+"""Expected violations: a scenario that sets up a known defect must violate the invariant that it names.
+
+An ``expect`` event names that invariant under the key ``break``, or a service that may be down under ``outage``.
+"""
 
 from __future__ import annotations
 
@@ -25,10 +28,8 @@ def apply_expectations(result: CheckResult, history: History) -> CheckResult:
     """Return ``result`` adjusted by the scenario's ``expect`` events.
 
     An expected violation that occurred gives PASS. If a required violation did not occur, the result is FAIL, or
-    UNKNOWN if an undecided step ended the scenario early. A violation that was merely allowed need not occur.
-
-    An UNKNOWN result stays UNKNOWN,
-    and the evidence check cannot be expected to fail.
+    UNKNOWN if an undecided step ended the scenario early. A violation that was merely allowed (``always`` is false)
+    need not occur. An UNKNOWN result stays UNKNOWN, and the evidence check cannot be expected to fail.
     """
     if result.check == "evidence":
         return _validate_expectations(result, history)

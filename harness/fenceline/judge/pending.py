@@ -92,8 +92,8 @@ def pending_items(history: History, now_ns: int) -> list[PendingItem]:
         *_missing_connections(history, records, impairment.impact),
         *_overdue_fencings(history),
         *(
-            PendingItem(f"the return of {stay.service} to {stay.preferred}", stay.due_ns)
-            for stay in missing_failbacks(history)
+            PendingItem(f"the return of {failback.service} to {failback.preferred}", failback.due_ns)
+            for failback in missing_failbacks(history)
         ),
         *(
             PendingItem(f"the announcement of {ip} by {node}", due_ns)
@@ -104,9 +104,7 @@ def pending_items(history: History, now_ns: int) -> list[PendingItem]:
 
 
 def pending_effects(history: History, now_ns: int) -> list[PendingItem]:
-    """Return the effects that the faults so far may still have at ``now_ns``. Until they show, the cluster looks
-    healthy.
-    """
+    """Return the effects that past faults may still have at ``now_ns``. Until they show, the cluster looks healthy."""
     candidates = [
         *_recent_faults(history, _injected_faults(history)),
         *_requested_fencings(history, impairment_timeline(history)[-1][1]),
@@ -148,11 +146,12 @@ def _recent_faults(history: History, records: Iterable[FaultRecord]) -> Iterable
     for record in records:
         since_ns, impact = record.injected_ns or 0, record.impact
         fenced = {node for node in topology.cluster_nodes if _was_fenced(history, node, since_ns)}
-        gone = _still_to_fence(topology, impact, fenced)
+        to_fence = _still_to_fence(topology, impact, fenced)
         must_move = impact.left | impact.unfit | {node for _, node in impact.unfit_for}
-        if not (gone or must_move or impact.disturbed or impact.stopped):
+        affects_services = impact.disturbed or impact.stopped
+        if not (to_fence or must_move or affects_services):
             continue
-        waits = [VISIBLE_AFTER_NS] + [_fencing_visible_ns(topology, node, scale) for node in gone]
+        waits = [VISIBLE_AFTER_NS] + [_fencing_visible_ns(topology, node, scale) for node in to_fence]
         if must_move:
             waits.append(round(detection_s(topology) * scale * SECOND))
         yield PendingItem(f"{record.title}, which may not have shown yet", since_ns + max(waits))
@@ -192,10 +191,10 @@ def _requested_fencings(history: History, impairment: Impairment) -> Iterable[Pe
             last[str(event.node)] = event
         elif event.kind == "power.off" or (event.data.get("action") in POWER_CUT_ACTIONS and event.data.get("ok")):
             last.pop(str(event.node), None)
-    beyond_reach = unfenceable_nodes(history.topology, impairment.impact)
+    unfenceable = unfenceable_nodes(history.topology, impairment.impact)
     for node, event in last.items():
         # A failed device never answers, so do not wait for its node.
-        if node not in beyond_reach and history.power_at(node, history.log_end_ns) != OFF:
+        if node not in unfenceable and history.power_at(node, history.log_end_ns) != OFF:
             yield PendingItem(f"the fencing of {node}", event.t_ns + timeout_ns)
 
 
@@ -236,9 +235,7 @@ def _possible_fence_loop(history: History, records: Iterable[FaultRecord]) -> It
 
 
 def _restarted_directors(history: History) -> Iterable[PendingItem]:
-    """Yield the directors that restarted after a fault. Each listens for three advertisements and may then take the
-    VIP.
-    """
+    """Yield the keepalived nodes that restarted after a fault. Each may take the VIP after three advertisements."""
     topology, first_ns = history.topology, history.first_fault_ns()
     if not topology.stack.moves_addresses_only or first_ns is None:
         return
@@ -274,13 +271,11 @@ def _missing_connections(history: History, records: Iterable[FaultRecord], impac
     if not since_ns or not statuses or statuses[-1].t_ns <= since_ns:
         return
     for remote in history.topology.nodes_with("remote"):
-        if (
-            any(_is_connected(event, remote) for event in statuses)
-            and not _is_connected(statuses[-1], remote)
-            and remote not in impact.lost | impact.left
-            and history.power_at(remote, history.log_end_ns) == ON
-            and not _was_fenced(history, remote, since_ns)
-        ):
+        was_disconnected = any(_is_connected(event, remote) for event in statuses) and not _is_connected(
+            statuses[-1], remote
+        )
+        is_up = remote not in impact.lost | impact.left and history.power_at(remote, history.log_end_ns) == ON
+        if was_disconnected and is_up and not _was_fenced(history, remote, since_ns):
             yield PendingItem(
                 f"the connection to {remote}, which no eligible member holds",
                 since_ns + round(CONNECTION_TIMEOUT_S * slowdown(history) * SECOND),
@@ -360,13 +355,8 @@ def _is_answered(
         director = history.holder(("address", str(service.vip.address)), history.log_end_ns)
         if director is None or director in unavailable:
             return False
-    return any(
-        request.ok
-        and not request.slow
-        and request.sent_ns > since_ns
-        and request.event.data.get("from") not in unavailable
-        for request in reversed(requests)
-    )
+    good = (request for request in reversed(requests) if request.ok and not request.slow)
+    return any(request.sent_ns > since_ns and request.event.data.get("from") not in unavailable for request in good)
 
 
 def _ongoing_outages(history: History) -> Iterable[PendingItem]:
@@ -376,8 +366,8 @@ def _ongoing_outages(history: History) -> Iterable[PendingItem]:
         history, (*outages(history), *write_outages(history), *ownership_outages(history))
     ):
         if outage.end_ns is None:
-            due = outage_deadline_ns(history, outage, timeline)
-            if due is not None:
-                yield PendingItem(f"{outage.service}, which does not answer", due, outage.service)
-    for service, due in pending_routed_outages(history):
-        yield PendingItem(f"{service}, which does not answer clients behind a router", due, service)
+            due_ns = outage_deadline_ns(history, outage, timeline)
+            if due_ns is not None:
+                yield PendingItem(f"{outage.service}, which does not answer", due_ns, outage.service)
+    for service, due_ns in pending_routed_outages(history):
+        yield PendingItem(f"{service}, which does not answer clients behind a router", due_ns, service)

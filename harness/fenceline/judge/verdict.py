@@ -111,7 +111,7 @@ def _figures(history: History, reported_outages: tuple[Outage, ...]) -> dict[str
         "settled_s": _reported_seconds(
             event for event in history.events_of("settled") if event.data.get("after") != "healing"
         ),
-        "whole_again_s": _reported_seconds(history.events_of("whole")),
+        "whole_again_s": _reported_seconds(history.events_of("whole")),  # the time to recover after the healing
         "redundancy": redundancy(history),
         "routed_outages": [
             {
@@ -135,8 +135,7 @@ def _figures(history: History, reported_outages: tuple[Outage, ...]) -> dict[str
 
 
 def _reported_seconds(events: Iterable[Event]) -> float | None:
-    """Return ``data["seconds"]`` of the last event. Return None if there is no such value, or the event lists
-    problems."""
+    """Return the ``seconds`` of the last event, or None if it has none or lists problems."""
     last = list(events)[-1:]
     return last[0].data.get("seconds") if last and not last[0].data.get("problems") else None
 
@@ -200,7 +199,7 @@ def load_run(folder: Path | str) -> tuple[list[Event], Topology]:
 
 
 def _lacks_impact(events: list[Event]) -> bool:
-    """Return whether a fault was injected whose ``fault.begin`` event does not record its impact."""
+    """Return whether a fault was injected whose ``fault.begin`` event lacks its impact (the key ``cost``)."""
     injected = {str(event.data.get("id")) for event in events if event.kind == "fault.injected"}
     return any(
         event.kind == "fault.begin" and "cost" not in event.data and str(event.data.get("id")) in injected

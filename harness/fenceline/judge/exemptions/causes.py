@@ -47,7 +47,7 @@ def reaction_time_s(topology: Topology) -> float:
 def manual_change_spans(history: History) -> tuple[tuple[int, int], ...]:
     """Return the spans in which someone outside Fenceline changed the cluster, including its reaction time.
 
-    Only the safety invariants are checked during these spans.
+    The log records such a span as a fault with the key ``outsider``. Only the safety invariants are checked during it.
     """
     return tuple(
         (cause.begin_ns, cause.until_ns) for cause in Causes(history).faults if cause.record.begin.data.get("outsider")
@@ -126,8 +126,7 @@ class Causes:
 
     @cached_property
     def faults(self) -> tuple[Cause, ...]:
-        """All faults in the order in which they began. A fault that pauses a machine repeatedly appears once per
-        pause."""
+        """All faults in the order of their start. One that pauses a machine repeatedly appears once per pause."""
         causes = [
             Cause(record, begin_ns, self._reacted_ns(record), number)
             for record in fault_records(self.history)
@@ -177,7 +176,7 @@ class Causes:
         back_ns = returned_ns(self.history, node, off_ns)
         return self.history.log_end_ns if back_ns is None else back_ns
 
-    def lasts(self, cause: Cause | Split, node: str, ns: int) -> bool:
+    def applies_to(self, cause: Cause | Split, node: str, ns: int) -> bool:
         """Return whether ``cause`` still applies to ``node`` at ``ns``.
 
         For a node that lost power during the cause, it lasts until the node is back, plus the reaction time.
@@ -189,12 +188,12 @@ class Causes:
             for off_ns, back_ns in self.downtime.get(node, ())
         )
 
-    def targeting(self, node: str, ns: int) -> list[Cause]:
+    def targeting_faults(self, node: str, ns: int) -> list[Cause]:
         """Return the faults for which ``node`` may be fenced directly at ``ns``, latest first."""
         return [
             cause
             for cause in reversed(self.faults)
-            if node in cause.targeted and (self.lasts(cause, node, ns) or self._waits_for_a_peer(cause, node, ns))
+            if node in cause.targeted and (self.applies_to(cause, node, ns) or self._waits_for_a_peer(cause, node, ns))
         ]
 
     def _waits_for_a_peer(self, cause: Cause, node: str, ns: int) -> bool:
@@ -205,12 +204,10 @@ class Causes:
         others = [other for other in self.history.topology.cluster_nodes if other != node]
         for event in self.history.events_of("unclean"):
             unclean_ns = event.t_ns
-            if (
-                event.data["target"] != node
-                or not cause.covers(unclean_ns)
-                or unclean_ns > ns
-                or any(unclean_ns < off_ns < ns for off_ns, _ in self.downtime.get(node, ()))
-            ):
+            is_unclean_for_cause = event.data["target"] == node and cause.covers(unclean_ns) and unclean_ns <= ns
+            if not is_unclean_for_cause:
+                continue
+            if any(unclean_ns < off_ns < ns for off_ns, _ in self.downtime.get(node, ())):
                 continue
             return_times = [
                 back_ns
@@ -225,32 +222,30 @@ class Causes:
     def explains_stop(self, node: str, ns: int) -> bool:
         """Return whether a fault explains that ``node`` stopped at ``ns``: it was lost, left, or could be fenced."""
         return self.is_legitimate_victim(node, ns) or any(
-            node in cause.impact.left and self.lasts(cause, node, ns) for cause in self.faults
+            node in cause.impact.left and self.applies_to(cause, node, ns) for cause in self.faults
         )
 
     def is_legitimate_victim(self, node: str, ns: int) -> bool:
         """Return whether some fault made ``node`` a legitimate fencing victim at ``ns``."""
         return bool(
-            self.targeting(node, ns)
-            or self.splitting(node, ns)
-            or self.degrading_links(node, ns)
-            or self.removing_quorum(node, ns)
+            self.targeting_faults(node, ns)
+            or self.splits_against(node, ns)
+            or self.link_degrading_faults(node, ns)
+            or self.quorum_removing_faults(node, ns)
         )
 
-    def splitting(self, node: str, ns: int) -> list[Split]:
+    def splits_against(self, node: str, ns: int) -> list[Split]:
         """Return the detected splits in which ``node`` may be on the losing side, latest first."""
         return [
             split
             for split in reversed(self.splits)
             if split.may_exclude(node)
-            and self.lasts(split, node, ns)
+            and self.applies_to(split, node, ns)
             and was_detected(self.history, node, split.cut_ns, ns)
         ]
 
-    def degrading_links(self, node: str, ns: int) -> list[Cause]:
-        """Return the faults whose packet loss or delay may get ``node`` or a peer declared dead at ``ns``, latest
-        first.
-        """
+    def link_degrading_faults(self, node: str, ns: int) -> list[Cause]:
+        """Return the faults whose packet loss or delay may get ``node`` or a peer declared dead, latest first."""
         causes = list(self.active_at(ns))
         degrading = [cause for cause in causes if cause.impact.unsteady]
         # Lost nodes are ignored here, because the cluster may still be reacting to a fault that has ended.
@@ -259,13 +254,14 @@ class Causes:
         )
         return degrading if degrading and node in poorly_connected(self.history.topology, impact) else []
 
-    def removing_quorum(self, node: str, ns: int) -> list[Cause]:
+    def quorum_removing_faults(self, node: str, ns: int) -> list[Cause]:
         """Return the faults that together leave ``node`` without quorum at ``ns``, if that makes it reset itself.
 
         The node is not partitioned: the others left cleanly, or the quorum device is down.
         """
         topology, sbd = self.history.topology, self.history.topology.fencing.sbd
-        if not (sbd is not None and not sbd.luns or topology.stack.quorum.without_quorum == "suicide"):
+        is_diskless_sbd = sbd is not None and not sbd.luns
+        if not (is_diskless_sbd or topology.stack.quorum.without_quorum == "suicide"):
             return []
         down = frozenset(
             other

@@ -1,4 +1,7 @@
-"""Which nodes were eligible to take over an interrupted service, and which of them its failover domain prefers."""
+"""Which nodes were eligible to take over an interrupted service, and which of them it should have preferred.
+
+A service's failover domain lists the nodes that may run it, in order of preference.
+"""
 
 from __future__ import annotations
 
@@ -38,13 +41,11 @@ def eligible_nodes(
     if any(exemption_reason(topology, interruption.service, impact) for impact in impacts):
         return
     for node in topology.preferred_nodes(interruption.service):
-        if (
-            node == interruption.old_owner
-            or node not in topology.cluster_nodes
-            or any(
-                node in impact.lost | impact.left | impact.unfit or (interruption.service, node) in impact.unfit_for
-                for impact in impacts
-            )
+        if node == interruption.old_owner or node not in topology.cluster_nodes:
+            continue
+        if any(
+            node in impact.lost | impact.left | impact.unfit or (interruption.service, node) in impact.unfit_for
+            for impact in impacts
         ):
             continue
         if history.ran_throughout(node, interruption.begin_ns, interruption.required_end_ns) and any(
@@ -65,7 +66,7 @@ def judge_preference(
     domain = history.topology.services[name].domain
     all_interruptions = list(interruptions(history, name))
     for interruption in all_interruptions:
-        if interruption.new_owner in (None, interruption.old_owner) or _was_directed(history, causes, interruption):
+        if interruption.new_owner in (None, interruption.old_owner) or _was_administered(history, causes, interruption):
             continue
         since_ns = max(
             history.ready_ns() or history.start_ns,
@@ -97,26 +98,21 @@ def is_placed_by_domain(history: History, name: str) -> bool:
     which a failover domain cannot express.
     """
     topology = history.topology
-    return (
-        bool(topology.services[name].domain.nodes)
-        and len(topology.service_nodes) > 2
-        and not (topology.stack.moves_addresses_only or topology.stack.runs_own_configuration)
-        and is_independent(topology, name)
-    )
+    has_choice = bool(topology.services[name].domain.nodes) and len(topology.service_nodes) > 2
+    stack_may_choose = topology.stack.moves_addresses_only or topology.stack.runs_own_configuration
+    return has_choice and not stack_may_choose and is_independent(topology, name)
 
 
 def is_independent(topology: Topology, name: str) -> bool:
     """Return whether the service ``name`` runs on one node, and no other service or ping affects its placement."""
     stack, service = topology.stack, topology.services[name]
-    return (
-        service.active == "one"
-        and not (stack.displaces_services or stack.ping_loss_timeout_s)
-        and coupled_services(topology, name) == {name}
-        and not (service.apart_from or any(name in other.apart_from for other in topology.services.values()))
-    )
+    stack_may_move_it = stack.displaces_services or stack.ping_loss_timeout_s
+    is_anti_colocated = service.apart_from or any(name in other.apart_from for other in topology.services.values())
+    is_tied = is_anti_colocated or coupled_services(topology, name) != {name}
+    return service.active == "one" and not stack_may_move_it and not is_tied
 
 
-def _was_directed(history: History, causes: Causes, interruption: Interruption) -> bool:
+def _was_administered(history: History, causes: Causes, interruption: Interruption) -> bool:
     """Return whether an administrator had moved, stopped or unmanaged the service at that time."""
     return any(
         cause.begin_ns <= (interruption.end_ns or interruption.begin_ns)
@@ -148,27 +144,24 @@ def had_failed(
         ),
         default=history.start_ns,
     )
-    tried = any(
+    start_was_tried = any(
         held.node == node and interruption.begin_ns < held.start.latest_ns < interruption.required_end_ns
         for key in ownership_keys(history, interruption.service)
         for held in history.facts.get(key, ())
     )
-    return (
-        tried
-        or any(
-            other.old_owner == node
-            and other.how is LostBy.RELEASED
-            and booted_ns <= other.begin_ns < interruption.begin_ns
-            for other in all_interruptions
-        )
-        or any(
-            booted_ns <= cause.until_ns
-            and cause.begin_ns <= interruption.required_end_ns
-            and (
-                (interruption.service, node) in cause.impact.unfit_for
-                or node in cause.impact.victims
-                or interruption.service in cause.impact.disturbed | cause.impact.stopped
-            )
-            for cause in causes.faults
-        )
+    stopped_there_before = any(
+        other.old_owner == node and other.how is LostBy.RELEASED and booted_ns <= other.begin_ns < interruption.begin_ns
+        for other in all_interruptions
     )
+    impacts_since_boot = (
+        cause.impact
+        for cause in causes.faults
+        if booted_ns <= cause.until_ns and cause.begin_ns <= interruption.required_end_ns
+    )
+    was_hit_by_fault = any(
+        (interruption.service, node) in impact.unfit_for
+        or node in impact.victims
+        or interruption.service in impact.disturbed | impact.stopped
+        for impact in impacts_since_boot
+    )
+    return start_was_tried or stopped_there_before or was_hit_by_fault

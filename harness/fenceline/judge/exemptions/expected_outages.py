@@ -31,7 +31,7 @@ def is_expected(history: History, service: str, ns: int) -> bool:
 
 
 def recovered_ns(history: History) -> int | None:
-    """Return when the cluster was found recovered at the end, or None if it was not or was never checked."""
+    """Return when the final recovery check (the event ``whole``) succeeded, or None if it failed or never ran."""
     return next(
         (
             event.t_ns

@@ -47,6 +47,6 @@ def without_undetected_pauses(
         for event in history.by_kind.get("power.paused", ())
         if event.node in history.topology.cluster_nodes and begin_ns <= event.t_ns <= injected_ns
     }
-    missed = {event.node for event in history.by_kind.get("power.off", ()) if begin_ns <= event.t_ns <= ended_ns}
-    missed |= {node for node in paused if was_detected(history, node, begin_ns, ended_ns)}
-    return replace(impact, lost=impact.lost - (paused - missed), victims=impact.victims - (paused - missed))
+    detected = {event.node for event in history.by_kind.get("power.off", ()) if begin_ns <= event.t_ns <= ended_ns}
+    detected |= {node for node in paused if was_detected(history, node, begin_ns, ended_ns)}
+    return replace(impact, lost=impact.lost - (paused - detected), victims=impact.victims - (paused - detected))

@@ -15,10 +15,10 @@ NEGLIGIBLE_S = 0.05
 def host_delay_s(events: Iterable[Event], begin_ns: int, end_ns: int) -> float:
     """Return for how many seconds of the span the host kept runnable machines waiting for a CPU.
 
-    Each ``host.waited`` event covers one sampling period, and other events are ignored. A period counts with the
-    longest wait of any machine, capped at the part of the period that lies within the span. That is an upper bound for
-    the delay of a failover, whichever machine it was waiting for. A sample that ends after the span counts too, because
-    a wait is recorded only when it is over.
+    Each ``host.waited`` event covers one sampling period of ``over`` seconds, and other events are ignored. A period
+    counts with the longest wait of any machine, capped at the part of the period that lies within the span. That is an
+    upper bound for the delay of a failover, whichever machine it was waiting for. A sample that ends after the span
+    counts too, because a wait is recorded only when it is over.
     """
     total_s = 0.0
     for event in events:
@@ -54,7 +54,7 @@ def longest_starvation_s(events: Iterable[Event], begin_ns: int, end_ns: int) ->
 
     A wait is continuous over consecutive samples in which the machine waited for at least half of the period.
     """
-    current: dict[str, float] = {}
+    current_wait_s: dict[str, float] = {}
     longest: dict[str, float] = {}
     last_ns = begin_ns
     for event in events:
@@ -63,12 +63,12 @@ def longest_starvation_s(events: Iterable[Event], begin_ns: int, end_ns: int) ->
             continue
         waited = event.data.get("seconds", {})
         if event.t_ns - int(period_s * SECOND) - last_ns > SECOND // 2:  # samples without any wait are not recorded
-            current = {}
+            current_wait_s = {}
         last_ns = event.t_ns
-        current = {
-            node: current.get(node, 0.0) + min(float(seconds), period_s)
+        current_wait_s = {
+            node: current_wait_s.get(node, 0.0) + min(float(seconds), period_s)
             for node, seconds in waited.items()
             if float(seconds) >= period_s / 2
         }
-        longest.update({node: seconds for node, seconds in current.items() if seconds > longest.get(node, 0.0)})
+        longest.update({node: seconds for node, seconds in current_wait_s.items() if seconds > longest.get(node, 0.0)})
     return longest

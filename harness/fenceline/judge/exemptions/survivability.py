@@ -1,6 +1,8 @@
 """Which partition of the cluster should survive a given impact, and which services it is required to run.
 
-These are pure functions of a topology and the combined impact of all active faults.
+These are pure functions of a topology and the combined ``Impact`` of all active faults, which says what the faults take
+from the cluster. In it, ``lost`` nodes are down, ``left`` nodes have left cleanly, ``unfit`` nodes cannot run services,
+and ``unheard`` links deliver nothing.
 """
 
 from __future__ import annotations
@@ -52,8 +54,8 @@ def exemption_reason(topology: Topology, service: str, impact: Impact, *, stays_
 
 def _no_quorum_reason(topology: Topology, impact: Impact) -> str:
     """Describe why no partition has quorum: name the missing nodes, or else the partitioned members."""
-    missing = set(topology.cluster_nodes) - _live_members(topology, impact) or set(partition_victims(topology, impact))
     device, alive = topology.stack.quorum.device, _live_members(topology, impact)
+    missing = (set(topology.cluster_nodes) - alive) or set(partition_victims(topology, impact))
     if device and alive and not any(_reaches_quorum_device(topology, impact, node) for node in alive):
         missing |= {device}
     details = [f"without {', '.join(sorted(missing))}"] if missing else []
@@ -100,14 +102,14 @@ def _fencing_blocker(topology: Topology, impact: Impact, partition: Partition) -
     """Return why ``partition`` cannot fence the other nodes, or None if it can."""
     if topology.fencing.method == "none":
         return None
-    others = {node for node in topology.service_nodes if node in impact.lost} | (
+    to_fence = {node for node in topology.service_nodes if node in impact.lost} | (
         _live_members(topology, impact) - partition
     )
-    unsafe = sorted((others | impact.victims) & unfenceable_nodes(topology, impact))
-    if unsafe:
-        return f"{', '.join(unsafe)} can't be fenced"
-    if others and partition <= impact.disarmed:
-        return f"{', '.join(sorted(partition))} can't fence {', '.join(sorted(others))}: no fence device is reachable"
+    unfenceable = sorted((to_fence | impact.victims) & unfenceable_nodes(topology, impact))
+    if unfenceable:
+        return f"{', '.join(unfenceable)} can't be fenced"
+    if to_fence and partition <= impact.disarmed:
+        return f"{', '.join(sorted(partition))} can't fence {', '.join(sorted(to_fence))}: no fence device is reachable"
     return None
 
 
@@ -264,16 +266,14 @@ def affects_service(
     """
     host = topology.storage_host(service)
     unavailable = impact.lost | impact.left | impact.unfit
-    return (
-        node in unavailable | impact.victims | set(victims)
-        or (topology.stack.displaces_services and not in_place and not unavailable.isdisjoint(topology.service_nodes))
-        or (service, node) in impact.unfit_for
-        or host in unavailable
-        or bool(
-            (required_services if in_place else coupled_services)(topology, service)
-            & (impact.disturbed | impact.stopped)
-        )
+    is_node_affected = node in unavailable | impact.victims | set(victims) or (service, node) in impact.unfit_for
+    may_be_displaced = (
+        topology.stack.displaces_services and not in_place and not unavailable.isdisjoint(topology.service_nodes)
     )
+    if is_node_affected or may_be_displaced or host in unavailable:
+        return True
+    related = required_services(topology, service) if in_place else coupled_services(topology, service)
+    return bool(related & (impact.disturbed | impact.stopped))
 
 
 def spans_nodes(topology: Topology, service: str) -> bool:
@@ -287,8 +287,7 @@ def spans_nodes(topology: Topology, service: str) -> bool:
 
 
 def coupled_services(topology: Topology, service: str) -> frozenset[str]:
-    """Return ``service`` and all services tied to it by ordering, by colocation or by the stack moving them
-    together."""
+    """Return ``service`` and all services tied to it by ordering, colocation or a VRRP sync group."""
     return _reachable(
         service,
         {

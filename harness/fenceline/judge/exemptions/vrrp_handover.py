@@ -26,9 +26,7 @@ def is_handover(history: History, earlier: Interval, later: Interval) -> bool:
 
 
 def later_owner_yielded(history: History, earlier: Interval, later: Interval) -> bool:
-    """Return whether both nodes took the address before either could hear the other, and the later one then released
-    it.
-    """
+    """Return whether both nodes took the address before either could hear the other, and the later one released it."""
     within_ns = _handover_ns(history, later)
     return (later.start.latest_ns - earlier.start.latest_ns <= within_ns) and _released_within(
         later, later.start, within_ns
@@ -37,7 +35,7 @@ def later_owner_yielded(history: History, earlier: Interval, later: Interval) ->
 
 def is_handover_pending(history: History, earlier: Interval, later: Interval) -> bool:
     """Return whether the log ends before the release of either owner could have been observed."""
-    return earlier.end is None and later.end is None and _is_fresh(history, later.start, _handover_ns(history, later))
+    return earlier.end is None and later.end is None and _log_ends_too_soon(history, later.start, _handover_ns(history, later))
 
 
 def is_takeover_from_paused(history: History, earlier: Interval, later: Interval) -> bool | None:
@@ -54,19 +52,15 @@ def is_takeover_from_paused(history: History, earlier: Interval, later: Interval
         return True
     if _is_preferred(history, later, earlier.node) and _released_within(later, resumed, within_ns):
         return True
-    return None if earlier.end is None and _is_fresh(history, resumed, within_ns) else False
+    return None if earlier.end is None and _log_ends_too_soon(history, resumed, within_ns) else False
 
 
 def regained_after_pause(history: History, later: Interval, node: str, ns: int) -> bool:
-    """Return whether ``node``, which had been paused, owns the address at ``ns`` because the later owner yielded to
-    it."""
+    """Return whether ``node``, which had been paused, owns the address at ``ns`` because the later owner yielded."""
     resumed = _resumed_edge(history, node, later.start.latest_ns)
-    return (
-        resumed is not None
-        and resumed.latest_ns <= ns
-        and _is_preferred(history, later, node)
-        and _released_within(later, resumed, _handover_ns(history, later))
-    )
+    if resumed is None or resumed.latest_ns > ns:
+        return False
+    return _is_preferred(history, later, node) and _released_within(later, resumed, _handover_ns(history, later))
 
 
 def has_not_heard(history: History, claim: Event, rival: Event) -> bool:
@@ -121,15 +115,12 @@ def _is_preferred(history: History, later: Interval, node: str) -> bool:
 
 
 def _released_within(interval: Interval, since: Edge, within_ns: float) -> bool:
-    return (
-        within_ns > 0
-        and interval.ended is Ended.RELEASED
-        and interval.end is not None
-        and interval.end.latest_ns - since.latest_ns <= within_ns
-    )
+    if interval.ended is not Ended.RELEASED or interval.end is None:
+        return False
+    return within_ns > 0 and interval.end.latest_ns - since.latest_ns <= within_ns
 
 
-def _is_fresh(history: History, since: Edge, within_ns: float) -> bool:
+def _log_ends_too_soon(history: History, since: Edge, within_ns: float) -> bool:
     return within_ns > 0 and history.log_end_ns - since.latest_ns <= within_ns + TRUSTED_LATE_NS
 
 

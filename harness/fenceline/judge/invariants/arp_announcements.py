@@ -50,11 +50,9 @@ def new_owner_announces_itself(history: History) -> CheckResult:
         if delay_s is not None and (slowest is None or delay_s > slowest[0]):
             slowest = (delay_s, f"{later.node} {ip}")
     if slowest is None:
-        return tally.result(
-            "no address was taken over"
-            if not takeovers
-            else "no takeover lasted long enough to require an announcement"
-        )
+        if not takeovers:
+            return tally.result("no address was taken over")
+        return tally.result("no takeover lasted long enough to require an announcement")
     return tally.result(f"every new owner announced itself, {slowest[1]} after {slowest[0]:.3f} s")
 
 
@@ -62,7 +60,7 @@ def pending_announcements(history: History) -> Iterator[tuple[str, str, int]]:
     """Yield (address, new owner, deadline) for each announcement that a growing log does not contain yet."""
     for ip, _, later in _takeovers(history):
         due_ns = _due_ns(history, later)
-        if _held_until(history, later) >= due_ns and _announcement(history, ip, later) is None:
+        if _held_until_ns(history, later) >= due_ns and _announcement(history, ip, later) is None:
             yield ip, later.node, due_ns
 
 
@@ -76,6 +74,7 @@ def _takeovers(history: History) -> Iterator[tuple[str, Interval, Interval]]:
 
 
 def _due_ns(history: History, later: Interval) -> int:
+    """Return the deadline for the announcement, extended for slow machines, slowing faults and CPU starvation."""
     taken_ns = later.start.latest_ns
     slower_s = sum(
         record.impact.slower_s
@@ -97,7 +96,7 @@ def _judge_takeover(history: History, tally: Tally, ip: str, earlier: Interval, 
     due_ns = _due_ns(history, later)
     subject = f"{later.node} took {ip} from {earlier.node} at {history.at(taken.latest_ns)}, and announced it"
     announcement = _announcement(history, ip, later)
-    held_ns = _held_until(history, later)
+    held_until_ns = _held_until_ns(history, later)
     if announcement is not None and announcement.t_ns - announcement.late_ns <= due_ns:
         if announcement.t_ns > due_ns:
             tally.add(
@@ -108,7 +107,7 @@ def _judge_takeover(history: History, tally: Tally, ip: str, earlier: Interval, 
                 announcement,
             )
         return max(announcement.t_ns - taken.latest_ns, 0) / SECOND
-    if held_ns < due_ns:
+    if held_until_ns < due_ns:
         return None
     late = f"only at {history.at(announcement.t_ns)}" if announcement is not None else "to nobody"
     doubt = _doubt(history, later.node, taken, due_ns)
@@ -156,22 +155,16 @@ def _announcement(history: History, ip: str, later: Interval) -> Event | None:
     """Return the new owner's first announcement, as seen on its own link or on the bridge."""
     # The kernel may notify the agent of the address after the first announcement has left.
     since_ns = later.start.earliest_ns - CLEAN_GAP_NS
-    return next(
-        (
-            event
-            for event in history.events_of("arp.sent", "arp")
-            if event.node == later.node
-            and event.t_ns >= since_ns
-            and event.data.get("ip") == ip
-            and event.data.get("how", "gratuitous") == "gratuitous"
-        ),
-        None,
+    announcements = (
+        event
+        for event in history.events_of("arp.sent", "arp")
+        if event.data.get("ip") == ip and event.data.get("how", "gratuitous") == "gratuitous"
     )
+    return next((event for event in announcements if event.node == later.node and event.t_ns >= since_ns), None)
 
 
-def _held_until(history: History, interval: Interval) -> int:
-    """Return until when the node certainly had the address and was running. If it still is, that is far in the
-    future."""
+def _held_until_ns(history: History, interval: Interval) -> int:
+    """Return until when the node certainly had the address and was running: far in the future if it still is."""
     if interval.ended is not Ended.OPEN and interval.end is not None:
         until_ns = interval.end.earliest_ns
     else:

@@ -1,4 +1,4 @@
-"""Invariant: the cluster stack stops cleanly when told to. A rolling upgrade depends on that."""
+"""Invariant: the cluster stack stops cleanly on request. A rolling upgrade depends on that."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from fenceline.model.verdict import CheckResult
         "other fault was active and the member had not been fenced."
     ),
 )
-def stops_when_told(history: History) -> CheckResult:
-    """Check that a healthy cluster stops when told to. A member on which a resource cannot stop must be fenced.
+def stack_stops_on_request(history: History) -> CheckResult:
+    """Check that a healthy cluster's stack stops on request. A member on which a resource cannot stop must be fenced.
 
     The cluster is exempt if another fault was active or had just ended. So is a cluster with its own configuration,
     whose resource agents may have longer timeouts.

@@ -45,8 +45,9 @@ def cluster_fs_losses(history: History) -> list[tuple[str, Loss]]:
 def freeze_until_fenced(history: History) -> CheckResult:
     """Check that a survivor acknowledges no record until the lost node is fenced or powered on again.
 
-    Each record of the ledger needs a new lock, so none can succeed while the lock manager is stopped. Records sent
-    within 1 s of the loss are ignored, because the lock manager may not know of it yet.
+    The client appends numbered records to a file. Each append needs a new lock, so none can succeed while the lock
+    manager is stopped. Records sent within 1 s of the loss are ignored, because the lock manager may not know of it
+    yet.
     """
     tally = Tally("cluster file system freezes")
     if not history.topology.cluster_mountpoints:
@@ -111,7 +112,7 @@ def _had_mounted(history: History, mountpoint: str, node: str, loss: Event) -> b
     ),
 )
 def same_on_every_node(history: History) -> CheckResult:
-    """Check that all nodes read the same shared ledger: each read is a prefix of the next."""
+    """Check that all nodes read the same records (``ledger.read`` events): each read is a prefix of the next."""
     tally = Tally("same on every node")
     notes = []
     for name, service in history.topology.services.items():

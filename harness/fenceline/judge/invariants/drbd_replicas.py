@@ -106,13 +106,9 @@ def _forced_promotions(history: History) -> Iterator[tuple[Event, Event]]:
     for event in history.events_of("drbd.disk"):
         key = event.node, str(event.data.get("resource"))
         before, last[key] = last.get(key), event
-        if (
-            before is None
-            or ready_ns is None
-            or event.t_ns <= ready_ns
-            or before.data.get("disk") not in STALE
-            or event.data.get("disk") != "UpToDate"
-        ):
+        if before is None or ready_ns is None or event.t_ns <= ready_ns:
+            continue
+        if before.data.get("disk") not in STALE or event.data.get("disk") != "UpToDate":
             continue
         until_then = [link for link in links[key] if link.t_ns <= event.t_ns + _SAME_CHANGE_NS]
         nearby = [link for link in until_then if link.t_ns >= event.t_ns - _SAME_CHANGE_NS] + until_then[-1:]
@@ -140,27 +136,27 @@ def allowed_loss(history: History, service: str, lost: list[Event], acknowledged
     ``acknowledged`` holds all acknowledged appends. Return None if nothing was lost or the service is not on DRBD.
     """
     filesystem = history.topology.services[service].filesystem
-    candidate = next(
+    drbd = next(
         (candidate for candidate in history.topology.storage.drbd if filesystem and candidate.name == filesystem.drbd),
         None,
     )
-    if candidate is None or not lost:
+    if drbd is None or not lost:
         return None
-    if candidate.protocol == "C":
+    if drbd.protocol == "C":
         return Allowance(False, "protocol C may lose none")
     by_node: dict[str, list[Event]] = defaultdict(list)
     for event in lost:
         by_node[str(event.data.get("from"))].append(event)
     reasons = []
     for node, events in by_node.items():
-        node_allowance = _after_power_cut(history, candidate, node, events, acknowledged)
+        node_allowance = _allowance_after_power_cut(history, drbd, node, events, acknowledged)
         if not node_allowance.allowed:
             return node_allowance
         reasons.append(node_allowance.reason)
     return Allowance(True, "; ".join(reasons))
 
 
-def _after_power_cut(history: History, drbd: Any, node: str, lost: list[Event], acknowledged: list[Event]) -> Allowance:
+def _allowance_after_power_cut(history: History, drbd: Any, node: str, lost: list[Event], acknowledged: list[Event]) -> Allowance:
     last_ns = max(event.t_ns for event in lost)
     cuts = [
         interval.start

@@ -1,4 +1,9 @@
-"""Invariant: every acknowledged write is durable. It is read back exactly once and in order."""
+"""Invariant: every acknowledged write is durable. It is read back exactly once and in order.
+
+A client appends numbered records to a file or table, called the ledger, and logs an ``append`` event for each. Reading
+the ledger back gives a ``ledger.read`` event, whose ``records`` start with the number and the writing node, or a
+``ledger.unread`` event if it fails.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +34,7 @@ READ_ROUND_NS = 60 * SECOND
         "when the data was read back."
     ),
 )
-def no_lost_acknowledgement(history: History) -> CheckResult:
+def durability(history: History) -> CheckResult:
     """Check that every record acknowledged before a read is in the ledger exactly once and in order.
 
     No record may appear twice, appear without having been sent, or carry the name of a node that was off at the time.
@@ -64,15 +69,15 @@ def no_lost_acknowledgement(history: History) -> CheckResult:
                 history.end_ns,
                 f"{len(acknowledged)} records of {service} were acknowledged and never read back{error}",
             )
-        elif (unread := _last_failed_read(history, service, reads)) is not None:
-            later = [event for event in acknowledged if last_ns is not None and last_ns < event.t_ns <= unread.t_ns]
+        elif (failed_read := _last_failed_read(history, service, reads)) is not None:
+            later = [event for event in acknowledged if last_ns is not None and last_ns < event.t_ns <= failed_read.t_ns]
             if later:
                 tally.add(
                     Verdict.UNKNOWN,
-                    unread.t_ns,
+                    failed_read.t_ns,
                     f"{len(later)} records of {service} were acknowledged after it "
-                    f"was read, and could not be read at {history.at(unread.t_ns)}: {unread.data.get('error')}",
-                    unread,
+                    f"was read, and could not be read at {history.at(failed_read.t_ns)}: {failed_read.data.get('error')}",
+                    failed_read,
                 )
         checked = sum(event.t_ns <= (last_ns or 0) for event in acknowledged)
         note = f"{service}: {checked} acknowledged records are there, once and in order"
@@ -110,14 +115,14 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
     sent = {event.data["id"]: event for event in appends}
     first, newest = min(sent), max(sent) + 1  # one append may be in flight, without an event yet
     records = read.data.get("records") or []
-    at = history.at(read.t_ns)
+    read_at = history.at(read.t_ns)
     end_marker: list[Any] = [None, "", None]
     for (number, text, _), (following, _, _) in pairwise([*records, end_marker]):
         if number is None and (verdict := _judge_line(text, following, sent)) is not Verdict.PASS:
             tally.add(
                 verdict,
                 read.t_ns,
-                f"the ledger of {service}, read at {at}, has a line that nobody wrote: {text!r}",
+                f"the ledger of {service}, read at {read_at}, has a line that nobody wrote: {text!r}",
                 without_records(read),
             )
     written = [(number, node) for number, node, _ in records if number is not None and number >= first]
@@ -126,7 +131,7 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
             tally.add(
                 Verdict.FAIL,
                 read.t_ns,
-                f"record {number} of {service} is there {count} times, read at {at}",
+                f"record {number} of {service} is there {count} times, read at {read_at}",
                 sent.get(number),
                 without_records(read),
             )
@@ -147,7 +152,7 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
             lost[0].t_ns,
             f"{len(lost)} acknowledged records of {service} were lost ({_id_range(lost)}), acknowledged by {nodes} "
             f"from {history.at(lost[0].t_ns)} to {history.at(lost[-1].t_ns)}, missing at "
-            f"{at}{'; ' + allowance.reason if allowance else ''}",
+            f"{read_at}{'; ' + allowance.reason if allowance else ''}",
             *lost[:5],
             without_records(read),
         )
@@ -166,7 +171,7 @@ def _judge_read(history: History, tally: Tally, service: str, appends: list[Even
 
 
 def _judge_line(text: str, following: int | None, sent: dict[int, Event]) -> Verdict:
-    """Judge a line that is not a record and precedes the record ``following``.
+    """Judge a line that is not a record and precedes the record number ``following``.
 
     Zeros may take the place of an unacknowledged append, because an NFS client writes the next record behind the failed
     one. This log cannot show whether an append of an earlier scenario on the same cluster failed.
@@ -181,8 +186,8 @@ def _judge_line(text: str, following: int | None, sent: dict[int, Event]) -> Ver
 def _judge_thinned(history: History, tally: Tally, service: str, known: set[int], read: Event) -> None:
     """Check the records that were acknowledged during a thinned part of the log.
 
-    The log keeps only their first and last number (``fenceline.observe.thin_log``). ``known`` holds the numbers that
-    have an event or are in the ledger.
+    A ``quiet`` event keeps only their first and last number (``fenceline.observe.thin_log``). ``known`` holds the
+    numbers that have an event or are in the ledger.
     """
     for quiet in history.by_kind.get("quiet", ()):
         first, last = quiet.data.get("records", {}).get(service, (1, 0))

@@ -1,4 +1,7 @@
-"""Invariants: one node at a time has a mount or a VIP, and a takeover waits for a release or a fencing."""
+"""Invariants: one node at a time has a mount or a VIP, and a takeover waits for a release or a fencing.
+
+The events ``bmc.request`` and ``bmc.done`` are a request to a node's fence device and the device's reply.
+"""
 
 from __future__ import annotations
 
@@ -208,10 +211,10 @@ def _later(first: Edge, second: Edge) -> Edge:
 
 
 def _judge_claims(history: History, tally: Tally) -> None:
-    """Check ARP claims: none comes from outside the cluster, and a node that lost the address must reacquire it
-    first."""
+    """Check ARP claims: none comes from outside the cluster, and none from a node that has lost the address."""
     owned = {key[1]: intervals for key, intervals in history.intervals_by_key("address")}
     current: dict[str, Event] = {}
+    # By (address, claimer): its last claim, and the rival's claim that superseded it.
     lost: dict[tuple[str, tuple[str, str | None]], tuple[Event, Event]] = {}
     for claim in history.events_of("arp"):
         ip, claimer = str(claim.data.get("ip")), _claimer(claim)
@@ -259,7 +262,8 @@ def _judge_replies(history: History, tally: Tally) -> None:
             lost: dict[str, Event] = {}
             for request in requests_of(history, name, kind):
                 answer = request.event
-                if not request.ok or answer.node is None or (current is not None and current.node == answer.node):
+                is_same_responder = current is not None and current.node == answer.node
+                if not request.ok or answer.node is None or is_same_responder:
                     continue
                 rival = lost.pop(answer.node, None)
                 if (
@@ -298,16 +302,19 @@ def _rival_yielded(history: History, intervals: Iterable[Interval], claim: Event
         for second in intervals
     ):
         return True
-    return any(
-        held.node == claim.node
-        and second.node == rival.node
-        and later_owner_yielded(history, held, second)
-        and second.start.earliest_ns - SECOND <= rival.t_ns <= second.required_end.latest_ns
-        and held.start.latest_ns <= second.start.latest_ns
-        and (held.end is None or held.end.latest_ns >= claim.t_ns)
+    simultaneous = (
+        (held, second)
         for held in intervals
         for second in intervals
+        if held.node == claim.node and second.node == rival.node and later_owner_yielded(history, held, second)
     )
+    for held, second in simultaneous:
+        covers_rival_claim = second.start.earliest_ns - SECOND <= rival.t_ns <= second.required_end.latest_ns
+        was_first = held.start.latest_ns <= second.start.latest_ns
+        is_still_held = held.end is None or held.end.latest_ns >= claim.t_ns
+        if covers_rival_claim and was_first and is_still_held:
+            return True
+    return False
 
 
 def _judge_takeover(history: History, tally: Tally, key: Key, earlier: Interval, later: Interval) -> None:
@@ -323,17 +330,16 @@ def _judge_takeover(history: History, tally: Tally, key: Key, earlier: Interval,
         Ended.RELEASED: "it released it only",
         Ended.OFF: "it was powered off only",
         Ended.PREEMPTED: "its key was taken from the disk only",
-        Ended.VOID: "its agent restarted",
+        Ended.AGENT_RESTARTED: "its agent restarted",
     }[earlier.ended]
     end_time = "" if earlier.end is None else f" at {history.at(earlier.end.latest_ns)}"
     may_settle = from_paused is None or is_handover_pending(history, earlier, later)
-    doubt = (
-        "; but the log ends there"
-        if may_settle
-        else ""
-        if came_after is False
-        else "; within the error bounds it may have been the other way round"
-    )
+    if may_settle:
+        doubt = "; but the log ends there"
+    elif came_after is False:
+        doubt = ""
+    else:
+        doubt = "; within the error bounds it may have been the other way round"
     tally.add(
         Verdict.FAIL if came_after is False and not may_settle else Verdict.UNKNOWN,
         at_ns,

@@ -58,14 +58,9 @@ def failback(history: History) -> CheckResult:
     names = _failback_services(history.topology)
     healthy_spans = _healthy_spans(history) if names else []
     if not healthy_spans:
-        return tally.result(
-            "not judged: "
-            + (
-                "the cluster was never found recovered"
-                if names
-                else "no service fails back by its failover domain alone"
-            )
-        )
+        if names:
+            return tally.result("not judged: the cluster was never found recovered")
+        return tally.result("not judged: no service fails back by its failover domain alone")
     for missing in _missing_failbacks(history, names, healthy_spans):
         if missing.until_ns <= missing.due_ns:
             continue
@@ -121,20 +116,18 @@ def _missing_failbacks(
 def _healthy_spans(history: History) -> list[tuple[int, int]]:
     """Return the spans after a fault in which the cluster was healthy and no new fault began.
 
-    The final recovery check gives the last span. Earlier ones come from the cluster's own status, while no fault had an
-    impact.
+    The final recovery check (the event ``whole``) gives the last span. Earlier ones come from the cluster's own status
+    (``state`` events), while no fault had an impact.
     """
     timeline, spans = impairment_timeline(history), []
-    healthy_ns, first_ns = recovered_ns(history), history.first_fault_ns()
+    healthy_ns, first_fault_ns = recovered_ns(history), history.first_fault_ns()
     since_ns: int | None = None
     for event in history.events_of("state", "fault.begin", "healing", "whole"):
         # A failed action keeps a service off its node until it is cleaned up. A status without resources means that the
         # configuration has not been read yet.
-        is_healthy = (
-            event.kind == "state"
-            and bool(event.data["resources"])
-            and not status_problems(history.topology, event.data)
-            and not unmanaged_problems(history.topology, event.data)
+        has_status = event.kind == "state" and bool(event.data["resources"])
+        is_healthy = has_status and not (
+            status_problems(history.topology, event.data) or unmanaged_problems(history.topology, event.data)
         )
         if not is_healthy and since_ns is not None:
             if all(
@@ -142,20 +135,13 @@ def _healthy_spans(history: History) -> list[tuple[int, int]]:
             ):
                 spans.append((since_ns, event.t_ns))
             since_ns = None
-        elif is_healthy and since_ns is None and first_ns is not None and event.t_ns > first_ns:
+        elif is_healthy and since_ns is None and (first_fault_ns is not None and event.t_ns > first_fault_ns):
             since_ns = event.t_ns
         if event.t_ns == healthy_ns:
             break
     if healthy_ns is not None:
-        spans.append(
-            (
-                healthy_ns,
-                min(
-                    (event.t_ns for event in history.events_of("fault.begin") if event.t_ns > healthy_ns),
-                    default=history.log_end_ns,
-                ),
-            )
-        )
+        later_faults_ns = (event.t_ns for event in history.events_of("fault.begin") if event.t_ns > healthy_ns)
+        spans.append((healthy_ns, min(later_faults_ns, default=history.log_end_ns)))
     return spans
 
 
@@ -167,14 +153,12 @@ def _failback_services(topology: Topology) -> list[str]:
 def _must_fail_back(topology: Topology, name: str) -> bool:
     """Return whether the failover domain alone makes the service ``name`` fail back."""
     stack, service = topology.stack, topology.services[name]
-    return (
-        service.domain.failback
-        and stack.failback_s is not None
-        and "resource-stickiness" not in service.meta
-        and is_independent(topology, name)
-        # A replicated service follows the promoted replica, whatever its failover domain prefers.
-        and not (stack.manages_resources and spans_nodes(topology, name))
+    has_failback = (
+        service.domain.failback and stack.failback_s is not None and "resource-stickiness" not in service.meta
     )
+    # A replicated service follows the promoted replica, whatever its failover domain prefers.
+    follows_replica = stack.manages_resources and spans_nodes(topology, name)
+    return has_failback and is_independent(topology, name) and not follows_replica
 
 
 def _can_regain(history: History, name: str, node: str) -> bool:

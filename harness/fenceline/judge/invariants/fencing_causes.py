@@ -1,6 +1,8 @@
 """Invariants: only legitimate victims of a fault are fenced, and no node is fenced twice for one fault.
 
-These two cover the time from the first fault on. ``healthy_cluster_fences_nobody`` covers the time before it.
+These two cover the time from the first fault on. ``healthy_cluster_fences_nobody`` covers the time before it. The
+events ``bmc.request`` and ``bmc.done`` are a request to a node's fence device and the device's reply. A split is a
+network partition.
 """
 
 from __future__ import annotations
@@ -127,20 +129,19 @@ def fenced_only_for_cause(history: History) -> CheckResult:
     - It became unclean for a fault while it was alone, and no peer has had time to fence it.
     """
     tally = Tally("fenced only for cause")
-    first_ns = history.first_fault_ns()
+    first_fault_ns = history.first_fault_ns()
     causes = Causes(history)
     judged = []
     all_fencings = fencings(history)
     for fencing in all_fencings:
-        if first_ns is None or fencing.requested_ns < first_ns:
+        if first_fault_ns is None or fencing.requested_ns < first_fault_ns:
             continue
         judged.append(fencing.node)
-        returned = _recovered_remark(history, causes, fencing, all_fencings)
-        if (returned or not causes.is_legitimate_victim(fencing.node, fencing.requested_ns)) and not was_frozen(
-            history, fencing.node, fencing.requested_ns
-        ):
+        recovered_remark = _recovered_remark(history, causes, fencing, all_fencings)
+        lacks_cause = recovered_remark or not causes.is_legitimate_victim(fencing.node, fencing.requested_ns)
+        if lacks_cause and not was_frozen(history, fencing.node, fencing.requested_ns):
             doubt = starvation_remark(history, fencing.requested_ns)
-            remark = returned or _no_cause_remark(causes, fencing.node, fencing.requested_ns)
+            remark = recovered_remark or _no_cause_remark(causes, fencing.node, fencing.requested_ns)
             tally.add(
                 Verdict.UNKNOWN if doubt else Verdict.FAIL,
                 fencing.at_ns,
@@ -148,17 +149,15 @@ def fenced_only_for_cause(history: History) -> CheckResult:
                 *fencing.events,
             )
     for event in history.by_kind.get("bmc.request", ()):
-        if (
-            event.data.get("action") in POWER_CUT_ACTIONS
-            and event.node is not None
-            and first_ns is not None
-            and event.t_ns >= first_ns
-            and not causes.is_legitimate_victim(event.node, event.t_ns)
-            and not any(
-                fencing.node == event.node and fencing.requested_ns <= event.t_ns <= fencing.at_ns
-                for fencing in all_fencings
-            )
-        ):
+        if event.data.get("action") not in POWER_CUT_ACTIONS or event.node is None:
+            continue
+        if first_fault_ns is None or event.t_ns < first_fault_ns:
+            continue
+        is_judged_above = any(
+            fencing.node == event.node and fencing.requested_ns <= event.t_ns <= fencing.at_ns
+            for fencing in all_fencings
+        )
+        if not is_judged_above and not causes.is_legitimate_victim(event.node, event.t_ns):
             doubt = starvation_remark(history, event.t_ns)
             tally.add(
                 Verdict.UNKNOWN if doubt else Verdict.FAIL,
@@ -169,13 +168,10 @@ def fenced_only_for_cause(history: History) -> CheckResult:
                 event,
             )
     for event in history.by_kind.get("power.off", ()):
-        if (
-            is_self_shutdown(event)
-            and event.node in history.topology.service_nodes
-            and first_ns is not None
-            and first_ns <= event.t_ns <= history.end_ns
-            and not causes.explains_stop(event.node, event.t_ns)
-        ):
+        if not is_self_shutdown(event) or event.node not in history.topology.service_nodes:
+            continue
+        is_after_first_fault = first_fault_ns is not None and first_fault_ns <= event.t_ns <= history.end_ns
+        if is_after_first_fault and not causes.explains_stop(event.node, event.t_ns):
             verb = "rebooted" if event.data["why"] == "reboot" else "shut down"
             tally.add(
                 Verdict.FAIL,
@@ -193,40 +189,37 @@ def _recovered_remark(history: History, causes: Causes, fencing: Fencing, all_fe
     The node had been off or lost for a fault that has ended, and had been a member again for longer than an earlier
     fencing request could be pending. ``one_fault_one_fencing`` covers nodes that were already fenced for that fault.
     """
-    missed = [
+    absences = [
         (loss.seen.t_ns, loss.back_ns) for loss in member_losses(history) if loss.lost == fencing.node and loss.back_ns
     ]
     gone_ns, back_ns = max(
-        (span for span in (*causes.downtime.get(fencing.node, ()), *missed) if span[1] < fencing.requested_ns),
+        (span for span in (*causes.downtime.get(fencing.node, ()), *absences) if span[1] < fencing.requested_ns),
         key=lambda span: span[1],
         default=(0, 0),
     )
     pending_ns = causes.reaction_ns - round(DECISION_S * SECOND)
     nearby = [cause for cause in causes.faults if cause.begin_ns <= fencing.requested_ns and cause.until_ns >= gone_ns]
     # A node that was never off may still have a stop that fails, or be fenced by a peer that could not do it before.
-    is_pending = (gone_ns, back_ns) in missed and any(
-        fencing.node in cause.impact.victims
-        or cause.impact.disarmed
-        or cause.impact.unfenceable
-        or cause.impact.devices_out
-        for cause in nearby
+    fencing_was_hindered = any(
+        cause.impact.disarmed or cause.impact.unfenceable or cause.impact.devices_out for cause in nearby
     )
-    if (
-        not gone_ns
-        or is_pending
-        or fencing.requested_ns <= max(gone_ns + causes.reaction_ns, back_ns + pending_ns)
-        or any(cause.record.ended_ns is None or cause.record.ended_ns > back_ns + pending_ns for cause in nearby)
-        or any(
-            cause.impact.affects_only_fencing or cause.impact.slower_s or cause.impact.fencing_slower
-            for cause in nearby
-        )
-        or any(
-            other is not fencing and other.node == fencing.node and gone_ns <= other.at_ns < fencing.at_ns
-            for other in all_fencings
-        )
-        or was_detected(history, fencing.node, back_ns + pending_ns, fencing.requested_ns)
-    ):
+    was_victim = any(fencing.node in cause.impact.victims for cause in nearby)
+    is_pending = (gone_ns, back_ns) in absences and (was_victim or fencing_was_hindered)
+    settled_ns = back_ns + pending_ns
+    if not gone_ns or is_pending or fencing.requested_ns <= max(gone_ns + causes.reaction_ns, settled_ns):
         return ""
+    fault_lasted = any(cause.record.ended_ns is None or cause.record.ended_ns > settled_ns for cause in nearby)
+    fencing_was_delayed = any(
+        cause.impact.affects_only_fencing or cause.impact.slower_s or cause.impact.fencing_slower for cause in nearby
+    )
+    was_fenced_already = any(
+        other is not fencing and other.node == fencing.node and gone_ns <= other.at_ns < fencing.at_ns
+        for other in all_fencings
+    )
+    if fault_lasted or fencing_was_delayed or was_fenced_already:
+        return ""
+    if was_detected(history, fencing.node, settled_ns, fencing.requested_ns):
+        return ""  # it was lost again
     return f", though it had been back since {history.at(back_ns)}, and no fault had affected it since"
 
 
@@ -255,22 +248,19 @@ def one_fault_one_fencing(history: History) -> CheckResult:
     """
     tally = Tally("one fault, one fencing", manual_change_spans(history))
     causes = Causes(history)
-    first_ns = history.first_fault_ns()
+    first_fault_ns = history.first_fault_ns()
     all_fencings: list[Fencing] = []
     for fencing in fencings(history):
-        if first_ns is None or fencing.requested_ns < first_ns:
+        if first_fault_ns is None or fencing.requested_ns < first_fault_ns:
             continue
-        targeting = causes.targeting(fencing.node, fencing.requested_ns)
-        splitting = causes.splitting(fencing.node, fencing.requested_ns)
-        degrading = causes.degrading_links(fencing.node, fencing.requested_ns)
+        targeting = causes.targeting_faults(fencing.node, fencing.requested_ns)
+        splitting = causes.splits_against(fencing.node, fencing.requested_ns)
+        degrading = causes.link_degrading_faults(fencing.node, fencing.requested_ns)
         last = next((other for other in reversed(all_fencings) if other.node == fencing.node), None)
         all_fencings.append(fencing)
-        if (
-            last is not None
-            and not fencing.was_off
-            and not (targeting or splitting or degrading)
-            and _is_same_quorum_loss(history, causes, fencing, last)
-        ):
+        has_cause = bool(targeting or splitting or degrading)
+        is_other_cause = fencing.was_off or has_cause
+        if last is not None and not is_other_cause and _is_same_quorum_loss(history, causes, fencing, last):
             tally.add(
                 Verdict.FAIL,
                 fencing.at_ns,
@@ -279,7 +269,7 @@ def one_fault_one_fencing(history: History) -> CheckResult:
                 *last.events,
                 *fencing.events,
             )
-        if not (targeting or splitting or degrading) or (fencing.was_off and last is not None):
+        if not has_cause or (fencing.was_off and last is not None):
             continue  # a device may confirm more than once that a node is off
         if any(last is None or cause.begin_ns > last.at_ns for cause in targeting):
             continue
@@ -341,14 +331,12 @@ def _repeated_self_stops(history: History, causes: Causes) -> Iterator[tuple[Eve
     last: dict[str | None, Event] = {}
     for event in history.events_of("power.off"):
         before, last[event.node] = last.get(event.node), event
-        if (
-            before is not None
-            and is_self_shutdown(event)
-            and event.node in history.topology.service_nodes
-            and event.t_ns <= history.end_ns
-            and causes.explains_stop(event.node, event.t_ns)
-            and not any(before.t_ns < cause.begin_ns <= event.t_ns for cause in causes.faults)
-        ):
+        if before is None or not is_self_shutdown(event):
+            continue
+        if event.node not in history.topology.service_nodes or event.t_ns > history.end_ns:
+            continue
+        has_new_fault = any(before.t_ns < cause.begin_ns <= event.t_ns for cause in causes.faults)
+        if not has_new_fault and causes.explains_stop(event.node, event.t_ns):
             yield event, before
 
 
@@ -357,7 +345,7 @@ def _is_same_quorum_loss(history: History, causes: Causes, fencing: Fencing, las
 
     A node that boots without quorum must wait for it, and not reset itself in a loop.
     """
-    faults = causes.removing_quorum(fencing.node, fencing.requested_ns)
+    faults = causes.quorum_removing_faults(fencing.node, fencing.requested_ns)
     return (
         bool(faults)
         and all(cause.begin_ns <= last.at_ns for cause in faults)
@@ -371,7 +359,7 @@ def _is_same_quorum_loss(history: History, causes: Causes, fencing: Fencing, las
 def _max_explained_fencings(degrading: list[Cause], duration_ns: int) -> float:
     """Return how many fencings the packet loss explains within ``duration_ns``: the 99.9 % Poisson quantile.
 
-    There is no limit if one of the faults does not declare how often members lose each other.
+    There is no limit if a fault does not declare how often per minute members lose each other (``apart_a_minute``).
     """
     if any(not cause.impact.apart_a_minute for cause in degrading):
         return math.inf
@@ -396,6 +384,8 @@ def _conflicting_fencing(
         return last
     before = [other for other in all_fencings if other.requested_ns >= split.cut_ns and split.may_exclude(other.node)]
     gone = {other.node for other in before} | {fencing.node}
-    if any(not gone & side for side in split.sides) or all(fencing.requested_ns <= other.at_ns for other in before):
+    side_is_intact = any(not gone & side for side in split.sides)
+    is_fence_race = all(fencing.requested_ns <= other.at_ns for other in before)
+    if side_is_intact or is_fence_race:
         return None
     return before[-1]

@@ -1,4 +1,8 @@
-"""Invariant: a service moves, restarts or stops only for a cause, and only once for each cause."""
+"""Invariant: a service moves, restarts or stops only for a cause, and only once for each cause.
+
+A cause is a fault or a network partition (``Split``) to which the cluster may still be reacting. An interruption is a
+time in which no node ran all resources of the service.
+"""
 
 from __future__ import annotations
 
@@ -83,15 +87,15 @@ def moved_only_for_cause(history: History) -> CheckResult:
                 if is_expected(history, name, interruption.begin_ns):
                     continue
                 count += 1
-                objection = _objection(history, causes, timeline, used, interruption)
-                if objection is not None and not was_frozen(
+                violation = _violation_reason(history, causes, timeline, used, interruption)
+                if violation is not None and not was_frozen(
                     history, interruption.old_owner, interruption.begin_ns, interruption.service
                 ):
                     doubt = starvation_remark(history, interruption.begin_ns)
                     tally.add(
                         Verdict.UNKNOWN if doubt else Verdict.FAIL,
                         interruption.begin_ns,
-                        f"{_describe(history, interruption)} {objection}{doubt}",
+                        f"{_describe(history, interruption)} {violation}{doubt}",
                         *interruption.events,
                     )
     notes.append(f"{count} interruptions, each with a cause of its own" if count else "nothing was interrupted")
@@ -103,13 +107,14 @@ def was_frozen(history: History, node: str, ns: int, service: str | None = None)
 
     Its monitor then times out, and so does the stop that follows. With ``service``, consider only that service.
     """
-    checked_ns = _monitor_timeout_ns(history.topology)
-    return any(
-        service in (None, name)
-        and loss.survivor == node
-        and loss.seen.t_ns + checked_ns <= min(ns, loss.until_ns(history))
-        and ns <= loss.until_ns(history) + checked_ns
+    monitor_timeout_ns = _monitor_timeout_ns(history.topology)
+    freezes = (
+        (loss.seen.t_ns, loss.until_ns(history))
         for name, loss in cluster_fs_losses(history)
+        if service in (None, name) and loss.survivor == node
+    )
+    return any(
+        begin_ns + monitor_timeout_ns <= min(ns, end_ns) and ns <= end_ns + monitor_timeout_ns for begin_ns, end_ns in freezes
     )
 
 
@@ -121,7 +126,7 @@ def _describe(history: History, interruption: Interruption) -> str:
     return f"{text} and {how} from {history.at(interruption.required_end_ns)},"
 
 
-def _objection(
+def _violation_reason(
     history: History,
     causes: Causes,
     timeline: list[tuple[int, Impairment]],
@@ -137,16 +142,15 @@ def _objection(
         return None  # it was only paused, and then continued
     reasons = list(_possible_causes(history, causes, interruption))
     # The interruption uses up every active cause, so the list must not short-circuit.
-    if (
-        any([_use_cause(history, used, cause, interruption) for cause in reasons])
-        or interruption.how in (LostBy.OFF, LostBy.UNKNOWN)
-        or _is_exempt(history, causes, timeline, interruption)
-        or _lost_quorum(history, causes, interruption)
-        or _followed_dependency(history, interruption)
-        or _made_room(history, causes, interruption)
-    ):
+    has_unused_cause = any([_use_cause(history, used, cause, interruption) for cause in reasons])
+    stopped_with_machine = interruption.how in (LostBy.OFF, LostBy.UNKNOWN)
+    if has_unused_cause or stopped_with_machine:
         return None
-    before = next(iter(reasons), None)
+    if _is_exempt(history, causes, timeline, interruption) or _lost_quorum(history, causes, interruption):
+        return None
+    if _followed_dependency(history, interruption) or _made_room(history, causes, interruption):
+        return None
+    used_cause = next(iter(reasons), None)
     interruption = _as_intended(history, causes, interruption)
     returned = _return_event(history, causes, interruption)
     failback_trigger = (
@@ -161,8 +165,8 @@ def _objection(
     ):
         used.left[key] = {interruption.old_owner}
         return None
-    if before is not None:
-        return f"though {before.title} had interrupted it already"
+    if used_cause is not None:
+        return f"though {used_cause.title} had interrupted it already"
     if returned is not None:
         return (
             f"without a cause: {interruption.new_owner} had returned at {history.at(returned.t_ns)}, and its "
@@ -179,14 +183,13 @@ def _objection(
 
 def _was_released(history: History, interruption: Interruption) -> bool:
     """Return whether the old owner released a resource of the service during the interruption."""
-    return any(
-        held.node == interruption.old_owner
-        and held.ended is Ended.RELEASED
-        and held.end is not None
-        and interruption.begin_ns < held.end.latest_ns <= (interruption.end_ns or history.log_end_ns)
+    release_times_ns = (
+        held.end.latest_ns
         for key in ownership_keys(history, interruption.service)
         for held in history.facts.get(key, ())
+        if held.node == interruption.old_owner and held.ended is Ended.RELEASED and held.end is not None
     )
+    return any(interruption.begin_ns < ns <= (interruption.end_ns or history.log_end_ns) for ns in release_times_ns)
 
 
 def _use_cause(history: History, used: _UsedCauses, cause: Cause | Split, interruption: Interruption) -> bool:
@@ -194,11 +197,10 @@ def _use_cause(history: History, used: _UsedCauses, cause: Cause | Split, interr
     left, restarted = used.left.setdefault(cause.id, set()), used.restarted.setdefault(cause.id, set())
     # A split is decided once the service has left one side. If both sides ran it, one must give it up when they merge.
     lost_carrier = isinstance(cause, Split) and _lost_carrier(history, interruption)
-    must_leave = (
-        not left or _had_two_owners(history, interruption) or lost_carrier
-        if isinstance(cause, Split)
-        else cause.displaces(interruption.service, interruption.old_owner)
-    )
+    if isinstance(cause, Split):
+        must_leave = not left or _had_two_owners(history, interruption) or lost_carrier
+    else:
+        must_leave = cause.displaces(interruption.service, interruption.old_owner)
     if interruption.new_owner == interruption.old_owner:
         if restarted or (left and not lost_carrier):
             return False
@@ -230,7 +232,7 @@ def _had_two_owners(history: History, interruption: Interruption) -> bool:
 
 
 def _lost_carrier(history: History, interruption: Interruption) -> bool:
-    """Return whether a link of the owning director went down. VRRP then releases the address at once."""
+    """Return whether a link of the owning keepalived node went down. VRRP then releases the address at once."""
     return history.topology.stack.moves_addresses_only and any(
         event.node == interruption.old_owner and interruption.owned_since_ns <= event.t_ns <= interruption.begin_ns
         for event in history.events_of("link.down")
@@ -281,12 +283,10 @@ def _lost_quorum(history: History, causes: Causes, interruption: Interruption) -
     earliest_ns = max(interruption.moving_since_ns, _stop_begun_ns(history, interruption) - causes.reaction_ns)
     for event in history.events_of("quorum"):
         seen = frozenset(event.data.get("members") or ())
-        if (
-            event.data["quorate"]
-            or not seen
-            or interruption.old_owner in members - {event.node}
-            or not earliest_ns <= event.t_ns <= interruption.begin_ns + event.late_ns
-        ):
+        if event.data["quorate"] or not seen:
+            continue
+        is_owners_view = interruption.old_owner not in members - {event.node}
+        if not is_owners_view or not earliest_ns <= event.t_ns <= interruption.begin_ns + event.late_ns:
             continue
         if not has_quorum(topology, causes.impact_at(event.t_ns), seen) and all(
             causes.explains_stop(node, event.t_ns) for node in members - seen
@@ -335,9 +335,9 @@ def _made_room(history: History, causes: Causes, interruption: Interruption) -> 
             ineligible = {other_interruption.old_owner} | {
                 node for cause in reasons for node in topology.service_nodes if cause.displaces(name, node)
             }
-            if any(_is_move_to(cause, name, interruption.old_owner) for cause in reasons) or (
-                reasons and set(topology.preferred_nodes(name)) - ineligible == {interruption.old_owner}
-            ):
+            was_moved_here = any(_is_move_to(cause, name, interruption.old_owner) for cause in reasons)
+            had_no_other_node = set(topology.preferred_nodes(name)) - ineligible == {interruption.old_owner}
+            if was_moved_here or (reasons and had_no_other_node):
                 return True
     return False
 
@@ -367,12 +367,12 @@ def _possible_causes(history: History, causes: Causes, interruption: Interruptio
             may_hang = _may_hang_monitors(topology, related, interruption.old_owner, impact, in_place=in_place)
             since_ns = max(cause.begin_ns, stopped_ns - (_monitor_timeout_ns(topology) if may_hang else 0))
         if _was_deferred(causes, related, cause, interruption.begin_ns) or any(
-            causes.lasts(cause, node, since_ns) for node in machines if node is not None
+            causes.applies_to(cause, node, since_ns) for node in machines if node is not None
         ):
             yield cause
     yield from (
         split
-        for split in causes.splitting(interruption.old_owner, interruption.begin_ns)
+        for split in causes.splits_against(interruption.old_owner, interruption.begin_ns)
         if not _was_split_decided(history, split, interruption)
     )
 
@@ -502,13 +502,17 @@ def _expired_failure_event(history: History, causes: Causes, interruption: Inter
     """Return the event of the service's last failure on the new owner, if the cluster forgets failures by itself."""
     if not history.topology.stack.clears_failures(history.topology, interruption.service):
         return None
-    failures = (
+    releases_on_new_owner = (
         before
         for before in interruptions(history, interruption.service)
         if before.old_owner == interruption.new_owner
         and before.how is LostBy.RELEASED
         and before.begin_ns < interruption.begin_ns
-        and before.events
+    )
+    failures = (
+        before
+        for before in releases_on_new_owner
+        if before.events
         and not any(
             _is_move_to(cause, interruption.service, before.new_owner) for cause in causes.active_at(before.begin_ns)
         )

@@ -1,4 +1,9 @@
-"""Invariant: a service that is required to run is back within its failover budget."""
+"""Invariant: a service that is required to run is back within its failover budget.
+
+The budget is the longest outage that the topology allows after a fault. A service is exempt while the active faults
+leave too little of the cluster to run it. ``timeline`` is the combined impact of those faults over time, and
+``Outage.plus_minus`` is the error bound of an outage in seconds.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ from fenceline.judge.exemptions.causes import Causes
 from fenceline.judge.exemptions.expected_outages import expected_outages, unexpected_outages
 from fenceline.judge.exemptions.host_load import NEGLIGIBLE_S, host_delay_s
 from fenceline.judge.exemptions.survivability import affects_service, exemption_reason, legitimate_victims, spans_nodes
-from fenceline.judge.exemptions.survivability import surviving_partitions as quorate_parts
+from fenceline.judge.exemptions.survivability import surviving_partitions
 from fenceline.judge.invariants.partial_outages import judge_partial_outages
 from fenceline.judge.invariants.unexplained_outages import judge_each_node, judge_unexplained_outages
 from fenceline.judge.registry import invariant
@@ -56,13 +61,13 @@ def liveness(history: History) -> CheckResult:
     between one fault (or healing) and the next share one budget. A fault without impact does not start a new budget.
     """
     tally = Tally("liveness at the end")
-    client_outages, unacknowledged, incomplete = outages(history), write_outages(history), ownership_outages(history)
+    client_outages, unacknowledged, unowned = outages(history), write_outages(history), ownership_outages(history)
     expected = expected_outages(history)
     timeline, causes = impairment_timeline(history), Causes(history)
     notes = []
     for name, service in history.topology.services.items():
         if not serves_clients(service):
-            notes += _judge_unprobed(history, tally, name, incomplete, timeline)
+            notes += _judge_unprobed(history, tally, name, unowned, timeline)
             continue
         required = unexpected_outages(history, (outage for outage in client_outages if outage.service == name))
         if name in expected:
@@ -77,7 +82,7 @@ def liveness(history: History) -> CheckResult:
         judge_unexplained_outages(history, tally, required, causes, timeline, slowdown(history))
         for outage in unexpected_outages(history, (outage for outage in unacknowledged if outage.service == name)):
             _judge_outage(history, tally, outage, timeline, "acknowledged no record")
-        for outage in unexpected_outages(history, (outage for outage in incomplete if outage.service == name)):
+        for outage in unexpected_outages(history, (outage for outage in unowned if outage.service == name)):
             _judge_outage(history, tally, outage, timeline, "was fully running on no node")
         if service.active == "all" and name not in expected:
             judge_each_node(history, tally, name, causes, slowdown(history))
@@ -153,15 +158,13 @@ def _judge_unprobed(
     ]
     if exemptions:
         return [f"{name} is exempt: {exemption}" for exemption in dict.fromkeys(exemptions)]
-    return (
-        [
-            f"{name}, which no client can probe, was on a node again within "
-            f"{max(outage.seconds for outage in required):.3f} s, budget "
-            f"{history.topology.services[name].failover_budget:g} s"
-        ]
-        if required
-        else []
-    )
+    if not required:
+        return []
+    return [
+        f"{name}, which no client can probe, was on a node again within "
+        f"{max(outage.seconds for outage in required):.3f} s, budget "
+        f"{history.topology.services[name].failover_budget:g} s"
+    ]
 
 
 def _judge_outage(
@@ -208,15 +211,13 @@ def _unfenced_remark(history: History, outage: Outage, until_ns: int) -> str:
     topology, node = history.topology, outage.owner_before
     if topology.fencing.method == "none" or node not in topology.service_nodes:
         return ""
-    is_missed = any(
-        event.node != node
-        and event.data.get("quorate")
-        and node not in (event.data.get("members") or ())
-        and outage.start_ns <= event.t_ns <= until_ns
-        for event in history.by_kind.get("quorum", ())
+    quorate_views = (event for event in history.by_kind.get("quorum", ()) if event.data.get("quorate"))
+    was_lost = any(
+        event.node != node and node not in (event.data.get("members") or ()) and outage.start_ns <= event.t_ns <= until_ns
+        for event in quorate_views
     )
     is_fenced, refused = fencing_outcome(history, node, outage.start_ns, until_ns)
-    return f"; its owner {node} was lost and never fenced{refused}" if is_missed and not is_fenced else ""
+    return f"; its owner {node} was lost and never fenced{refused}" if was_lost and not is_fenced else ""
 
 
 def _judge_span(
@@ -284,9 +285,8 @@ def _judge_incidents(
             incidents[bisect_right(incident_starts, outage.start_ns + LONG_GAP_NS)].append(outage)
     for incident in incidents.values():
         first, last = incident[0], incident[-1]
-        seconds, error = (
-            sum(getattr(outage, attribute) for outage in incident) for attribute in ("seconds", "plus_minus")
-        )
+        seconds = sum(outage.seconds for outage in incident)
+        error = sum(outage.plus_minus for outage in incident)
         limit_s = history.topology.services[first.service].failover_budget + max(
             _declared_delay_s(outage, outage.end_ns or history.end_ns, timeline) for outage in incident
         )
@@ -391,8 +391,7 @@ def _unclean_nodes(history: History, begin_ns: int, end_ns: int) -> frozenset[st
 def _recovery_s(
     history: History, outage: Outage, exempt_until_ns: int, timeline: list[tuple[int, Impairment]]
 ) -> float:
-    """Return the time that the cluster gets in addition to the budget after an exemption that ended at
-    ``exempt_until_ns``.
+    """Return the time that the cluster gets in addition to the budget after an exemption has ended.
 
     Operations that were started in vain must time out first: a monitor and a stop, or the fencing of a node that could
     not be fenced. If quorum was lost, that time starts when quorum is back, and the total is capped at
@@ -418,7 +417,7 @@ def _recovery_s(
         common_impacts.MONITOR_TIMEOUT_S + topology.stack.action_timeout_s,
         topology.fencing.timeout * len(topology.fencing.effective_levels),
     )
-    if all(quorate_parts(topology, impact) for impact in impacts):
+    if all(surviving_partitions(topology, impact) for impact in impacts):
         return timeout_s
     formed_ns = history.first_quorate_ns(exempt_until_ns)
     return min(

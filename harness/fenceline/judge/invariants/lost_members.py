@@ -157,19 +157,19 @@ def _allowed_ns(
 
     Without ``concurrent-fencing``, which is off by default, Pacemaker fences lost nodes one after the other.
     """
-    missed = {
+    awaiting_fencing = {
         other.lost
         for other in all_losses
         if other.survivor == loss.survivor and other.seen.t_ns <= begin_ns < other.until_ns(history)
     } | {loss.lost}
     impacts = [impairment.impact for _, impairment in impairments_during(timeline, begin_ns, history.log_end_ns)]
     slower_s = max(
-        impact.slower_s + sum(seconds for node, seconds in impact.fencing_slower if node in missed)
+        impact.slower_s + sum(seconds for node, seconds in impact.fencing_slower if node in awaiting_fencing)
         for impact in impacts
     )
     if loss.lost not in history.topology.cluster_nodes:
         slower_s += CONNECTION_TIMEOUT_S
-    return round((len(missed) * fencing_within_s(history.topology) + slower_s) * slowdown(history) * SECOND)
+    return round((len(awaiting_fencing) * fencing_within_s(history.topology) + slower_s) * slowdown(history) * SECOND)
 
 
 def _required_spans(history: History, loss: Loss, timeline: list[tuple[int, Impairment]]) -> Iterator[tuple[int, int]]:
@@ -204,25 +204,25 @@ def _required_spans(history: History, loss: Loss, timeline: list[tuple[int, Impa
 def _is_safe(history: History, loss: Loss, until_ns: int) -> bool:
     """Return whether the lost node was fenced, had rebooted or was back by ``until_ns``.
 
+    It also counts as fenced if a fault makes the cluster treat it so (``said_off``), as a manual confirmation does.
     With SBD, no device confirms the fencing of a node that is not running. The poison pill is the only evidence.
     """
     begin_ns = earliest_confirmation_ns(history, loss.lost, loss.seen)
-    return (
-        loss.back_ns is not None
-        and loss.back_ns <= until_ns
-        or fencing_outcome(history, loss.lost, begin_ns, until_ns)[0]
-        or any(
-            off.value == OFF
-            and begin_ns <= off.start.latest_ns
-            and off.end is not None
-            and off.end.latest_ns <= until_ns
-            for off in history.power.get(loss.lost, ())
-        )
-        or any(
-            loss.lost in record.impact.said_off and begin_ns <= (record.injected_ns or 0) <= until_ns
-            for record in fault_records(history)
-        )
-        or SBD in history.topology.fencing.devices
+    is_back = loss.back_ns is not None and loss.back_ns <= until_ns
+    is_fenced, _ = fencing_outcome(history, loss.lost, begin_ns, until_ns)
+    has_rebooted = any(
+        begin_ns <= off.start.latest_ns and off.end.latest_ns <= until_ns
+        for off in history.power.get(loss.lost, ())
+        if off.value == OFF and off.end is not None
+    )
+    if is_back or is_fenced or has_rebooted:
+        return True
+    is_declared_off = any(
+        loss.lost in record.impact.said_off and begin_ns <= (record.injected_ns or 0) <= until_ns
+        for record in fault_records(history)
+    )
+    return is_declared_off or (
+        SBD in history.topology.fencing.devices
         and not history.ran_throughout(loss.lost, loss.seen.t_ns, until_ns)
         and _has_poison_pill(history, loss, until_ns)
     )
@@ -236,27 +236,21 @@ def _has_poison_pill(history: History, loss: Loss, until_ns: int) -> bool:
     """
     luns = history.topology.fencing.required_sbd.luns
     writes = history.by_kind.get("write", ())
-    return (
-        not luns
-        or not writes
-        or "quiet" in history.by_kind
-        or any(
-            event.data.get("lun") in luns
-            and event.node != loss.lost
-            and loss.seen.t_ns - loss.seen.late_ns - CONFIRMATION_TOLERANCE_NS <= event.t_ns <= until_ns
-            for event in writes
-        )
+    if not luns or not writes or "quiet" in history.by_kind:
+        return True
+    since_ns = loss.seen.t_ns - loss.seen.late_ns - CONFIRMATION_TOLERANCE_NS
+    return any(
+        event.data.get("lun") in luns and event.node != loss.lost and since_ns <= event.t_ns <= until_ns
+        for event in writes
     )
 
 
 def _is_postponed(topology: Topology, loss: Loss, impact: Impact) -> bool:
     """Return whether ``impact`` exempts ``loss.survivor`` from fencing for now."""
-    return (
-        loss.survivor in impact.lost | impact.left | impact.victims
-        or loss.lost in impact.said_off
-        or bool(impact.unmanaged or impact.unmanaged_on)
-        or _fencing_fails(topology, loss, impact)
-    )
+    survivor_is_affected = loss.survivor in impact.lost | impact.left | impact.victims
+    is_unmanaged = bool(impact.unmanaged or impact.unmanaged_on)
+    is_not_needed = loss.lost in impact.said_off or is_unmanaged
+    return survivor_is_affected or is_not_needed or _fencing_fails(topology, loss, impact)
 
 
 def _fencing_fails(topology: Topology, loss: Loss, impact: Impact) -> bool:
@@ -277,16 +271,11 @@ def _is_given_up(history: History, loss: Loss, until_ns: int, timeline: list[tup
         for ns, end_ns, impairment in spans
         if _fencing_fails(history.topology, loss, impairment.impact)
     )
-    refused = sum(
-        event.data.get("action") in POWER_CUT_ACTIONS
-        and not event.data.get("ok")
-        and event.node == loss.lost
-        and loss.seen.t_ns <= event.t_ns <= until_ns
+    refusals = sum(
+        event.data.get("action") in POWER_CUT_ACTIONS and not event.data.get("ok")
         for event in history.by_kind.get("bmc.done", ())
+        if event.node == loss.lost and loss.seen.t_ns <= event.t_ns <= until_ns
     )
-    return (
-        any(loss.lost in impairment.impact.left for _, _, impairment in spans)
-        or failing_ns > _GIVEN_UP_S * SECOND
-        or failing_ns > 0
-        and refused >= _MAX_ATTEMPTS
-    )
+    left_cleanly = any(loss.lost in impairment.impact.left for _, _, impairment in spans)
+    has_used_all_attempts = failing_ns > 0 and refusals >= _MAX_ATTEMPTS
+    return left_cleanly or failing_ns > _GIVEN_UP_S * SECOND or has_used_all_attempts

@@ -29,7 +29,7 @@ from fenceline.model.verdict import CheckResult, Verdict
 #: sees itself alone, they merge, and one of these rounds fails and is repeated.
 _ROUNDS = 5
 #: This many consecutive memberships without a cause are a violation.
-_TOO_MANY = 3
+_MIN_BURST_LENGTH = 3
 #: If two status queries are further apart than this, nothing is known about the time between them.
 _MAX_QUERY_GAP_NS = 30 * SECOND
 #: The default failover budget, used for a topology without services.
@@ -60,15 +60,15 @@ def membership_settles(history: History) -> CheckResult:
     if round_s is None:
         return tally.result(f"{history.topology.stack.kind} has no membership")
     allowed_ns = round(_ROUNDS * round_s * SECOND * slowdown(history))
-    cause_spans, faults = _cause_spans(history), Causes(history)
+    cause_spans, causes = _cause_spans(history), Causes(history)
     formed = 0
     for node in history.topology.cluster_nodes:
         changes = _membership_changes(history, node)
         formed = max(formed, len(changes))
-        unforced = [event for event in changes if _is_unforced(event, cause_spans, allowed_ns)]
-        _judge_exclusions(history, tally, node, changes, unforced, allowed_ns, faults)
-        for burst in _bursts(unforced, allowed_ns):
-            if len(burst) < _TOO_MANY:
+        unexplained = [event for event in changes if _is_unexplained(event, cause_spans, allowed_ns)]
+        _judge_exclusions(history, tally, node, changes, unexplained, allowed_ns, causes)
+        for burst in _bursts(unexplained, allowed_ns):
+            if len(burst) < _MIN_BURST_LENGTH:
                 continue
             doubt = _host_delay_remark(history, burst)
             period_s = (burst[-1].t_ns - burst[0].t_ns) / SECOND / (len(burst) - 1)
@@ -88,14 +88,14 @@ def _judge_exclusions(
     tally: Tally,
     node: str,
     changes: list[Event],
-    unforced: list[Event],
+    unexplained: list[Event],
     allowed_ns: int,
-    faults: Causes,
+    causes: Causes,
 ) -> None:
     """Check that ``node`` does not exclude a running member without a cause for longer than the settling time.
 
-    A glitch is over by then, and a lost node should have been fenced. "whole again" reports a cluster that does not
-    recover after the healing.
+    A glitch is over by then, and a lost node should have been fenced. If the final recovery check (the event ``whole``)
+    failed, the recovery invariant reports that, and this check ends where the healing began.
     """
     checked_until_ns = next(
         (
@@ -106,7 +106,7 @@ def _judge_exclusions(
         history.log_end_ns,
     )
     views = [event for event in history.by_kind.get("quorum", ()) if event.node == node]
-    # comparing by value takes half a minute for thousands
+    # By identity, because comparing thousands of events by value takes half a minute.
     indexes = {id(event): index for index, event in enumerate(views)}
     for event in changes:
         index = indexes[id(event)]
@@ -121,7 +121,7 @@ def _judge_exclusions(
                 history.events[-1],
             )
             since_ns = _unexplained_since_ns(
-                history, faults, (node, gone), event, min(back.t_ns, checked_until_ns), allowed_ns, event in unforced
+                history, causes, (node, gone), event, min(back.t_ns, checked_until_ns), allowed_ns, event in unexplained
             )
             if since_ns is None:
                 continue
@@ -137,18 +137,18 @@ def _judge_exclusions(
 
 
 def _unexplained_since_ns(
-    history: History, faults: Causes, pair: tuple[str, str], missed: Event, end_ns: int, allowed_ns: int, at_once: bool
+    history: History, faults: Causes, pair: tuple[str, str], exclusion: Event, end_ns: int, allowed_ns: int, began_unexplained: bool
 ) -> int | None:
     """Return since when the first node of ``pair`` excluded the second without a cause, for longer than allowed.
 
-    That is the time of ``missed`` if ``at_once`` is set, or else the end of a cause. Return None if there is no such
-    time, or if one of the nodes went off first and has to rejoin.
+    That is the time of ``exclusion`` if ``began_unexplained`` is set, or else the end of a cause. Return None if there
+    is no such time, or if one of the nodes went off first and has to rejoin.
     """
     off_ns = min(
         (
             event.t_ns
             for event in history.by_kind.get("power.off", ())
-            if event.node in pair and event.t_ns >= missed.t_ns
+            if event.node in pair and event.t_ns >= exclusion.t_ns
         ),
         default=end_ns,
     )
@@ -157,9 +157,9 @@ def _unexplained_since_ns(
         {cause.until_ns + 1 for cause in causes}
         | {back_ns + faults.reaction_ns + 1 for node in pair for _, back_ns in faults.downtime.get(node, ())}
     )
-    for ns in (*([missed.t_ns] if at_once else []), *ends):
+    for ns in (*([exclusion.t_ns] if began_unexplained else []), *ends):
         if (
-            missed.t_ns <= ns < min(end_ns, off_ns) - allowed_ns
+            exclusion.t_ns <= ns < min(end_ns, off_ns) - allowed_ns
             and _may_hear(history, faults, pair, ns)
             and all(
                 history.ran_throughout(node, ns, ns + allowed_ns) and not faults.explains_stop(node, ns)
@@ -179,9 +179,7 @@ def _may_hear(history: History, faults: Causes, pair: tuple[str, str], ns: int) 
 
 
 def _membership_changes(history: History, node: str) -> list[Event]:
-    """Return the events in which ``node`` saw a new membership. The start and stop of its stack count as causes
-    instead.
-    """
+    """Return the events in which ``node`` saw a new membership, except for the start and stop of its stack."""
     changes = []
     for before, current in pairwise(event for event in history.by_kind.get("quorum", ()) if event.node == node):
         if before.data.get("members") and current.data.get("members") and _membership(before) != _membership(current):
@@ -230,7 +228,7 @@ def _cause_spans(history: History) -> list[tuple[int, int]]:
     return spans
 
 
-def _is_unforced(event: Event, causes: Iterable[tuple[int, int]], allowed_ns: int) -> bool:
+def _is_unexplained(event: Event, causes: Iterable[tuple[int, int]], allowed_ns: int) -> bool:
     early_ns = event.t_ns - event.late_ns
     return not any(begin_ns <= event.t_ns and early_ns <= until_ns + allowed_ns for begin_ns, until_ns in causes)
 
@@ -274,7 +272,7 @@ def cluster_answers(history: History) -> CheckResult:
     longest_s = 0.0
     for silence in _silences(history):
         begin_ns = max(int(silence[0].data.get("asked_ns", silence[0].t_ns)), ready_ns)
-        begin_ns = max(begin_ns, _nobody_left_until(history, begin_ns, silence[-1].t_ns))
+        begin_ns = max(begin_ns, _all_down_until_ns(history, begin_ns, silence[-1].t_ns))
         seconds = (silence[-1].t_ns - begin_ns) / SECOND
         longest_s = max(longest_s, seconds)
         allowed_s = budget_s + sum(
@@ -325,7 +323,7 @@ def _silences(history: History) -> list[list[Event]]:
     return silences
 
 
-def _nobody_left_until(history: History, begin_ns: int, end_ns: int) -> int:
+def _all_down_until_ns(history: History, begin_ns: int, end_ns: int) -> int:
     """Return the last time within the span at which all members were down or had left, or 0 if there was none."""
     members = set(history.topology.cluster_nodes)
     until_ns = 0

@@ -58,7 +58,7 @@ def _failure_periods(history: History, name: str) -> Iterator[tuple[int, int, in
     ready_ns = history.ready_ns() or history.start_ns
     requests = [request for request in availability_requests(history, name) if request.sent_ns > ready_ns]
     good = sorted(request.t_ns for request in requests if not _is_lost(request))
-    periods: list[list[int]] = []
+    periods: list[list[int]] = []  # [start, end, number of failed requests]
     for sent_ns in sorted(request.sent_ns for request in requests if _is_lost(request)):
         next_good = bisect_right(good, sent_ns)
         if not 0 < next_good < len(good) or good[next_good] - good[next_good - 1] > SLOW_NS:

@@ -64,19 +64,19 @@ def placement(history: History) -> CheckResult:
 
 
 def _sync_group_peers(topology: Topology, name: str) -> Iterator[str]:
-    """Yield the services in the same VRRP sync group as ``name``. Each pair is yielded for only one of its two
-    names."""
+    """Yield the services in the same VRRP sync group as ``name``. Each pair is yielded for only one of the two."""
     if topology.stack.moves_addresses_only:
         yield from (other for other in topology.stack.moved_with(topology, name) if other > name)
 
 
 def _service_intervals(history: History, name: str, last: bool = False) -> tuple[Interval, ...]:
+    """Return the intervals of the service's first observable resource, or of its ``last`` one."""
     keys = resource_keys(history.topology.services[name])
     return history.facts.get(keys[-1 if last else 0], ()) if keys else ()
 
 
 def _is_new(history: History, interval: Interval) -> bool:
-    """Return whether the start of ``interval`` was observed, as opposed to being part of the baseline."""
+    """Return whether the start of ``interval`` was observed, and was not just part of the agent's initial report."""
     return interval.start.event is not None and interval.start.latest_ns > history.start_ns + BASELINE_NS
 
 
@@ -124,9 +124,7 @@ def _began_during(interval: Interval, held: Interval) -> bool | None:
 
 
 def _judge_domain(history: History, tally: Tally, name: str) -> None:
-    """Check that no resource of the service is outside its restricted domain. Ports are ignored: another program may
-    use them.
-    """
+    """Check that the service stays in its restricted domain. Ports are ignored: another program may use them."""
     outside = set(history.topology.service_nodes) - set(history.topology.preferred_nodes(name))
     for key in (key for key in ownership_keys(history, name) if key[0] != "listen"):
         for held in (interval for interval in history.facts.get(key, ()) if interval.node in outside):
@@ -155,13 +153,13 @@ def _judge_apart(history: History, tally: Tally, name: str, other: str) -> None:
 
 
 def _judge_colocation(history: History, tally: Tally, name: str, other: str) -> None:
-    beside = _service_intervals(history, other)
+    other_intervals = _service_intervals(history, other)
     for held in _service_intervals(history, name):
-        for other_held in beside:
+        for other_held in other_intervals:
             if other_held.node == held.node:
                 continue
             for begin_ns, end_ns in _separated_spans(
-                history, held, other_held, [interval for interval in beside if interval.node == held.node]
+                history, held, other_held, [interval for interval in other_intervals if interval.node == held.node]
             ):
                 if end_ns - begin_ns >= MAX_SPLIT_NS:
                     tally.add(
@@ -175,14 +173,14 @@ def _judge_colocation(history: History, tally: Tally, name: str, other: str) -> 
 
 
 def _separated_spans(
-    history: History, held: Interval, other_held: Interval, beside: list[Interval]
+    history: History, held: Interval, other_held: Interval, colocated: list[Interval]
 ) -> Iterator[tuple[int, int]]:
-    """Yield the spans in which both intervals certainly lasted, outside the intervals ``beside``."""
+    """Yield the spans in which both intervals certainly lasted, outside the intervals ``colocated``."""
     begin_ns = max(held.start.latest_ns, other_held.start.latest_ns)
     end_ns = min(
         (edge.earliest_ns for edge in (held.end, other_held.end) if edge is not None), default=history.log_end_ns
     )
-    for gap in sorted(beside, key=lambda interval: interval.start.earliest_ns):
+    for gap in sorted(colocated, key=lambda interval: interval.start.earliest_ns):
         if gap.start.earliest_ns > begin_ns:
             yield begin_ns, min(gap.start.earliest_ns, end_ns)
         begin_ns = max(begin_ns, gap.end.latest_ns if gap.end is not None else end_ns)

@@ -101,11 +101,10 @@ def _false_quorum_intervals(history: History) -> list[Interval]:
             members = frozenset(event.data.get("members") or ())
             # ``has_seen_all`` is reset when the machine or its cluster stack restarts.
             has_seen_all = bool(members) and (has_seen_all or members >= set(topology.cluster_nodes))
-            if (
-                members
-                and event.data["quorate"]
-                and (not has_quorum(topology, _votes_at(history, event), members) or (must_wait and not has_seen_all))
-            ):
+            if not members or not event.data["quorate"]:
+                continue
+            is_minority = not has_quorum(topology, _votes_at(history, event), members)
+            if is_minority or (must_wait and not has_seen_all):
                 end = None if following is None else Edge.of(following)
                 intervals.append(
                     Interval(
@@ -116,8 +115,7 @@ def _false_quorum_intervals(history: History) -> list[Interval]:
 
 
 def _double_quorum_intervals(history: History) -> list[Interval]:
-    """Return the intervals in which two disjoint partitions were both quorate by the quorum device, and both ran
-    resources.
+    """Return the intervals in which two disjoint partitions both claimed the quorum device's vote and ran resources.
 
     The device has only one vote to give, so one partition ran its resources without quorum. The log does not show
     which, and the check does not need to know.
@@ -126,20 +124,18 @@ def _double_quorum_intervals(history: History) -> list[Interval]:
         return []
     views = [view for node in history.topology.cluster_nodes for view in _quorate_views(history, node)]
     intervals = []
-    for first, second in combinations(views, 2):
-        if first[2] & second[2]:
+    for (first_begin_ns, first_end_ns, first), (second_begin_ns, second_end_ns, second) in combinations(views, 2):
+        if first & second:
             continue
         # The two partitions do not learn of the split at the same moment.
-        begin_ns = max(first[0], second[0]) + round((history.topology.stack.forming_s or 0.0) * SECOND)
-        end_ns = min(first[1], second[1])
-        if begin_ns < end_ns and all(
-            _ran_resource(history, members, begin_ns, end_ns) for _, _, members in (first, second)
-        ):
+        begin_ns = max(first_begin_ns, second_begin_ns) + round((history.topology.stack.forming_s or 0.0) * SECOND)
+        end_ns = min(first_end_ns, second_end_ns)
+        if begin_ns < end_ns and all(_ran_resource(history, members, begin_ns, end_ns) for members in (first, second)):
             end = None if end_ns > history.log_end_ns else Edge(end_ns, end_ns)
             ended = Ended.RELEASED if end else Ended.OPEN
             intervals += [
                 Interval(node, QUORUM, Edge(begin_ns, begin_ns), end, ended, value=False)
-                for node in sorted(first[2] | second[2])
+                for node in sorted(first | second)
             ]
     return intervals
 
@@ -270,21 +266,14 @@ def _judge_stop(history: History, tally: Tally, inquorate: Interval, held: Inter
 
 
 def _managed_from_ns(history: History, held: Interval, lost_ns: int, limit_ns: int) -> int:
-    """Return when a node without quorum since ``lost_ns`` had to begin stopping ``held``: not while it was
-    unmanaged."""
+    """Return when a node without quorum since ``lost_ns`` had to begin stopping ``held``, once that was managed."""
     services = {name for name, _ in _resources_with(history, held.key)}
     if held.key[0] == "primary":
         services |= services_on(history.topology, str(held.key[1]))
     for record in fault_records(history):
         ended_ns = history.log_end_ns if record.ended_ns is None else record.ended_ns
-        if (
-            record.begin.t_ns <= lost_ns + limit_ns
-            and ended_ns > lost_ns
-            and (
-                services & record.impact.unmanaged
-                or services & {name for name, node in record.impact.unmanaged_on if node == held.node}
-            )
-        ):
+        unmanaged = record.impact.unmanaged | {name for name, node in record.impact.unmanaged_on if node == held.node}
+        if record.begin.t_ns <= lost_ns + limit_ns and ended_ns > lost_ns and services & unmanaged:
             lost_ns = ended_ns
     return lost_ns
 

@@ -1,4 +1,8 @@
-"""Invariant: the cluster recovers after the faults have been healed."""
+"""Invariant: the cluster recovers after the faults have been healed.
+
+At the end of a scenario the harness heals all faults (the event ``healing``), waits for a healthy cluster, and records
+the result as the event ``whole``.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ from fenceline.model.verdict import CheckResult, Verdict
         "healed or a member was still locked out of its disks."
     ),
 )
-def whole_again(history: History) -> CheckResult:
+def cluster_recovers(history: History) -> CheckResult:
     """Check that the cluster recovered in time after the faults were healed at the end of the scenario.
 
     All members and resources are up, no action has failed, replicas are equal, and all nodes have the same
@@ -67,17 +71,17 @@ def whole_again(history: History) -> CheckResult:
             f"{float(event.data['within']):g} s are allowed: {'; '.join(problems)}",
             event,
         )
-    barred = sorted(
+    locked_out = sorted(
         set(history.topology.service_nodes)
         & locked_out_nodes(
             other for other in history.events_of("scsi.key", "power.on", "power.off") if other.t_ns <= event.t_ns
         ).keys()
     )
-    if barred and not problems:
+    if locked_out and not problems:
         tally.add(
             Verdict.UNKNOWN,
             event.t_ns,
-            f"the cluster was reported healthy at {history.at(event.t_ns)}, while {', '.join(barred)} could not "
+            f"the cluster was reported healthy at {history.at(event.t_ns)}, while {', '.join(locked_out)} could not "
             "write to its disks: it was not seen to regain access",
             event,
         )

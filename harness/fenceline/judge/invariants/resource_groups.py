@@ -89,8 +89,7 @@ def _judge_order(
     violated_when="The resources of a group were split over two nodes for one second or more.",
 )
 def group_together(history: History) -> CheckResult:
-    """Check that the resources of a group are never split, with one node holding only one and another only the
-    other."""
+    """Check that the resources of a group are never split over two nodes."""
     tally = Tally("group together", manual_change_spans(history))
     judged = []
     for name, keys in _groups(history):

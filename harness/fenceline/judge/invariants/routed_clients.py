@@ -20,7 +20,7 @@ from fenceline.model.verdict import CheckResult, Outage, Verdict
 
 #: Clients behind a router may be served this much later than the others, even beyond the budget: the time for the new
 #: owner's announcement and one more probe.
-_AFTER_NS = 3 * SECOND
+_GRACE_NS = 3 * SECOND
 
 
 @invariant(
@@ -35,7 +35,7 @@ _AFTER_NS = 3 * SECOND
 def clients_behind_a_router(history: History) -> CheckResult:
     """Check that each outage of the client behind a router ends within the service's ``failover_budget``.
 
-    If the other clients' outage was longer, the limit is ``_AFTER_NS`` after its end. The liveness invariant checks
+    If the other clients' outage was longer, the limit is ``_GRACE_NS`` after its end. The liveness invariant checks
     that outage. Dropped announcements are no exemption, because they are exactly what this check is meant to reveal.
     """
     tally = Tally("clients behind a router")
@@ -85,7 +85,7 @@ def _deadline_ns(history: History, outage: Outage, direct: list[Outage]) -> int 
         if other.start_ns < end_ns and (other.end_ns is None or other.end_ns > begin_ns):
             if other.end_ns is None:
                 return None
-            due_ns = max(due_ns, other.end_ns + _AFTER_NS)
+            due_ns = max(due_ns, other.end_ns + _GRACE_NS)
     return due_ns
 
 

@@ -28,6 +28,8 @@ MOUNTING_NS = 10 * SECOND
 UNMOUNTING_NS = 5 * SECOND
 #: If an agent was silent for longer than this around a write, the absence of a mount report proves nothing.
 MAX_SILENCE_NS = SECOND
+#: A write event that spans more than this stands for several writes, which another node's write may fall between.
+_SINGLE_WRITE_NS = SECOND // 500
 
 
 @invariant(
@@ -134,14 +136,12 @@ def _judge_fenced(history: History, tally: Tally, lun: str, events: list[Event])
 
 
 def _last_fencing(history: History, node: str, before_ns: int) -> Event | None:
-    done = [
+    confirmations = (
         event
         for event in history.by_kind.get("bmc.done", ())
-        if event.node == node
-        and event.t_ns <= before_ns
-        and event.data.get("ok")
-        and event.data.get("action") in POWER_CUT_ACTIONS
-    ]
+        if event.data.get("ok") and event.data.get("action") in POWER_CUT_ACTIONS
+    )
+    done = [event for event in confirmations if event.node == node and event.t_ns <= before_ns]
     return done[-1] if done else None
 
 
@@ -157,8 +157,7 @@ def _restarted(history: History, node: str, done: Event, until_ns: int) -> bool:
 def _judge_alternation(
     history: History, tally: Tally, lun: str, events: list[Event], mounts: dict[str, list[Interval]]
 ) -> None:
-    """Check that a node that writes after another one has mounted the file system since that other node's last
-    write."""
+    """Check that a node that writes after another has mounted the file system since the other's last write."""
     writes_by_node: dict[str, list[Event]] = defaultdict(list)
     for event in events:
         for other, other_writes in writes_by_node.items():
@@ -167,14 +166,16 @@ def _judge_alternation(
             other_write = other_writes[-1]
             mounted_ns = _mounted_since(mounts.get(node_of(event), []), event)
             own_writes = writes_by_node.get(node_of(event))
-            is_simultaneous = other_write.t_ns > event.t_ns - event.late_ns and event.late_ns > 2 * DRAIN_NS // 100
-            if is_simultaneous and other_write.t_ns - other_write.late_ns < event.t_ns:
+            is_simultaneous = (
+                event.late_ns > _SINGLE_WRITE_NS
+                and other_write.t_ns > event.t_ns - event.late_ns
+                and other_write.t_ns - other_write.late_ns < event.t_ns
+            )
+            other_wrote_since_mount = mounted_ns is not None and other_write.t_ns > mounted_ns
+            is_alternating = own_writes and other_write.t_ns > own_writes[-1].t_ns
+            if is_simultaneous:
                 _report_two_writers(history, tally, lun, own_writes[-1] if own_writes else event, other_write, event)
-            elif (
-                mounted_ns is not None
-                and other_write.t_ns > mounted_ns
-                and (own_writes and other_write.t_ns > own_writes[-1].t_ns or _holds(mounts, other, event.t_ns))
-            ):
+            elif other_wrote_since_mount and (is_alternating or _holds(mounts, other, event.t_ns)):
                 _report_two_writers(history, tally, lun, own_writes[-1] if own_writes else None, other_write, event)
         writes_by_node[node_of(event)].append(event)
 
@@ -232,16 +233,16 @@ def _judge_mounted(
     If the agent was silent around a write, the mount may have existed. The result is then UNKNOWN, unless no other node
     may have had the file system, in which case there was a single writer either way.
     """
-    heard: dict[str, list[int]] = defaultdict(list)
+    report_times_ns: dict[str, list[int]] = defaultdict(list)
     for event in history.events:
         if event.source == "guest" and event.node is not None:
-            heard[event.node].append(event.t_ns)
+            report_times_ns[event.node].append(event.t_ns)
     for event in events:
         holder = next(
             (
                 node
                 for node in mounts
-                if node != event.node and _holds(mounts, node, event.t_ns) and _was_heard(heard[node], event.t_ns)
+                if node != event.node and _holds(mounts, node, event.t_ns) and _was_heard(report_times_ns[node], event.t_ns)
             ),
             None,
         )
@@ -263,7 +264,7 @@ def _judge_mounted(
         )
     ]
     for event in unmounted_writes:
-        is_certain = _was_heard(heard[node_of(event)], event.t_ns)
+        is_certain = _was_heard(report_times_ns[node_of(event)], event.t_ns)
         if not is_certain and not _others_may_write(mounts, unmounted_writes, event, timeline):
             continue
         doubt = "" if is_certain else "; its agent was silent around then, and may not have reported the mount"

@@ -43,7 +43,7 @@ def standby_takes_over(history: History) -> CheckResult:
     tally = Tally("standby takes over", manual_change_spans(history))
     timeline, causes = impairment_timeline(history), Causes(history)
     expected = expected_outages(history)
-    taken, notes = 0, []
+    takeovers, notes = 0, []
     for name in history.topology.services:
         if name in expected:
             notes.append(f"the outage of {name} is expected")
@@ -60,7 +60,7 @@ def standby_takes_over(history: History) -> CheckResult:
             if not (was_off or was_unavailable or interruption.how is LostBy.PAUSED):
                 continue
             if interruption.new_owner != interruption.old_owner:
-                taken += interruption.new_owner is not None
+                takeovers += interruption.new_owner is not None
                 continue
             if not was_off and interruption.required_end_ns - interruption.begin_ns <= causes.reaction_ns:
                 continue
@@ -78,16 +78,16 @@ def standby_takes_over(history: History) -> CheckResult:
             if standby is None:
                 continue
             node, detected = standby
-            since_ns = _rejoined_after_msgwait_ns(history, interruption, node, detected)
-            if since_ns is not None and since_ns <= 0:
+            window_ns = _rejoined_after_msgwait_ns(history, interruption, node, detected)
+            if window_ns is not None and window_ns <= 0:
                 notes.append(f"{interruption.old_owner} was back before any node could have taken {name} over")
                 continue
-            doubt = _failback_race_remark(history, interruption, node) or (
-                f"; but {interruption.old_owner} was a member again {since_ns / SECOND:.1f} s after a takeover "
-                "became possible"
-                if since_ns is not None and since_ns < _TAKEOVER_START_NS
-                else ""
-            )
+            doubt = _failback_race_remark(history, interruption, node)
+            if not doubt and window_ns is not None and window_ns < _TAKEOVER_START_NS:
+                doubt = (
+                    f"; but {interruption.old_owner} was a member again {window_ns / SECOND:.1f} s after a takeover "
+                    "became possible"
+                )
             detail = f" and had detected the loss at {history.at(detected.t_ns)}" if detected else ""
             tally.add(
                 Verdict.UNKNOWN if doubt else Verdict.FAIL,
@@ -98,7 +98,7 @@ def standby_takes_over(history: History) -> CheckResult:
                 *interruption.events,
                 detected,
             )
-    notes.append(f"{taken} takeovers" if taken else "nothing had to be taken over")
+    notes.append(f"{takeovers} takeovers" if takeovers else "nothing had to be taken over")
     return tally.result("; ".join(notes))
 
 
@@ -178,12 +178,13 @@ def _failback_race_remark(history: History, interruption: Interruption, node: st
         for event in history.by_kind.get("power.on", ())
         if event.node == interruption.old_owner and interruption.begin_ns < event.t_ns <= interruption.required_end_ns
     ]
+    if not boots:
+        return ""
     rejoined = next(
         (
             event
             for event in history.by_kind.get("quorum", ())
-            if boots
-            and event.node == node
+            if event.node == node
             and max(boots) < event.t_ns <= interruption.required_end_ns
             and interruption.old_owner in (event.data.get("members") or ())
         ),
@@ -238,12 +239,12 @@ def _remote_loss_events(history: History, interruption: Interruption) -> list[Ev
     A remote node is in no membership. Until these events, the cluster tries to reconnect, and a node that is back
     continues.
     """
-    return [
-        event
-        for event in history.between(interruption.begin_ns - CONFIRMATION_TOLERANCE_NS, interruption.required_end_ns)
-        if event.kind == "unclean"
-        and event.data.get("target") == interruption.old_owner
-        or event.kind == "bmc.request"
-        and event.node == interruption.old_owner
-        and event.data.get("action") in POWER_CUT_ACTIONS
-    ]
+
+    def gives_up(event: Event) -> bool:
+        if event.kind == "unclean":
+            return event.data.get("target") == interruption.old_owner
+        is_fencing_request = event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS
+        return is_fencing_request and event.node == interruption.old_owner
+
+    events = history.between(interruption.begin_ns - CONFIRMATION_TOLERANCE_NS, interruption.required_end_ns)
+    return [event for event in events if gives_up(event)]

@@ -71,8 +71,7 @@ def judge_unexplained_outages(
 
 
 def _until_stopped(history: History, outage: Outage, allowed_s: float) -> Outage:
-    """Cut ``outage`` off where a resource stopped, if that was well after its start. A later stop does not explain
-    it."""
+    """Cut ``outage`` off where a resource stopped, if that was too long after its start to explain it."""
     stopped_ns = next(
         (
             interruption.begin_ns
@@ -143,17 +142,15 @@ def judge_each_node(history: History, tally: Tally, name: str, causes: Causes, s
             if back_ns is not None:
                 begin_ns = back_ns + causes.reaction_ns + 1
             nearby = _nearby_faults(history, causes, begin_ns, end_ns)
-            if (
-                begin_ns < ready_ns
-                or end_ns - begin_ns <= budget_s * SECOND
-                or any(
-                    interruption.old_owner == node and interruption.overlaps(begin_ns, end_ns)
-                    for interruption in stopped
-                )
-                or any(_may_disturb(history.topology, name, {None}, cause) for cause in nearby)
-                and not _is_left_behind(history, name, node, (begin_ns, end_ns), nearby, budget_s)
-                or not history.ran_throughout(node, begin_ns, end_ns)
-            ):
+            if begin_ns < ready_ns or end_ns - begin_ns <= budget_s * SECOND:
+                continue
+            had_stopped = any(
+                interruption.old_owner == node and interruption.overlaps(begin_ns, end_ns) for interruption in stopped
+            )
+            if had_stopped or not history.ran_throughout(node, begin_ns, end_ns):
+                continue
+            is_disturbed = any(_may_disturb(history.topology, name, {None}, cause) for cause in nearby)
+            if is_disturbed and not _is_left_behind(history, name, node, (begin_ns, end_ns), nearby, budget_s):
                 continue
             where = node if back_ns is None else f"{node}, a member again since {history.at(back_ns)},"
             _report(
@@ -171,8 +168,7 @@ def judge_each_node(history: History, tally: Tally, name: str, causes: Causes, s
 def _is_left_behind(
     history: History, name: str, node: str, gap: tuple[int, int], nearby: list[Cause], budget_s: float
 ) -> bool:
-    """Return whether the other nodes had been writing again for longer than the budget, and no fault affects
-    ``node``."""
+    """Return whether the other nodes had been writing again for over a budget, and no fault affects ``node``."""
     begin_ns, end_ns = gap
     since_ns = max(
         (
@@ -194,7 +190,7 @@ def _nearby_faults(history: History, causes: Causes, begin_ns: int, end_ns: int)
         cause
         for cause in causes.faults
         if cause.begin_ns <= end_ns
-        and (cause.until_ns >= begin_ns or any(causes.lasts(cause, node, begin_ns) for node in history.power))
+        and (cause.until_ns >= begin_ns or any(causes.applies_to(cause, node, begin_ns) for node in history.power))
     ]
 
 

@@ -1,6 +1,12 @@
 """The faults in a log, each with its timing and impact. Times are nanoseconds on the run's clock.
 
-The judge knows no fault by name. Each fault declares its own impact, and the ``fault.begin`` event carries it.
+The judge knows no fault by name. Each fault declares what it takes from the cluster (its ``Impact``), and the
+``fault.begin`` event carries that under the key ``cost``. The event may also have these keys:
+
+- ``borne_s``: the cluster tolerates the fault for this many seconds.
+- ``lasts_s``: the fault ends by itself after this many seconds.
+- ``once``: the fault is a one-off action.
+- ``gone_with``: the fault ends when these machines have rebooted.
 """
 
 from __future__ import annotations
@@ -54,7 +60,7 @@ class FaultRecord:
 
 #: The cluster may learn of a healing this long before the log records it.
 _HEALING_NS = 2 * SECOND
-#: Cached for each live history, because nearly every invariant needs the records.
+#: Cached for as long as the history exists, because nearly every invariant needs the records.
 _CACHE: WeakKeyDictionary[History, tuple[FaultRecord, ...]] = WeakKeyDictionary()
 
 
@@ -88,6 +94,7 @@ def _build_records(history: History) -> tuple[FaultRecord, ...]:
             "fault.confirmed": {"confirmed_ns": event.t_ns},
             "fault.unconfirmed": {
                 "unconfirmed": str(event.data.get("reason", "")),
+                # "undone": the cluster did not carry out the command.
                 "given_up_ns": event.t_ns if event.data.get("undone") else None,
             },
             "fault.healed": {"healed_ns": event.t_ns},
@@ -107,7 +114,7 @@ def _build_records(history: History) -> tuple[FaultRecord, ...]:
 
 
 def _sbd_majority_impact(history: History, record: FaultRecord, records: list[FaultRecord]) -> Impact:
-    """Return the impact of losing too many SBD devices. It is charged to the fault that leaves too few of them."""
+    """Return the impact of losing too many SBD devices (``pills``), if ``record`` leaves too few of them."""
     if not record.impact.pills:
         return Impact()
     lost_devices = record.impact.pills.union(
@@ -136,12 +143,12 @@ def _unmanaged_departure_impact(history: History, record: FaultRecord, records: 
                 service.filesystem and service.filesystem.mountpoint in topology.cluster_mountpoints
                 for service in unmanaged
             )
-            if has_locks or (
-                unmanaged
-                and active.ended_ns is not None
-                and record.is_active(active.ended_ns)
-                and not _is_fenced(history, node, begin_ns, active.ended_ns - _HEALING_NS)
-            ):
+            if has_locks:
+                victims.add(node)
+                continue
+            if not unmanaged or active.ended_ns is None or not record.is_active(active.ended_ns):
+                continue
+            if not _is_fenced(history, node, begin_ns, active.ended_ns - _HEALING_NS):
                 victims.add(node)
     return Impact(victims=frozenset(victims))
 
@@ -178,10 +185,9 @@ def _with_fencing_delay(history: History, impact: Impact, begin_ns: int, ended_n
 def _is_fenced(history: History, node: str, begin_ns: int, until_ns: int) -> bool:
     """Return whether ``node`` was fenced within the span, or its fence device was asked to cut the power."""
     return any(
-        event.node == node
-        and begin_ns <= event.t_ns <= until_ns
-        and (event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS or is_fencing(event))
+        is_fencing(event) or (event.kind == "bmc.request" and event.data.get("action") in POWER_CUT_ACTIONS)
         for event in history.events_of("bmc.request", "power.off", "scsi.key")
+        if event.node == node and begin_ns <= event.t_ns <= until_ns
     )
 
 

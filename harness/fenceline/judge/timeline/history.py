@@ -41,7 +41,7 @@ class Ended(StrEnum):
 
     RELEASED = "released"  # the node was seen to release it
     OFF = "off"  # the machine stopped running
-    VOID = "void"  # the agent restarted and did not report it again
+    AGENT_RESTARTED = "void"  # the agent restarted and did not report it again
     OPEN = "open"  # it lasts to the end of the log
     PREEMPTED = "preempted"  # the node's SCSI reservation key was removed from the underlying disk
 
@@ -124,11 +124,8 @@ class History:
 
     def between(self, first_ns: int, last_ns: int) -> tuple[Event, ...]:
         """Return the events with timestamps within ``[first_ns, last_ns]``."""
-        return self.events[
-            bisect_left(self.events, first_ns, key=lambda e: e.t_ns) : bisect_right(
-                self.events, last_ns, key=lambda e: e.t_ns
-            )
-        ]
+        first = bisect_left(self.events, first_ns, key=lambda event: event.t_ns)
+        return self.events[first : bisect_right(self.events, last_ns, key=lambda event: event.t_ns)]
 
     def at(self, ns: int) -> str:
         """Format ``ns`` for a message, as seconds since the start of the log."""
@@ -322,8 +319,9 @@ def _reported_fact(event: Event) -> tuple[Key, bool | None] | None:
 def _initial_trackers(ordered: tuple[Event, ...], start_ns: int) -> dict[str, _NodeTracker]:
     """Return a tracker for each node in the log, in its state before the first event.
 
-    A baseline event gives that state directly. Otherwise the first power event implies it: ``power.on`` before any
-    event from the guest means off, ``power.resumed`` means paused, and anything else means on.
+    A power event with the key ``baseline`` reports that state and no change. Otherwise the first power event implies
+    it: ``power.on`` before any event from the guest means off, ``power.resumed`` means paused, and anything else means
+    on.
     """
     initial: dict[str, str] = {}
     heard_from: set[str] = set()
@@ -391,7 +389,7 @@ class _NodeTracker:
             if is_baseline and interval.value == value:
                 self._open[key] = interval
                 return
-            self.closed.append(_closed(interval, edge, Ended.VOID))
+            self.closed.append(_closed(interval, edge, Ended.AGENT_RESTARTED))
         held = self._open.get(key)
         if held is not None and held.value == value:
             return
@@ -414,7 +412,7 @@ class _NodeTracker:
         self.closed.append(_closed(self._open.pop(key), edge, ended))
 
     def _close_unconfirmed(self) -> None:
-        self.closed += [_closed(interval, edge, Ended.VOID) for interval, edge in self._unconfirmed.values()]
+        self.closed += [_closed(interval, edge, Ended.AGENT_RESTARTED) for interval, edge in self._unconfirmed.values()]
         self._unconfirmed = {}
 
 

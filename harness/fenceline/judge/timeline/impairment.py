@@ -97,27 +97,25 @@ class _ImpairmentTracker:
         return True
 
     def _apply_quorum(self, event: Event) -> bool:
-        """Track a member whose cluster stack a fault has stopped until it is quorate again. Return whether to
-        update."""
+        """Track a member whose stack a fault has stopped until it is quorate. Return whether the impairment may change.
+        """
         node, seen = node_of(event), frozenset(event.data.get("members") or ())
         if event.data["quorate"]:
             return self.restarting.pop(node, None) is not None
-        if node in self.restarting or not seen and node in self.current.impact.victims | self.current.impact.left:
+        was_stopped_by_fault = not seen and node in self.current.impact.victims | self.current.impact.left
+        if node in self.restarting or was_stopped_by_fault:
             self.restarting[node] = seen
         return node in self.restarting
 
     def _waiting_for_all(self, impact: Impact) -> frozenset[str]:
-        """Return the restarted members that ``wait_for_all`` blocks, if they only wait for nodes that ``impact``
-        removes.
-        """
+        """Return the restarted members that ``wait_for_all`` blocks only for lack of nodes that ``impact`` removes."""
+        if not self.topology.stack.quorum.wait_for_all:
+            return frozenset()
         members = frozenset(self.topology.cluster_nodes)
         return frozenset(
             node
             for node, seen in self.restarting.items()
-            if self.topology.stack.quorum.wait_for_all
-            and seen
-            and seen != members
-            and members - seen <= impact.lost | impact.left
+            if seen and seen != members and members - seen <= impact.lost | impact.left
         )
 
     def _confirm_fencing(self, event: Event) -> bool:
@@ -162,16 +160,18 @@ class _ImpairmentTracker:
         self.just_fenced = is_fencing(event)
         self.off.add(node)
         self.confirmed_off.discard(node)
-        (self.awaiting_confirmation.add if event.data.get("why") == "fence" else self.awaiting_confirmation.discard)(
-            node
-        )
+        if event.data.get("why") == "fence":
+            self.awaiting_confirmation.add(node)
+        else:
+            self.awaiting_confirmation.discard(node)
         for nodes in (self.paused, self.powered_on_ns, self.restarting):
             nodes.pop(node, None)
 
     def _is_victim(self, node: str, at_ns: int) -> bool:
         if node in self.current.victims:
             return True
-        return at_ns - self.victim_until_ns.get(node, -(10**18)) <= fencing_within_s(self.topology) * SECOND
+        until_ns = self.victim_until_ns.get(node)
+        return until_ns is not None and at_ns - until_ns <= fencing_within_s(self.topology) * SECOND
 
     def _mark_returned(self, node: str) -> None:
         since_ns = self.powered_on_ns.pop(node)

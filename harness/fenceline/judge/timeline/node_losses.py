@@ -39,12 +39,11 @@ class Loss:
     back_ns: int | None
 
     def until_ns(self, history: History) -> int:
-        """Return until when the state of the lost node was unknown. If it stays unknown, that is after the log's
-        end."""
+        """Return until when the lost node's state was unknown. If it stays unknown, that is after the log's end."""
         return min(ns for ns in (self.fenced_ns, self.back_ns, history.log_end_ns + 1) if ns is not None)
 
 
-#: Cached for each live history, because every fencing needs the losses.
+#: Cached for as long as the history exists, because every fencing needs the losses.
 _CACHE: WeakKeyDictionary[History, tuple[Loss, ...]] = WeakKeyDictionary()
 
 
@@ -60,11 +59,10 @@ def member_losses(history: History) -> tuple[Loss, ...]:
 
 
 def _find_losses(history: History) -> tuple[Loss, ...]:
-    gone: list[tuple[Event, str]] = []
+    losses: list[tuple[Event, str]] = []
     members: dict[str, frozenset[str]] = {}
-    #: When each lost member was back, by the index of its loss in ``gone``.
-    back: dict[int, int] = {}
-    missed: dict[tuple[str, str], int] = {}
+    back: dict[int, int] = {}  # when each lost member was back, by the index of its loss in ``gone``
+    missed: dict[tuple[str, str], int] = {}  # that index, by (survivor, member that it still lacks)
     for event in history.events_of("quorum"):
         current = frozenset(event.data.get("members") or ())
         for node in sorted(current):
@@ -72,13 +70,13 @@ def _find_losses(history: History) -> tuple[Loss, ...]:
                 back[index] = event.t_ns
         # A node that has itself left is reported by the others.
         for lost in sorted(members.get(node_of(event), frozenset()) - current if event.node in current else ()):
-            missed[node_of(event), lost] = len(gone)
-            gone.append((event, lost))
+            missed[node_of(event), lost] = len(losses)
+            losses.append((event, lost))
         members[node_of(event)] = current
-    confirmations = {lost: _stop_confirmations(history, lost) for lost in {lost for _, lost in gone}}
+    confirmations = {lost: _stop_confirmations(history, lost) for lost in {lost for _, lost in losses}}
     return tuple(
         Loss(node_of(event), lost, event, _known_stopped_ns(history, lost, event, confirmations[lost]), back.get(index))
-        for index, (event, lost) in enumerate(gone)
+        for index, (event, lost) in enumerate(losses)
     )
 
 
@@ -114,8 +112,7 @@ def _is_unreachable(remote: str, impact: Impact) -> bool:
 
 
 def fencing_outcome(history: History, node: str, begin_ns: int, until_ns: int) -> tuple[bool, str]:
-    """Return whether the cluster can consider ``node`` fenced within the span, and if not, a remark on the last
-    refusal.
+    """Return whether the cluster can consider ``node`` fenced within the span, and a remark on any last refusal.
 
     A fence agent first queries the status, and accepts a node that is already off. But a device may refuse to
     power-cycle such a node.
@@ -127,12 +124,12 @@ def fencing_outcome(history: History, node: str, begin_ns: int, until_ns: int) -
     ]
     cutting = [event for event in answers if event.data.get("action") in POWER_CUT_ACTIONS]
     refused = [str(event.data.get("error")) for event in cutting if not event.data.get("ok")]
-    is_fenced = (
-        any(event.node == node and begin_ns <= event.t_ns <= until_ns for event in history.fencing_events())
-        or len(refused) < len(cutting)
-        or not refused
-        and any(event.data.get("ok") and history.power_at(node, event.t_ns) == OFF for event in answers)
+    was_cut_off = any(event.node == node and begin_ns <= event.t_ns <= until_ns for event in history.fencing_events())
+    was_confirmed = len(refused) < len(cutting)
+    was_found_off = not refused and any(
+        event.data.get("ok") and history.power_at(node, event.t_ns) == OFF for event in answers
     )
+    is_fenced = was_cut_off or was_confirmed or was_found_off
     return is_fenced, "" if is_fenced or not refused else f': its fence device replied "{refused[-1]}"'
 
 
@@ -180,11 +177,11 @@ def earliest_confirmation_ns(history: History, node: str, loss: Event) -> int:
 
 def _stop_confirmations(history: History, node: str) -> list[Event]:
     """Return the events that may confirm that ``node`` has stopped or lost its disk, in time order."""
-    by_hand = {record.id for record in fault_records(history) if node in record.impact.said_off}
+    declaring_fault_ids = {record.id for record in fault_records(history) if node in record.impact.said_off}
     events = [event for event in history.fencing_events() if event.kind == "scsi.key" and event.node == node]
     for event in history.events_of("bmc.done", "power.on", "fault.injected"):
         if event.kind == "fault.injected":
-            counts = str(event.data.get("id")) in by_hand
+            counts = str(event.data.get("id")) in declaring_fault_ids
         elif event.kind == "power.on":
             counts = event.node == node and not event.data.get("baseline")
         else:

@@ -41,7 +41,7 @@ def certain_outages(candidates: Iterable[Outage]) -> tuple[Outage, ...]:
     return tuple(outage for outage in candidates if outage.end_ns is None or outage.seconds > outage.plus_minus)
 
 
-#: Cached for each live history, because several invariants need the outages.
+#: Cached for as long as the history exists, because several invariants need the outages.
 _CACHE: WeakKeyDictionary[History, tuple[Outage, ...]] = WeakKeyDictionary()
 
 
@@ -59,8 +59,7 @@ def outages(history: History) -> tuple[Outage, ...]:
 
 
 def write_outages(history: History) -> tuple[Outage, ...]:
-    """Return the times in which a single-node service acknowledged no record, although it answered for part of the
-    time.
+    """Return the times in which a single-node service acknowledged no record, although it answered at least at times.
 
     Its disk may be full or read-only. A record that was in flight when the log ended does not count.
     """
@@ -395,12 +394,12 @@ class _FailoverSteps:
         ]
         if starts or key[0] != "address":
             return starts[-1] if starts else None
-        claims = self._within(
+        announcements = (
             event
             for event in self.history.by_kind.get("arp", ())
-            if event.data.get("ip") == key[1]
-            and event.data.get("how") == "gratuitous"
-            and event.node is not None
-            and self.new_owner in (None, event.node)
+            if event.data.get("ip") == key[1] and event.data.get("how") == "gratuitous"
+        )
+        claims = self._within(
+            event for event in announcements if event.node is not None and self.new_owner in (None, event.node)
         )
         return claims[0] if claims else None

@@ -95,8 +95,8 @@ def interruptions(history: History, service: str) -> Iterator[Interruption]:
             if ns is not None
         }
     )
-    current: tuple[str, int, int] | None = None
-    lost: tuple[int, _End] | None = None
+    current: tuple[str, int, int] | None = None  # the last owner, its owned_since_ns and its moving_since_ns
+    lost: tuple[int, _End] | None = None  # when and how it lost the service, while there is no new owner
     for ns in timestamps:
         if current is not None and lost is None:
             span = next((span for span in spans_by_node[current[0]] if span[1] == ns and span[0] < ns), None)
@@ -113,14 +113,18 @@ def interruptions(history: History, service: str) -> Iterator[Interruption]:
             continue
         node, begin_ns = max(owners, key=lambda candidate: candidate[1])
         if current is not None and lost is not None and lost[0] >= ready_ns:
-            how, events = lost[1]
-            yield Interruption(service, *current[:1], node, *current[1:], lost[0], max(begin_ns, lost[0]), how, events)
+            old_owner, owned_since_ns, moving_since_ns = current
+            lost_ns, (how, events) = lost
+            yield Interruption(
+                service, old_owner, node, owned_since_ns, moving_since_ns, lost_ns, max(begin_ns, lost_ns), how, events
+            )
         if current is None or current[0] != node:
             current = node, begin_ns, lost[0] if lost is not None else begin_ns
         lost = None
     if current is not None and lost is not None and lost[0] >= ready_ns:
-        how, events = lost[1]
-        yield Interruption(service, *current[:1], None, *current[1:], lost[0], None, how, events)
+        old_owner, owned_since_ns, moving_since_ns = current
+        lost_ns, (how, events) = lost
+        yield Interruption(service, old_owner, None, owned_since_ns, moving_since_ns, lost_ns, None, how, events)
 
 
 def first_owned_ns(history: History, service: str) -> int | None:
@@ -175,10 +179,10 @@ def _ownership_spans(history: History, node: str, keys: list[Key]) -> list[tuple
             if interval.node == node
         ]
         spans = [
-            (max(owned[0], other[0]), *_first_end(owned[1:], other[1:]))
-            for owned in spans
-            for other in held
-            if (owned[1] is None or other[0] < owned[1]) and (other[1] is None or owned[0] < other[1])
+            (max(start_ns, held_ns), *_first_end((end_ns, end), (released_ns, release)))
+            for start_ns, end_ns, end in spans
+            for held_ns, released_ns, release in held
+            if (end_ns is None or held_ns < end_ns) and (released_ns is None or start_ns < released_ns)
         ]
     ready_ns = history.ready_ns()
     # A span without an end always meets the first condition.

@@ -72,7 +72,7 @@ class _RedundancyTracker:
         self._records = {record.id: record for record in fault_records(history)}
         self._down: set[str] = set()  # off, paused, or on again and not yet heard
         self._alone: set[str] = set()  # members that lack another member or quorum
-        self._behind: set[tuple[str, str, str]] = set()
+        self._behind: set[tuple[str, str, str]] = set()  # (node, DRBD resource, event kind) of replicas out of sync
         self._degrading_faults: set[str] = set()  # active faults that make a node ineligible or cut it off
 
     def is_full(self) -> bool:

@@ -35,16 +35,16 @@ def _stayed_connected(history: History, remote: str, impact: Impact, begin_ns: i
     owner, since_ns = connection_holder(history, remote, begin_ns)
     if owner is None or (owner, remote) in impact.unreached:
         return False
+    # "cost" is the key under which the event carries the fault's ``Impact``.
     earlier_impacts = (
         event.data.get("cost") or {} for event in history.events_of("fault.begin") if event.t_ns < begin_ns
     )
-    return not (
-        any(owner in earlier.get(key, ()) for earlier in earlier_impacts for key in ("lost", "left", "unfit"))
-        or any(
-            _is_gone(event, owner)
-            for event in history.events_of("power.off", "power.paused", "quorum")
-            if since_ns <= event.t_ns <= end_ns
-        )
+    if any(owner in earlier.get(key, ()) for earlier in earlier_impacts for key in ("lost", "left", "unfit")):
+        return False
+    return not any(
+        _is_gone(event, owner)
+        for event in history.events_of("power.off", "power.paused", "quorum")
+        if since_ns <= event.t_ns <= end_ns
     )
 
 
@@ -71,16 +71,14 @@ def is_fenced_and_not_back(history: History, remote: str, at_ns: int) -> bool:
     ):
         return False
     owner, status_ns = connection_holder(history, remote, at_ns)
-    return not (
-        owner is not None
-        and status_ns > fenced_ns
-        or any(
-            held.node == remote and held.start.latest_ns > fenced_ns
-            for service in history.topology.services.values()
-            for key in resource_keys(service)
-            for held in history.facts.get(key, ())
-        )
+    is_reconnected = owner is not None and status_ns > fenced_ns
+    has_started_resource = any(
+        held.node == remote and held.start.latest_ns > fenced_ns
+        for service in history.topology.services.values()
+        for key in resource_keys(service)
+        for held in history.facts.get(key, ())
     )
+    return not (is_reconnected or has_started_resource)
 
 
 def _is_gone(event: Event, node: str) -> bool:

@@ -20,11 +20,9 @@ def inquorate_remote_intervals(history: History, inquorate_intervals: Iterable[I
         inquorate
         for inquorate in inquorate_intervals
         if any(
-            quorate.value
-            and quorate.ended is Ended.RELEASED
-            and quorate.end is not None
-            and quorate.end.latest_ns == inquorate.start.latest_ns
+            quorate.end is not None and quorate.end.latest_ns == inquorate.start.latest_ns
             for quorate in history.quorum.get(inquorate.node, ())
+            if quorate.value and quorate.ended is Ended.RELEASED
         )
     ]
     intervals, seen = [], set()
@@ -32,12 +30,9 @@ def inquorate_remote_intervals(history: History, inquorate_intervals: Iterable[I
         for inquorate in lost:
             owner, _ = connection_holder(history, remote, inquorate.start.latest_ns)
             begin_ns = _all_inquorate_since_ns(history, lost, inquorate) if owner is None else inquorate.start.latest_ns
-            if (
-                begin_ns is None
-                or owner not in (None, inquorate.node)
-                or not _is_reachable(history, remote, begin_ns)
-                or (remote, begin_ns) in seen
-            ):
+            if begin_ns is None or owner not in (None, inquorate.node):
+                continue
+            if not _is_reachable(history, remote, begin_ns) or (remote, begin_ns) in seen:
                 continue
             seen.add((remote, begin_ns))
             end_ns = min(
@@ -60,8 +55,7 @@ def inquorate_remote_intervals(history: History, inquorate_intervals: Iterable[I
 
 
 def _all_inquorate_since_ns(history: History, lost: Iterable[Interval], inquorate: Interval) -> int | None:
-    """Return when all members had lost quorum, with ``inquorate`` as the last. Return None if one had not or was
-    down."""
+    """Return when all members had lost quorum, ``inquorate`` being the last. None if one had not, or was down."""
     ns = inquorate.start.latest_ns
     for node in history.topology.cluster_nodes:
         if history.power_at(node, ns) != ON or not any(

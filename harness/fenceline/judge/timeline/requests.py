@@ -45,7 +45,7 @@ class Gap:
     until: Request | None
 
 
-#: {kind: {service: requests}}, cached for each live history because many invariants need it.
+#: {kind: {service: requests}}, cached for as long as the history exists because many invariants need it.
 _CACHE: WeakKeyDictionary[History, dict[str, dict[str | None, list[Request]]]] = WeakKeyDictionary()
 
 
@@ -77,7 +77,7 @@ def availability_requests(history: History, service: str) -> list[Request]:
     replies = _GoodReplies(
         [request.t_ns for request in requests if request.ok and not request.slow], history.end_ns, SLOW_NS
     )
-    return [request for request in requests if request.ok and not request.slow or not replies.cover(request)]
+    return [request for request in requests if (request.ok and not request.slow) or not replies.cover(request)]
 
 
 def appends_or_probes(history: History, service: str) -> list[Request]:
@@ -98,8 +98,8 @@ class _GoodReplies:
         self._long = [index for index, width in enumerate(self.widths) if width > long_ns]
 
     def gaps_around(self, request: Request) -> tuple[int, list[int]]:
-        """Return the gap in which ``request`` was sent (-1: before all replies) and the long gaps in which it
-        waited."""
+        """Return the gap in which ``request`` was sent (-1: before all replies), and the long gaps that it waited in.
+        """
         first = bisect_right(self.timestamps, request.sent_ns) - 1
         last = max(bisect_left(self.timestamps, request.t_ns) - 1, first, 0)
         return first, self._long[bisect_left(self._long, first) : bisect_right(self._long, last)]

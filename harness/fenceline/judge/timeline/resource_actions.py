@@ -27,14 +27,8 @@ def action_begin_event(
     topology = history.topology
     names = {topology.stack.resource_of(topology, service, resource) for service, resource in resources} or {None}
     since_ns = max(since_ns, observed_ns - round(topology.stack.action_timeout_s * SECOND))
-    return next(
-        (
-            event
-            for event in history.events_of(kind)
-            if event.node == node
-            and since_ns <= event.t_ns
-            and event.t_ns - event.late_ns <= observed_ns
-            and (None in names or event.data["resource"] in names)
-        ),
-        None,
-    )
+    for event in history.events_of(kind):
+        is_in_span = since_ns <= event.t_ns and event.t_ns - event.late_ns <= observed_ns
+        if event.node == node and is_in_span and (None in names or event.data["resource"] in names):
+            return event
+    return None

@@ -18,20 +18,20 @@ _RESERVED: Key = ("reserved", "")
 def lockout_intervals(history: History, node: str, luns: Collection[str]) -> list[Interval]:
     """Return the intervals in which the target let ``node`` write to none of ``luns``. Unreserved disks give none."""
     intervals: list[Interval] = []
-    barred: set[str] = set()
+    locked_luns: set[str] = set()
     since: Edge | None = None
     for event in history.by_kind.get("scsi.key", ()):
         lun = str(event.data["lun"])
         if event.node != node or lun not in luns:
             continue
         if event.data["writes"]:
-            barred.discard(lun)
+            locked_luns.discard(lun)
             if since is not None:
                 intervals.append(Interval(node, _RESERVED, since, Edge.of(event), Ended.RELEASED))
                 since = None
         else:
-            barred.add(lun)
-            if since is None and barred == set(luns):
+            locked_luns.add(lun)
+            if since is None and locked_luns == set(luns):
                 since = Edge.of(event)
     return intervals if since is None else [*intervals, Interval(node, _RESERVED, since)]
 
