@@ -168,10 +168,10 @@ def test_reply_to_a_null_call_is_recognized(monkeypatch, answer, wanted):
 
 
 def test_nfs_port_is_consistent():
-    from fenceline.faults.network.traffic import KINDS
+    from fenceline.faults.network.traffic import PACKET_FILTERS
     from fenceline.storage.nfs.server import export_options, fsids
 
-    assert KINDS["nfs"].ports == ((PORT, PORT),)
+    assert PACKET_FILTERS["nfs"].ports == ((PORT, PORT),)
     topology = parse_topology(TOPOLOGY.model_dump(mode="json"), "a test")
     assert fsids(topology.storage.nfs) == {1: "htdoc"}
     assert export_options(topology, "htdoc", 1).endswith("(rw,sync,no_subtree_check,no_root_squash,fsid=1)")

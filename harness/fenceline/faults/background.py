@@ -1,5 +1,6 @@
-"""Background workers for faults that keep acting. Each is a thread that ends when its fault is healed or its cluster is
-gone.
+"""Background threads for faults that act repeatedly, such as a flapping link.
+
+A thread ends when its fault is healed or its cluster is gone.
 """
 
 from __future__ import annotations
@@ -39,7 +40,8 @@ class Worker:
     def _loop(self) -> None:
         try:
             while (result := self._iteration()) is not False:
-                if self._stop.wait(self._pause_s if result is None or result is True else max(0.0, result)):
+                next_pause_s = self._pause_s if result is None or result is True else max(0.0, result)
+                if self._stop.wait(next_pause_s):
                     return
         except (FencelineError, OSError) as error:  # the cluster may be gone; stop() reports the problem
             self.problem = str(error)
@@ -65,7 +67,7 @@ class Worker:
         return self._task.is_alive
 
 
-# Faults are frozen values, so their workers are kept here.
+# Faults are immutable, so their workers are kept here: {the cluster's FaultControl: {fault: its worker}}.
 _workers: weakref.WeakKeyDictionary[Any, dict[Any, Worker]] = weakref.WeakKeyDictionary()
 
 

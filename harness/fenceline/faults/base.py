@@ -51,13 +51,13 @@ class Fault(Protocol):
         tolerated_s(topology): Seconds for which the cluster tolerates it without any impact.
         heal_timeout_s(cluster): Seconds that healing may take, if that can be longer than a boot.
         heal_untracked(cluster, **parameters): Called when a heal step finds no matching active fault. It undoes the
-        same effect from another cause, such as fencing, and returns whether it could.
+            same effect from another cause, such as fencing, and returns whether it could.
         affected_part: The part of its targets that it affects, if not the whole machine: "fencing device".
         samples: Example parameters for the impact reference (``fenceline.faults.samples``).
         chaos_samples: The samples that chaos campaigns use; the default is ``samples``. Leave it empty for a fault
             under which no cluster can hold its invariants.
-        on_serving_node: True if chaos must aim it at "the node that serves now", because it has no effect elsewhere.
-            False if chaos must never do so.
+        on_serving_node: True if chaos campaigns must inject it on the node that currently runs the service, because
+            it has no effect elsewhere. False if they must never do so.
     """
 
     __dataclass_fields__: ClassVar[dict[str, Any]]
@@ -238,6 +238,8 @@ class FaultControl:
         Raises:
             FaultError: If the fault is refused, cannot be injected or has no effect. The run is then INVALID.
         """
+        # In the event log, "cost" is the fault's impact and "drawn" marks a generated fault. "undone" means that the
+        # cluster accepted a command but did not carry it out.
         log = self._cluster.log
         parameters = asdict(fault)
         refusal = self.refusal_reason(fault)
@@ -317,6 +319,7 @@ class FaultControl:
         try:
             others = self._claims().remaining_holders(active)
             if others:
+                # "left_to": the faults that still need the same effect, the last of which will undo it.
                 evidence = {"left_to": [f"{other.id} ({other.fault.name})" for other in others]}
             else:
                 evidence = self._heal_and_confirm(active.fault)
@@ -341,9 +344,8 @@ class FaultControl:
                 return fault.confirm_healed(self._cluster)
             except FencelineError:
                 retries -= 1
-                if retries < 0 or not any(
-                    is_event("power.off")(event) for event in log.events() if event.t_ns >= start_ns
-                ):
+                has_lost_power = any(is_event("power.off")(event) for event in log.events() if event.t_ns >= start_ns)
+                if retries < 0 or not has_lost_power:
                     raise
 
     def heal_all(self) -> list[str]:

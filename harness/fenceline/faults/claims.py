@@ -135,8 +135,7 @@ class ClaimTracker:
         """
         claims = sorted(claims_of(active.fault, self._topology), key=str)
         holders_by_claim = [self.other_holders(active, claim) for claim in claims]
-        return (
-            list({id(other): other for others in holders_by_claim for other in others}.values())
-            if claims and all(holders_by_claim)
-            else []
-        )
+        if not all(holders_by_claim):
+            return []
+        distinct_holders = {id(holder): holder for holders in holders_by_claim for holder in holders}
+        return list(distinct_holders.values())

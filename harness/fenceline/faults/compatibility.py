@@ -2,10 +2,9 @@
 
 Every name in the fault's parameters must exist in the topology, and the topology must offer what the fault needs.
 
-A fault class lists its requirements in ``needs``. Each is a capability of ``fenceline.stacks.capabilities``, in
-which {name}
-stands for a parameter, or a requirement of ``fenceline.faults.requirements``. The class can make further checks in
-``incompatibility(topology)``.
+A fault class lists its requirements in ``needs``. Each is either a capability of the topology (see
+``fenceline.stacks.capabilities``), in which ``{name}`` stands for a parameter, or a requirement on the host (see
+``fenceline.faults.requirements``). The class can make further checks in ``incompatibility(topology)``.
 """
 
 from __future__ import annotations
@@ -37,16 +36,16 @@ def _flatten(value: Any) -> Iterator[str]:
     if isinstance(value, str):
         yield value
     elif isinstance(value, tuple | list):
-        for part in value:
-            yield from _flatten(part)
+        for item in value:
+            yield from _flatten(item)
 
 
 def names_in_parameters(fault: Any) -> dict[Entity, list[str]]:
     """Return the distinct names in a fault's parameters, by kind of topology object. The wildcard "*" is left out."""
     names_by_entity: dict[Entity, list[str]] = {}
-    for parameter, kind in types_of(type(fault)).items():
-        if kind.entity is not None:
-            names = names_by_entity.setdefault(kind.entity, [])
+    for parameter, parameter_type in types_of(type(fault)).items():
+        if parameter_type.entity is not None:
+            names = names_by_entity.setdefault(parameter_type.entity, [])
             names += [name for name in _flatten(getattr(fault, parameter)) if name not in (*names, "*")]
     return names_by_entity
 

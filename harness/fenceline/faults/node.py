@@ -1,4 +1,7 @@
-"""Base classes and helpers for faults that target one machine."""
+"""Base classes and helpers for faults that target one machine.
+
+Fenceline's agent runs in every guest and sends a tick four times a second. The ticks show whether a guest is running.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ if TYPE_CHECKING:
     from fenceline.faults.cluster_handle import ClusterHandle
     from fenceline.model.topology import Topology
 
-SILENCE_S = 1.0  # the agent ticks 4 times a second, so this much silence proves that the guest is not running
+SILENCE_S = 1.0  # this much silence of the agent proves that the guest is not running
 
 
 def confirm_silent(cluster: ClusterHandle, node: str, seconds: float = SILENCE_S) -> None:

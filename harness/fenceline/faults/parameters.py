@@ -94,9 +94,10 @@ class Number(ParameterType):
     def parse(self, value: Any) -> float:
         number = self._to_float(value)
         magnitude = abs(number) if self.signed else number
-        # Written with "not", so that NaN is rejected.
-        if not (self.low < magnitude if self.above else self.low <= magnitude) or not magnitude <= self.high:
-            raise ValueError(f"{' '.join(filter(None, (f'{number:g}', self.unit)))} is not {self.limits}")
+        reaches_low = self.low < magnitude if self.above else self.low <= magnitude
+        if not (reaches_low and magnitude <= self.high):  # this form also rejects NaN
+            quantity = f"{number:g} {self.unit}" if self.unit else f"{number:g}"
+            raise ValueError(f"{quantity} is not {self.limits}")
         return number
 
 
@@ -114,11 +115,12 @@ class Seconds(Number):
     def _to_float(self, value: Any) -> float:
         if not self.signed:
             return parse_duration(value)
-        negative = isinstance(value, (int, float)) and value < 0 or isinstance(value, str) and value[:1] == "-"
-        magnitude = parse_duration(
-            value[1:] if isinstance(value, str) and value[:1] in ("+", "-") else -value if negative else value
-        )
-        return -magnitude if negative else magnitude
+        if isinstance(value, str) and value[:1] in ("+", "-"):
+            magnitude = parse_duration(value[1:])
+            return -magnitude if value[0] == "-" else magnitude
+        if isinstance(value, (int, float)) and value < 0:
+            return -parse_duration(-value)
+        return parse_duration(value)
 
 
 @dataclass(frozen=True)
@@ -231,7 +233,7 @@ class NameList(ParameterType):
     def parse(self, value: Any) -> tuple[str, ...]:
         if not isinstance(value, (str, list, tuple)):
             raise ValueError(f"{value!r} is not a list of {self.description}")
-        names = tuple(part.strip() for part in value.split(",")) if isinstance(value, str) else _names(value)
+        names = tuple(name.strip() for name in value.split(",")) if isinstance(value, str) else _names(value)
         if len(names) < self.min_length or not all(names):
             raise ValueError("name at least one")
         if len(set(names)) < len(names):
@@ -252,8 +254,8 @@ class Groups(ParameterType):
     def parse(self, value: Any) -> tuple[tuple[str, ...], ...]:
         if not isinstance(value, (str, list, tuple)):
             raise ValueError(f"{value!r} are not {self.description}")
-        parts = value.split("|") if isinstance(value, str) else value
-        return tuple(tuple(part.split(",")) if isinstance(part, str) else _names(part) for part in parts)
+        groups = value.split("|") if isinstance(value, str) else value
+        return tuple(tuple(group.split(",")) if isinstance(group, str) else _names(group) for group in groups)
 
 
 def _names(value: Any) -> tuple[str, ...]:
@@ -302,6 +304,7 @@ Unit = Annotated[str, UNIT]
 
 @functools.cache
 def _declarations(cls: type) -> dict[str, tuple[ParameterType, str]]:
+    """Return (parameter type, meaning or "") for each parameter of a fault class, by name."""
     declarations = {}
     hints = typing.get_type_hints(cls, include_extras=True)
     for field in dataclasses.fields(cls):
@@ -330,8 +333,8 @@ def types_of(cls: type) -> dict[str, ParameterType]:
 
 def help_of(cls: type, name: str) -> str:
     """Return the help text of a parameter: its meaning, if declared, and the values that it accepts."""
-    kind, meaning = _declarations(cls)[name]
-    accepted = f"{kind.description}, {kind.limits}" if kind.limits else kind.description
+    parameter_type, meaning = _declarations(cls)[name]
+    accepted = f"{parameter_type.description}, {parameter_type.limits}" if parameter_type.limits else parameter_type.description
     return f"{meaning}: {accepted}" if meaning else accepted
 
 

@@ -47,17 +47,15 @@ class Environment:
 
         driver = DRIVERS.find(self.driver)
         if requirement == "virtual time":
+            if is_repeatable(self.driver):
+                return None
             return (
-                None
-                if is_repeatable(self.driver)
-                else (
-                    f"it needs the simulated hardware of virtual time, which the driver {self.driver} does not have: "
-                    "try another --driver"
-                )
+                f"it needs the simulated hardware of virtual time, which the driver {self.driver} does not have: "
+                "try another --driver"
             )
         *kind, name = requirement.split()
         if kind != ["guest", "module"] and not driver.has_bridges:
-            return None
+            return None  # a driver that simulates its networks and devices needs nothing from the host
         if requirement == "panic":
             return self._check_program(driver.panic_program) if driver.panic_program else None
         if requirement == "netem":
@@ -96,11 +94,9 @@ def local_environment(driver: str, uri: str | None = None, host: HostInfo | None
 @functools.cache
 def guest_modules(image: GuestImage, driver: str) -> frozenset[str] | None:
     """Return the built-in and loadable modules of the kernel that a driver boots, or None if they cannot be read."""
-    versions = [
-        line.split("/")[5]
-        for line in _debugfs(image, "ls -p /usr/lib/modules").splitlines()
-        if line.count("/") >= 6 and not line.split("/")[5].startswith(".")
-    ]
+    # Each line of `ls -p` is /inode/mode/uid/gid/name/size/.
+    entries = [line.split("/") for line in _debugfs(image, "ls -p /usr/lib/modules").splitlines()]
+    versions = [entry[5] for entry in entries if len(entry) >= 7 and not entry[5].startswith(".")]
     from fenceline.machines.drivers import DRIVERS
 
     version = DRIVERS.find(driver).kernel(image)
@@ -109,6 +105,7 @@ def guest_modules(image: GuestImage, driver: str) -> frozenset[str] | None:
     text = "".join(
         _debugfs(image, f"cat /usr/lib/modules/{version}/{name}") for name in ("modules.dep", "modules.builtin")
     )
+    # Each line starts with a path such as kernel/drivers/md/dm-flakey.ko. Names are valid with either "-" or "_".
     modules = {
         line.split(":")[0].rpartition("/")[2].partition(".ko")[0].replace("_", "-") for line in text.splitlines()
     }

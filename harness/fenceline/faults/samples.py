@@ -1,4 +1,4 @@
-"""Samples: example parameters of faults, for the impact reference and for chaos campaigns.
+"""Samples: example parameters of faults, for the impact reference and for chaos campaigns (runs of random faults).
 
 A sample such as ``node={active} networks={heartbeat-nets}`` names roles in braces, so it fits any topology. It may end
 with ``?`` and a further requirement on the topology. A ``RoleMap`` replaces the roles with names.
@@ -30,7 +30,8 @@ from fenceline.model.topology import Topology
 from fenceline.model.topology_fields import NodeRole
 from fenceline.stacks.capabilities import missing_capabilities_reason
 
-_ORDINALS = ("active", "standby", "third", "fourth")
+#: The roles of the nodes that can run the service, in order of preference.
+_MEMBER_ROLES = ("active", "standby", "third", "fourth")
 
 
 @dataclass(frozen=True)
@@ -50,7 +51,7 @@ class RoleMap:
     @property
     def nodes(self) -> dict[str, str]:
         """The name of each machine, by role."""
-        nodes = dict(zip(_ORDINALS, self.node_order or self.topology.preferred_nodes(self.service), strict=False))
+        nodes = dict(zip(_MEMBER_ROLES, self.node_order or self.topology.preferred_nodes(self.service), strict=False))
         sample_roles: dict[NodeRole, str] = {
             "storage": "storage-host",
             "quorum-device": "quorum-device",
@@ -79,7 +80,7 @@ class RoleMap:
         names_by_role |= {kind.disk_field: kind.disks(topology)[0].name for kind in storage_kinds_in(topology)}
         sbd = topology.fencing.sbd
         if sbd and sbd.luns:
-            names_by_role["pills"] = sbd.luns[0]
+            names_by_role["pills"] = sbd.luns[0]  # the SBD disk, which carries the poison pills
         return names_by_role
 
     def with_names(self, text: str) -> str:
@@ -98,7 +99,7 @@ class RoleMap:
         return text.replace("<", "").replace(">", "")
 
 
-def _default_sample_value(kind: ParameterType) -> str:
+def _default_sample_value(parameter_type: ParameterType) -> str:
     """Return the default sample value for a required parameter that is not a single node."""
     roles: dict[ParameterType, str] = {
         NETWORK: "{heartbeat-net}",
@@ -106,11 +107,11 @@ def _default_sample_value(kind: ParameterType) -> str:
         LUN: "{lun}",
         DRBD_RESOURCE: "{drbd}",
     }
-    if isinstance(kind, Groups):
+    if isinstance(parameter_type, Groups):
         return "{active}|{standby}"
-    if isinstance(kind, NameList):
-        return {NODE: "{active},{standby}", NETWORK: "{heartbeat-nets}"}[kind.entity]
-    return roles[kind]
+    if isinstance(parameter_type, NameList):
+        return {NODE: "{active},{standby}", NETWORK: "{heartbeat-nets}"}[parameter_type.entity]
+    return roles[parameter_type]
 
 
 def samples(cls: type) -> tuple[str, ...]:
@@ -123,14 +124,14 @@ def samples(cls: type) -> tuple[str, ...]:
         return vars(cls)["samples"]
     nodes = iter(("{active}", "{standby}"))
     required = {name: kind for name, kind in types_of(cls).items() if default_of(cls, name) is None}
-    return (
-        " ".join(
-            f"{name}={next(nodes) if kind is NODE else _default_sample_value(kind)}" for name, kind in required.items()
-        ),
-    )
+    assignments = [
+        f"{name}={next(nodes) if kind is NODE else _default_sample_value(kind)}" for name, kind in required.items()
+    ]
+    return (" ".join(assignments),)
 
 
 def _is_offered(role_map: RoleMap, need: str) -> bool:
+    """Return whether the topology meets ``need``, the requirement after the ``?`` of a sample."""
     topology, service = role_map.topology, role_map.topology.services[role_map.service]
     daemon, quorum, members = service.daemon, topology.stack.quorum, len(topology.cluster_nodes)
     sample_conditions = {

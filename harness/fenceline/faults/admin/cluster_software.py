@@ -1,4 +1,7 @@
-"""Faults of the cluster software itself: stopping it, interrupting its start, and deleting its configuration."""
+"""Faults of the cluster software itself: stopping it, interrupting its start, and deleting its configuration.
+
+``_SoftwareFault`` confirms and heals them. Its helpers ``start_software`` and ``wait_joined`` also serve upgrades.
+"""
 
 from __future__ import annotations
 
@@ -29,11 +32,11 @@ if TYPE_CHECKING:
 FAMILY = ("Administration, cluster software", "inside the guest", "the software is started, or the file is restored")
 
 _STOP_TIMEOUT_S = 90.0  # the node's services have to stop first
-_PIDWAIT_S = 2.0  # time that one pidwait command waits
+_PIDWAIT_S = 2.0  # longest time that one pidwait command blocks
 #: The interval for polling whether a node has joined, as a fraction of the time already waited. Without this back-off,
 #: crm_mon would be the main load of a cluster whose node never joins.
 _POLL_BACKOFF = 0.05
-_CIB = "/var/lib/pacemaker/cib"
+_CIB_DIRECTORY = "/var/lib/pacemaker/cib"
 
 
 @dataclass(frozen=True)
@@ -63,8 +66,9 @@ class _SoftwareFault:
 
 
 def _software_of(topology: Topology, node: str) -> tuple[Sequence[str], str]:
-    """Return a node's cluster software: its units in start order, and a ``pgrep -x`` pattern for the last unit's first
-    process.
+    """Return (units, process) of a node's cluster software.
+
+    The systemd units are in start order. ``process`` is a ``pgrep -x`` pattern for the first process of the last unit.
     """
     stack = topology.stack
     if node in topology.nodes_with("remote"):
@@ -89,13 +93,12 @@ def start_software(cluster: ClusterHandle, nodes: Sequence[str]) -> None:
     _systemctl(cluster, nodes, "start")
 
 
-def _is_gone(cluster: ClusterHandle, node: str, processes: str, since_ns: int) -> bool:
-    """Return whether no process on a node matches a ``pgrep -x`` pattern, or the node has been off since
-    ``since_ns``."""
-    return lost_power_since(cluster, node, since_ns) or _is_running(cluster, node, processes) is False
+def _have_processes_ended(cluster: ClusterHandle, node: str, processes: str, since_ns: int) -> bool:
+    """Return whether no process matches the ``pgrep -x`` pattern, or the node has lost power since ``since_ns``."""
+    return lost_power_since(cluster, node, since_ns) or _has_process(cluster, node, processes) is False
 
 
-def _is_running(cluster: ClusterHandle, node: str, processes: str) -> bool | None:
+def _has_process(cluster: ClusterHandle, node: str, processes: str) -> bool | None:
     """Return whether a process on a node matches a ``pgrep -x`` pattern, or None if the node is unreachable."""
     with contextlib.suppress(MachineError):  # the node is being fenced
         return cluster.session(node).run(["pgrep", "-x", processes], within=20, check=False).ok
@@ -107,12 +110,9 @@ def _wait_for_exit(cluster: ClusterHandle, node: str, processes: str) -> bool:
 
     Polling ten times a second instead would load the node as much as stopping does.
     """
+    command = ["timeout", f"{_PIDWAIT_S:g}", "pidwait", "-x", processes]  # pidwait needs procps 4
     with contextlib.suppress(MachineError):
-        return (
-            cluster.session(node)
-            .run(["timeout", f"{_PIDWAIT_S:g}", "pidwait", "-x", processes], within=20, check=False)
-            .ok
-        )  # pidwait needs procps 4
+        return cluster.session(node).run(command, within=20, check=False).ok
     return False
 
 
@@ -125,13 +125,13 @@ def wait_stopped(cluster: ClusterHandle, nodes: Sequence[str], since_ns: int | N
         CommandIgnored: If a daemon is still running at the deadline.
         FaultError: If the node is unreachable at the deadline.
     """
-    serving = cluster.topology.stack.serving_daemons  # separate units, which keep running
-    pattern = "|".join(process for name, process in cluster.stack.daemons.items() if name not in serving)
+    proxies = cluster.topology.stack.serving_daemons  # proxies such as HAProxy are separate units, and keep running
+    pattern = "|".join(process for name, process in cluster.stack.daemons.items() if name not in proxies)
     since_ns = cluster.clock.now_ns() if since_ns is None else since_ns
 
     def has_stopped(node: str) -> bool:
-        return _is_gone(cluster, node, pattern, since_ns) or (
-            _wait_for_exit(cluster, node, pattern) and _is_gone(cluster, node, pattern, since_ns)
+        return _have_processes_ended(cluster, node, pattern, since_ns) or (
+            _wait_for_exit(cluster, node, pattern) and _have_processes_ended(cluster, node, pattern, since_ns)
         )
 
     for node in nodes:
@@ -143,7 +143,7 @@ def wait_stopped(cluster: ClusterHandle, nodes: Sequence[str], since_ns: int | N
                 FaultError,
             )
         except FaultError as error:
-            if _is_running(cluster, node, pattern):
+            if _has_process(cluster, node, pattern):
                 raise CommandIgnored(error.message) from error
             raise
 
@@ -255,14 +255,12 @@ class ComponentStop(OnNode, _SoftwareFault):
 
     def _pattern(self, cluster: ClusterHandle) -> str:
         """Return a ``pgrep -x`` pattern for the component's processes."""
-        return (
-            "|".join(
-                process
-                for daemon, process in cluster.stack.daemons.items()
-                if daemon.startswith(self.component) and daemon not in cluster.topology.stack.remote_daemons
-            )
-            or self.component
-        )
+        processes = [
+            process
+            for daemon, process in cluster.stack.daemons.items()
+            if daemon.startswith(self.component) and daemon not in cluster.topology.stack.remote_daemons
+        ]
+        return "|".join(processes) or self.component
 
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_component(cluster)
@@ -283,7 +281,7 @@ class ComponentStop(OnNode, _SoftwareFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         cluster.poll(
-            lambda: _is_gone(cluster, self.node, self._pattern(cluster), since_ns),
+            lambda: _have_processes_ended(cluster, self.node, self._pattern(cluster), since_ns),
             _STOP_TIMEOUT_S,
             f"{self.component} of {self.node} to end, or its node to be fenced for it",
             FaultError,
@@ -359,12 +357,12 @@ class ConfigurationLost(OnNode, _SoftwareFault):
             raise FaultError(f"a {cluster.stack.name} cluster has no configuration that its nodes share")
         _systemctl(cluster, self.targets, "stop")
         wait_stopped(cluster, self.targets)
-        cluster.session(self.node).run(f"rm -f {_CIB}/*", within=20)
+        cluster.session(self.node).run(f"rm -f {_CIB_DIRECTORY}/*", within=20)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        remaining_files = cluster.session(self.node).run(["ls", "-A", _CIB], within=20).out.split()
+        remaining_files = cluster.session(self.node).run(["ls", "-A", _CIB_DIRECTORY], within=20).out.split()
         if remaining_files:
-            raise FaultError(f"not confirmed: {', '.join(remaining_files)} is left in {_CIB} of {self.node}")
+            raise FaultError(f"not confirmed: {', '.join(remaining_files)} is left in {_CIB_DIRECTORY} of {self.node}")
         return {**super().confirm(cluster, since_ns), "files": 0}
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
@@ -431,14 +429,11 @@ class NearQuorum(OnCluster, _SoftwareFault):
         return Impact(left=frozenset(nodes) - set.intersection(set(nodes), *rounds))
 
     def inject(self, cluster: ClusterHandle) -> None:
-        if cluster.topology.stack.quorum.without_quorum == "ignore" or len(cluster.topology.cluster_nodes) < 3:
-            raise FaultError("near-quorum needs at least three nodes, and a cluster that does not ignore quorum")
         quorum = cluster.topology.stack.quorum
-        if (
-            quorum.auto_tie_breaker
-            or quorum.last_man_standing
-            or any(cluster.topology.nodes[node].votes != 1 for node in cluster.topology.cluster_nodes)
-        ):
+        if quorum.without_quorum == "ignore" or len(cluster.topology.cluster_nodes) < 3:
+            raise FaultError("near-quorum needs at least three nodes, and a cluster that does not ignore quorum")
+        has_weighted_votes = any(cluster.topology.nodes[node].votes != 1 for node in cluster.topology.cluster_nodes)
+        if quorum.auto_tie_breaker or quorum.last_man_standing or has_weighted_votes:
             raise FaultError(
                 "near-quorum counts nodes: it needs members with one vote each, without auto_tie_breaker and "
                 "last_man_standing"
@@ -454,23 +449,23 @@ class NearQuorum(OnCluster, _SoftwareFault):
             self._wait_for_membership(cluster, chosen)
             up = set(chosen)
 
-    def _wait_for_membership(self, cluster: ClusterHandle, chosen: Sequence[str]) -> None:
-        """Wait until each chosen node reports exactly the chosen nodes as members, and the matching quorum state."""
+    def _wait_for_membership(self, cluster: ClusterHandle, running: Sequence[str]) -> None:
+        """Wait until each node in ``running`` reports exactly these nodes as members, and the matching quorum state."""
         majority = len(cluster.topology.cluster_nodes) // 2 + 1
 
         def is_settled() -> bool:
-            reports = [cluster.agents.quorum_of(node) for node in chosen]
+            reports = [cluster.agents.quorum_of(node) for node in running]
             return all(
                 report is not None
-                and set(report["members"]) == set(chosen)
-                and report["quorate"] is (len(chosen) >= majority)
+                and set(report["members"]) == set(running)
+                and report["quorate"] is (len(running) >= majority)
                 for report in reports
             )
 
         cluster.poll(
             is_settled,
             60 * cluster.driver.slowdown,
-            f"{', '.join(chosen)} to see each other and {'' if len(chosen) >= majority else 'no '}quorum",
+            f"{', '.join(running)} to see each other and {'' if len(running) >= majority else 'no '}quorum",
             FaultError,
         )
 

@@ -133,14 +133,9 @@ class ConfigChange(OnCluster):
         values: dict[str, str | None] = {}
 
         def all_agree() -> bool:
-            values.clear()
-            values.update(
-                {
-                    node: cluster.stack.property(self.key, node)
-                    for node in cluster.stack.state().online()
-                    if node in cluster.topology.cluster_nodes
-                }
-            )  # a remote node has no copy
+            members = [node for node in cluster.stack.state().online() if node in cluster.topology.cluster_nodes]
+            values.clear()  # remote nodes are left out, because they have no copy of the configuration
+            values.update({node: cluster.stack.property(self.key, node) for node in members})
             return bool(values) and set(values.values()) == {expected}
 
         try:
@@ -363,11 +358,9 @@ class ManualFencing(OneShot, OnNode):
         client = f"stonith_admin.{cluster.session(self.by).run(['cat', _CONFIRM_PID_FILE], within=20).out.strip()}"
 
         def is_in_history() -> bool:
+            expected = {"target": self.node, "delegate": "a human", "status": "success", "client": client}
             return any(
-                event["target"] == self.node
-                and event["delegate"] == "a human"
-                and event["status"] == "success"
-                and event["client"] == client
+                all(event[key] == value for key, value in expected.items())
                 for event in cluster.stack.state(self.by).fencing
             )
 

@@ -26,21 +26,21 @@ if TYPE_CHECKING:
 FAMILY = ("Quorum", "on the quorum device, with corosync-quorumtool, or in the fabric", "the change is reverted")
 
 _NOTICE_TIMEOUT_S = 30.0  # time until every member must have noticed the change
-_EXPECTED = re.compile(r"^Expected votes:\s*(\d+)", re.MULTILINE)
-# corosync-quorumtool lists the quorum device as node 0.
-_DEVICE = re.compile(r"^\s*0\s+(\d+)\s.*Qdevice", re.MULTILINE)
+_EXPECTED_VOTES_LINE = re.compile(r"^Expected votes:\s*(\d+)", re.MULTILINE)
+# corosync-quorumtool lists the quorum device as node 0. The second column is its votes.
+_QUORUM_DEVICE_LINE = re.compile(r"^\s*0\s+(\d+)\s.*Qdevice", re.MULTILINE)
 
 
 def parse_expected(text: str) -> int | None:
     """Return the expected votes in the output of ``corosync-quorumtool -s``, or None if they are missing."""
-    match = _EXPECTED.search(text)
+    match = _EXPECTED_VOTES_LINE.search(text)
     return int(match[1]) if match else None
 
 
 def parse_device_votes(text: str) -> int | None:
     """Return the votes of the quorum device in the output of ``corosync-quorumtool -s``, or None if there is no
     device."""
-    match = _DEVICE.search(text)
+    match = _QUORUM_DEVICE_LINE.search(text)
     return int(match[1]) if match else None
 
 
@@ -53,7 +53,7 @@ def _running_members(cluster: ClusterHandle) -> list[str]:
     return [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)]
 
 
-def _wait_for_all_members(cluster: ClusterHandle, parse: Any, is_expected: Any, what: str) -> dict[str, Any]:
+def _wait_for_all_members(cluster: ClusterHandle, parse: Any, is_expected: Any, description: str) -> dict[str, Any]:
     """Wait until the parsed quorum status of every running member is as expected, and return the values by node.
 
     Raises:
@@ -66,7 +66,7 @@ def _wait_for_all_members(cluster: ClusterHandle, parse: Any, is_expected: Any, 
         return bool(values) and all(is_expected(value) for value in values.values())
 
     try:
-        cluster.poll(all_agree, _NOTICE_TIMEOUT_S, what, FaultError)
+        cluster.poll(all_agree, _NOTICE_TIMEOUT_S, description, FaultError)
     except FaultError as error:
         raise FaultError(f"{error.message}; they report {values}") from error
     return values
@@ -179,7 +179,9 @@ class ExpectedVotes(OnCluster):
 @fault
 @dataclass(frozen=True)
 class PingLost(BridgeRule):
-    """Drops all pings to the ping node ``pinged``. Its other traffic is not affected."""
+    """Drops all pings to the ping node ``pinged``, a machine that the members ping to test their connectivity. Its
+    other traffic is not affected.
+    """
 
     pinged: Pinged
     name: ClassVar[str] = "ping-lost"

@@ -51,8 +51,10 @@ class Upgrade(Shutdown):
         boot_s = wait_for_boot(cluster, self.node, since_ns)
         session = cluster.session(self.node)
         session.wait(cluster.boot_deadline)
-        lines = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()
-        versions = dict(line.partition("=")[::2] for line in lines[:-1]) | {"kernel": lines[-1]}
+        *packages, kernel = session.run("dpkg-query -W -f '${Package}=${Version}\\n'; uname -r", within=30).out.split()
+        versions = {name: version for name, _, version in (package.partition("=") for package in packages)}
+        versions["kernel"] = kernel
+        # Skip the two entries that are not packages in the guest: the image's key, and the host's UML kernel.
         mismatches = [
             f"{name} {versions.get(name, 'not installed')}"
             for name, version in expected_versions.items()
@@ -122,6 +124,7 @@ class PackageUpgrade(OnNode):
         return frozenset({guest_claim("the cluster software", self.node)})
 
     def _version(self, cluster: ClusterHandle) -> str:
+        """Return dpkg's status and version of the package, such as "ii 3.1.7-1". "ii" means installed."""
         return (
             cluster.session(self.node)
             .run(["dpkg-query", "-W", "-f", "${db:Status-Abbrev}${Version}", self.package], within=20)

@@ -1,7 +1,8 @@
-"""Faults of IPMI fence devices, injected in the virtual BMC.
+"""Faults of IPMI fence devices, injected in the virtual BMC (baseboard management controller) of a node.
 
 Several are confirmed with the "chassis identify" command. It lights the machine's identification lamp, which shows
-harmlessly whether, when and on which machine the BMC acts.
+harmlessly whether, when and on which machine the BMC acts. The lamp is the event ``bmc.lamp``, and its key ``by`` names
+the node whose BMC lit it.
 """
 
 from __future__ import annotations
@@ -165,7 +166,7 @@ class FenceDevicePassword(_DeviceFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         answer = query_bmc(cluster, self.node, "power", "status")
-        # Distinguish a rejection from silence: only a live BMC gets as far as RAKP message 2.
+        # Distinguish a rejection from silence: ipmitool complains about the HMAC only if the BMC answered its login.
         if answer.ok or "HMAC" not in answer.text:
             raise FaultError(f"not confirmed: the BMC of {self.node} does not refuse the password: {answer.text}")
         return {"ipmitool": answer.text}

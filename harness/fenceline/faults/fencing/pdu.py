@@ -82,6 +82,7 @@ class PduDead(OnCluster):
             for outlet in topology.fencing.pdus[self.unit].outlets:
                 try:
                     sock.sendto(
+                        # The outlet number doubles as the request id, and the BMC password as the SNMP community.
                         snmp.encode_request(outlet, cluster.bmc_password, (*pdu.STATE, outlet)),
                         (str(pdu_address(topology, self.unit)), pdu.PORT),
                     )

@@ -1,4 +1,4 @@
-"""A watchdog that does not fire, injected inside the guest through the device that SBD holds open."""
+"""A watchdog that does not fire. The fault raises the timeout of the watchdog device that SBD holds open."""
 
 from __future__ import annotations
 
@@ -70,8 +70,10 @@ class FenceWatchdogDead(GuestFault):
         return Impact()
 
     def _set_and_read_timeout_s(self, cluster: ClusterHandle, new_timeout_s: int = 0) -> int:
-        """Set the watchdog timeout unless ``new_timeout_s`` is 0. Return the kernel's timeout, or 0 if SBD has no
-        watchdog.
+        """Set the watchdog timeout, unless ``new_timeout_s`` is 0.
+
+        Returns:
+            The timeout that the kernel now has, or 0 if SBD has no watchdog open.
         """
         result = cluster.session(self.node).run(
             ["python3", "-S", "-", str(new_timeout_s)], within=20, text=_TIMEOUT_SCRIPT
@@ -85,7 +87,7 @@ class FenceWatchdogDead(GuestFault):
         return int(sbd.watchdog_timeout)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._configured_timeout_s(cluster)
+        self._configured_timeout_s(cluster)  # raises if the cluster has no SBD
         if not self._set_and_read_timeout_s(cluster, _MAX_TIMEOUT_S):
             raise FaultError(f"no SBD on {self.node} has a watchdog open")
 
@@ -102,15 +104,16 @@ class FenceWatchdogDead(GuestFault):
         self._set_and_read_timeout_s(cluster, self._configured_timeout_s(cluster))
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return "true"
+        return "true"  # heal() restores the timeout with a script instead
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         configured_s = self._configured_timeout_s(cluster)
-        last_timeout: list[float | None] = []
+        timeout_s = 0
 
         def is_restored() -> bool:
-            last_timeout[:] = [self._set_and_read_timeout_s(cluster)]
-            return last_timeout[0] == configured_s
+            nonlocal timeout_s
+            timeout_s = self._set_and_read_timeout_s(cluster)
+            return timeout_s == configured_s
 
         cluster.poll(
             is_restored,
@@ -118,4 +121,4 @@ class FenceWatchdogDead(GuestFault):
             f"the watchdog of {self.node} to fire after {configured_s} s again",
             FaultError,
         )
-        return {"watchdog_fires_after_s": last_timeout[0]}
+        return {"watchdog_fires_after_s": timeout_s}

@@ -22,9 +22,10 @@ if TYPE_CHECKING:
 FAMILY = ("Time", "inside the guest", "the clock is set to the host's time and rate")
 
 _DRIFT_WINDOW_S = 2.0  # the measurement is extended by this time until it is precise enough
-_MAX_DRIFT_ERROR_PERCENT = 0.9  # together with the tolerance of 1 %, still below the smallest drift of 2 %
+_MAX_DRIFT_ERROR_PERCENT = 0.9  # with the tolerance of 1 % added, this is still below the smallest drift of 2 %
 _DRIFT_TIMEOUT_S = 60.0
-_MAX_OFFSET_ERROR_S = 0.9  # likewise below the smallest step, together with its tolerance
+_MAX_OFFSET_ERROR_S = 0.9  # with the tolerance of 1 s added, this is still below the smallest step of 2 s
+_NOMINAL_TICK_US = 10000  # the kernel's tick length when the clock runs at the right rate
 _STROBE_PID = "/run/fenceline-clock-strobe.pid"
 # Each jump is relative to the current time, so the time between jumps is not lost.
 _STROBE_SCRIPT = """\
@@ -37,8 +38,8 @@ while True:
 """
 # Also relative, so that a slow start of the command does not set a stale time.
 _SHIFT_SCRIPT = "import sys, time; time.clock_settime(time.CLOCK_REALTIME, time.time() + float(sys.argv[1]))"
-# Calls adjtimex(2) with ADJ_TICK. In struct timex of 64-bit Linux, modes is the first field and tick the 12th, with
-# padding after the first, fifth and ninth. The nominal tick is 10000 us.
+# Sets the tick length, in microseconds, with adjtimex(2). In the 208-byte struct timex of 64-bit Linux, modes is at
+# offset 0 (0x4000 is ADJ_TICK) and tick is at offset 88.
 _SET_TICK_SCRIPT = """\
 import ctypes, struct, sys
 raw = bytearray(208)
@@ -58,15 +59,19 @@ def clock_offset(cluster: ClusterHandle, node: str) -> tuple[float, float]:
     Raises:
         FaultError: If the node answers so slowly that an offset of 2 s could not be detected.
     """
-    best = (0.0, float("inf"))
+    best_offset_s, best_error_s = 0.0, float("inf")
     for _ in range(3):
         before = cluster.clock.time_of_day()
         node_time = float(cluster.session(node).run(["date", "+%s.%N"], within=20).out)
         after = cluster.clock.time_of_day()
-        best = min(best, (node_time - (before + after) / 2, (after - before) / 2), key=lambda reading: reading[1])
-        if best[1] <= _MAX_OFFSET_ERROR_S:
-            return best
-    raise FaultError(f"the clock of {node} can't be read precisely: the node takes {2 * best[1]:.1f} s to answer")
+        error_s = (after - before) / 2
+        if error_s < best_error_s:
+            best_offset_s, best_error_s = node_time - (before + after) / 2, error_s
+        if best_error_s <= _MAX_OFFSET_ERROR_S:
+            return best_offset_s, best_error_s
+    raise FaultError(
+        f"the clock of {node} can't be read precisely: the node takes {2 * best_error_s:.1f} s to answer"
+    )
 
 
 @dataclass(frozen=True)
@@ -118,8 +123,8 @@ class ClockStep(_ClockFault):
         self._run(cluster, self._shift_command(cluster, self.seconds))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        is_off, evidence = self._check_offset(cluster, self.seconds)
-        if not is_off:
+        has_jumped, evidence = self._check_offset(cluster, self.seconds)
+        if not has_jumped:
             raise FaultError(
                 f"not confirmed: the clock of {self.node} is {evidence['offset_s']:.2f} s ahead, not {self.seconds:g} s"
             )
@@ -141,11 +146,11 @@ class ClockDrift(_ClockFault):
         StepText("the clock of <node> runs <percent> % too <way:fast|slow>", percent=_signed_percent),
     )
 
-    def _set_tick(self, cluster: ClusterHandle, tick: int) -> None:
-        cluster.session(self.node).run(["python3", "-S", "-", str(tick)], within=20, text=_SET_TICK_SCRIPT)
+    def _set_tick(self, cluster: ClusterHandle, tick_us: int) -> None:
+        cluster.session(self.node).run(["python3", "-S", "-", str(tick_us)], within=20, text=_SET_TICK_SCRIPT)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        self._set_tick(cluster, round(10000 * (1 + self.percent / 100)))
+        self._set_tick(cluster, round(_NOMINAL_TICK_US * (1 + self.percent / 100)))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         drift, error = self._measure_drift(cluster)
@@ -168,10 +173,8 @@ class ClockDrift(_ClockFault):
             cluster.clock.sleep(_DRIFT_WINDOW_S)  # a drift shows only over time
             last_offset, last_error = clock_offset(cluster, self.node)
             elapsed_s = cluster.clock.now() - start_s
-            drift, drift_error = (
-                100 * (last_offset - first_offset) / elapsed_s,
-                100 * (first_error + last_error) / elapsed_s,
-            )
+            drift = 100 * (last_offset - first_offset) / elapsed_s
+            drift_error = 100 * (first_error + last_error) / elapsed_s
             if drift_error <= _MAX_DRIFT_ERROR_PERCENT:
                 return drift, drift_error
             if elapsed_s > _DRIFT_TIMEOUT_S:
@@ -182,7 +185,7 @@ class ClockDrift(_ClockFault):
 
     def heal(self, cluster: ClusterHandle) -> None:
         if is_up_after_boot(cluster, self.node):
-            self._set_tick(cluster, 10000)
+            self._set_tick(cluster, _NOMINAL_TICK_US)
         super().heal(cluster)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
@@ -212,7 +215,7 @@ class ClockStrobe(_ClockFault):
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        readings = {"ahead": 0, "right": 0}
+        readings = {"ahead": 0, "right": 0}  # how often the clock was seen ahead, and at the correct time
 
         def has_seen_both() -> bool:
             readings["ahead"] += self._check_offset(cluster, self.seconds)[0]

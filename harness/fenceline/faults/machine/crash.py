@@ -1,4 +1,7 @@
-"""Faults that stop a whole machine from outside: power cut, kernel panic and hang."""
+"""Faults that stop a whole machine from outside: power cut, kernel panic and hang.
+
+Fenceline's agent in each guest sends a tick four times a second. Its silence confirms these faults.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Node", "from outside, through the machine driver", "the machine is resumed or switched on")
 
-#: One sample for each kind of machine.
+#: One sample (example parameters, see ``fenceline.faults.samples``) for each kind of machine.
 _EVERY_KIND_OF_MACHINE = tuple(
     f"node={{{role}}}" for role in ("active", "standby", "storage-host", "quorum-device", "real-server", "client")
 )
@@ -99,15 +102,10 @@ class Hang(MachineFault):
 
     def _watchdog_timeout_s(self, cluster: ClusterHandle) -> float:
         """Return the seconds after which the watchdog resets the node, or 0 if it has no working watchdog."""
-        topology, dead_watchdogs = (
-            cluster.topology,
-            cluster.faults.active_by_name("fence-watchdog-dead") if cluster.faults else (),
-        )
-        if (
-            SBD not in topology.fencing.devices
-            or self.node not in topology.cluster_nodes
-            or any(self.node in active.fault.targets for active in dead_watchdogs)
-        ):
+        topology = cluster.topology
+        has_watchdog = SBD in topology.fencing.devices and self.node in topology.cluster_nodes
+        watchdog_faults = cluster.faults.active_by_name("fence-watchdog-dead") if cluster.faults else ()
+        if not has_watchdog or any(self.node in active.fault.targets for active in watchdog_faults):
             return 0.0
         return topology.fencing.required_sbd.watchdog_timeout
 

@@ -24,9 +24,11 @@ if TYPE_CHECKING:
 FAMILY = ("Resources", "inside the guest", "the load is stopped, filler files are removed and limits are restored")
 
 _DURATION, _DURATION_HELP = Seconds(1, 600), "duration of the fault"
-_FILLER = ".fenceline-full"
-_LOGS = "/var/log"
+_FILLER_FILE = ".fenceline-full"
+_LOG_DIRECTORY = "/var/log"
 _SPARE_MEMORY_PERCENT = 50.0  # memory that a machine can spare while it runs a service and the cluster software
+_SECTOR_BYTES = 512
+_MIN_LOAD_BYTES_PER_S = 2**20  # a lower write rate does not count as an I/O load
 
 
 @dataclass(frozen=True)
@@ -40,6 +42,7 @@ class _StressLoad(GuestFault):
         return f"/run/fenceline-{self.name}.pid"
 
     def _start(self, cluster: ClusterHandle, arguments: str) -> None:
+        """Start stress-ng with ``arguments``. The command fails if this fault's load is already running."""
         self._run(
             cluster,
             f"[ ! -e {self._pid_file} ] || exit 3; "
@@ -81,7 +84,7 @@ class MemoryPressure(TimeLimited, _StressLoad):
         return common_impacts.may_be_fenced(topology, self.node) if self.percent > _SPARE_MEMORY_PERCENT else Impact()
 
     def inject(self, cluster: ClusterHandle) -> None:
-        total = int(
+        total_kib = int(
             self._run(
                 cluster,
                 "awk '$1 == \"oom_kill\" {print $2}' /proc/vmstat > /run/fenceline-oom; "
@@ -92,7 +95,7 @@ class MemoryPressure(TimeLimited, _StressLoad):
         # which kills the process beyond 65530 mappings (vm.max_map_count).
         self._start(
             cluster,
-            f"--vm 1 --vm-keep --vm-populate --vm-bytes {total * self.percent / 100:.0f}k "
+            f"--vm 1 --vm-keep --vm-populate --vm-bytes {total_kib * self.percent / 100:.0f}k "
             f"--timeout {self.seconds:.0f}s",
         )
 
@@ -100,6 +103,7 @@ class MemoryPressure(TimeLimited, _StressLoad):
         evidence: dict[str, int] = {}
 
         def is_taken() -> bool:
+            # Print the total memory, the OOM kills since the injection, and the resident memory of each process.
             output = self._run(
                 cluster,
                 "sed -n 's/^MemTotal: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo; "
@@ -108,10 +112,10 @@ class MemoryPressure(TimeLimited, _StressLoad):
                 "for p in $(pgrep stress-ng); do cat /proc/$p/status 2>/dev/null; done "
                 "| awk '/^Rss(Anon|Shmem):/ {print $2}'",
             )
-            total, killed, *taken = (int(number) for number in output.split())
-            evidence.update(total_kib=total, taken_kib=sum(taken), oom_kills=killed)
+            total_kib, oom_kills, *resident_kib = (int(number) for number in output.split())
+            evidence.update(total_kib=total_kib, taken_kib=sum(resident_kib), oom_kills=oom_kills)
             # An OOM kill also confirms the fault: more memory was requested than exists.
-            return killed > 0 or sum(taken) >= 0.9 * total * self.percent / 100
+            return oom_kills > 0 or sum(resident_kib) >= 0.9 * total_kib * self.percent / 100
 
         try:
             cluster.poll(is_taken, min(20.0, self.seconds), "memory to be taken", FaultError)
@@ -150,9 +154,10 @@ class IoLoad(TimeLimited, _StressLoad):
             'awk "$r" /proc/diskstats; sleep 1; awk "$r" /proc/diskstats',
         )
         before, after = (int(number) for number in output.split())
-        if (after - before) * 512 < 2**20:
-            raise FaultError(f"not confirmed: {self.node} wrote {(after - before) * 512} bytes in 1 s only")
-        return {"written_bytes_s": (after - before) * 512}
+        written_bytes = (after - before) * _SECTOR_BYTES
+        if written_bytes < _MIN_LOAD_BYTES_PER_S:
+            raise FaultError(f"not confirmed: {self.node} wrote {written_bytes} bytes in 1 s only")
+        return {"written_bytes_s": written_bytes}
 
 
 @fault
@@ -173,19 +178,12 @@ class DiskFull(GuestFault):
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # The filler file survives a reboot, and it moves to another node with the service's file system.
-        return frozenset(
-            {
-                Claim(
-                    f"the disk of the logs of {self.node}"
-                    if self.disk == "logs"
-                    else "the file systems of the services"
-                )
-            }
-        )
+        resource = f"the disk of the logs of {self.node}" if self.disk == "logs" else "the file systems of the services"
+        return frozenset({Claim(resource)})
 
     def _folders(self, cluster: ClusterHandle) -> list[str]:
         if self.disk == "logs":
-            return [_LOGS]
+            return [_LOG_DIRECTORY]
         mountpoints = [
             service.filesystem.mountpoint for service in cluster.topology.services.values() if service.filesystem
         ]
@@ -198,7 +196,7 @@ class DiskFull(GuestFault):
             # If the file system is not mounted, the filler would go to the root disk.
             check = "" if self.disk == "logs" else f"mountpoint -q {shlex.quote(folder)} || exit 9; "
             result = cluster.session(self.node).run(
-                f"{check}cd {shlex.quote(folder)} || exit 9; f={_FILLER}; n=$(df --output=avail -B1 . | tail -1); "
+                f"{check}cd {shlex.quote(folder)} || exit 9; f={_FILLER_FILE}; n=$(df --output=avail -B1 . | tail -1); "
                 "fallocate -l $n $f; cat /dev/zero >> $f 2>/dev/null; sync -f .; exit 0",
                 within=60,
                 check=False,
@@ -208,7 +206,7 @@ class DiskFull(GuestFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         for folder in self._folders(cluster):
-            probe = f"{folder}/{_FILLER}-probe"
+            probe = f"{folder}/{_FILLER_FILE}-probe"
             result = cluster.session(self.node).run(
                 f"head -c 65536 /dev/zero > {probe}; s=$?; rm -f {probe}; exit $s", within=20, check=False
             )
@@ -225,13 +223,13 @@ class DiskFull(GuestFault):
                     cluster.session(node).run(self._undo_command(cluster), within=20)
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
-        return "rm -f " + " ".join(shlex.quote(f"{folder}/{_FILLER}") for folder in self._folders(cluster))
+        return "rm -f " + " ".join(shlex.quote(f"{folder}/{_FILLER_FILE}") for folder in self._folders(cluster))
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
         nodes = [self.node] if self.disk == "logs" else cluster.topology.cluster_nodes
         for node in nodes:
             if is_up_after_boot(cluster, node):
-                files = " -o ".join(f"-e {folder}/{_FILLER}" for folder in self._folders(cluster))
+                files = " -o ".join(f"-e {folder}/{_FILLER_FILE}" for folder in self._folders(cluster))
                 if cluster.session(node).run(f"[ {files} ]", within=20, check=False).ok:
                     raise FaultError(f"the filler file still exists on {node}")
         return {"filler": "gone"}
@@ -251,8 +249,8 @@ class ProcessExhaustion(TimeLimited, GuestFault):
         return common_impacts.node_exhausted(topology, self.node)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        # The shell that restores the limit must already be running, because nothing can be started later. 20 is the
-        # kernel's minimum.
+        # Lower threads-max to 20, the kernel's minimum. The shell that restores it must already be running, and it
+        # waits with `read -t` instead of sleep, because no process can be started meanwhile.
         self._run(
             cluster,
             "f=/proc/sys/kernel/threads-max; cat $f > /run/fenceline-threads; "
@@ -302,6 +300,7 @@ class FileExhaustion(GuestFault):
 
     #: ENFILE as strerror() and as the dynamic loader print it.
     _ENFILE_MESSAGES: ClassVar[tuple[str, ...]] = ("Too many open files", "Error 23")
+    #: Opens a file as the user nobody. The limit does not apply to root.
     _PROBE: ClassVar[str] = "setpriv --reuid=65534 --clear-groups sh -c 'exec < /etc/hostname'"
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Hardware faults. They need the simulated hardware of virtual time."""
+"""Hardware faults: a slow CPU and torn writes. They need the ``virtual`` driver, which simulates hardware and time."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _SYSCALL_COUNT = 10_000
 _MEASURE_TIMEOUT_S = 3.0
 #: The measured slowdown must reach this fraction of the requested one. Other load on the node can only increase it.
 _MIN_SLOWDOWN_RATIO = 0.9
-_DD_SECONDS = re.compile(r"([\d.e-]+) s,")  # dd's last line
+_DD_SECONDS = re.compile(r"([\d.e-]+) s,")  # the elapsed time in dd's last line
 
 
 @fault
@@ -60,7 +60,9 @@ class CpuSlow(MachineFault):
         faulty_nodes = {
             node for active in (cluster.faults.active if cluster.faults else ()) for node in active.fault.targets
         }
-        reference = min((name for name in cluster.topology.nodes if name != self.node), key=faulty_nodes.__contains__)
+        other_nodes = [name for name in cluster.topology.nodes if name != self.node]
+        reference = min(other_nodes, key=lambda name: name in faulty_nodes)
+        # The topology may make machines permanently slower. That factor is taken out of the measurement.
         node_slowness, reference_slowness = (cluster.topology.nodes[node].slowness for node in (self.node, reference))
         reference_call_s, reference_total_s = self._time_syscalls(cluster, reference, _MEASURE_TIMEOUT_S)
         timeout_s = max(_MEASURE_TIMEOUT_S, self.times * reference_total_s * node_slowness / reference_slowness)
@@ -84,7 +86,8 @@ class CpuSlow(MachineFault):
         output = cluster.session(node).run(f"dd if=/dev/zero of=/dev/null bs=1 count={count} 2>&1", within=within).out
         timing = _DD_SECONDS.search(output)
         assert timing is not None, f"dd printed no time: {output!r}"
-        return float(timing[1]) / (2 * count), cluster.clock.now() - start_s  # reads and writes
+        # each of dd's blocks is one read and one write
+        return float(timing[1]) / (2 * count), cluster.clock.now() - start_s
 
     def heal(self, cluster: ClusterHandle) -> None:
         cluster.machine(self.node).slow_down(cluster.topology.nodes[self.node].slowness)

@@ -64,20 +64,22 @@ class SlowBoot(PowerOff):
     def inject(self, cluster: ClusterHandle) -> None:
         machine = cluster.machine(self.node)
         switched_on = threading.Event()
-        resume_at: list[float] = []
+        resume_at_s: float | None = None
 
         def on_event(event: Event) -> None:
             if event.kind == "power.on" and event.node == self.node:
                 switched_on.set()
 
         def delay_boot() -> None:
+            """Pause the machine as soon as it is switched on, and resume it after the delay."""
+            nonlocal resume_at_s
             if switched_on.is_set():
                 switched_on.clear()
                 with contextlib.suppress(MachineError):  # the node is already off again
                     machine.pause()
-                resume_at[:] = [cluster.clock.now() + self.seconds]
-            elif resume_at and cluster.clock.now() >= resume_at[0]:
-                resume_at.clear()
+                resume_at_s = cluster.clock.now() + self.seconds
+            elif resume_at_s is not None and cluster.clock.now() >= resume_at_s:
+                resume_at_s = None
                 with contextlib.suppress(MachineError):  # the node was fenced while it was paused
                     machine.resume()
 

@@ -30,7 +30,7 @@ FAMILY = (
 
 _POLL_INTERVAL_S = 0.01
 _LONG_PAUSE_S = 1.5  # a shorter pause can only be confirmed afterwards, by the gap between the agent's ticks
-_TICK_INTERVAL_S = 0.25
+_TICK_INTERVAL_S = 0.25  # Fenceline's agent in each guest sends a tick, a sign of life, at this interval
 _TICK_LATENCY_S = 1.0  # time that a tick may take from the guest to the event log
 
 
@@ -50,15 +50,13 @@ class _Pause(MachineFault):
                 machine.resume()
 
     def _longest_gap_s(self, cluster: ClusterHandle, since_ns: int) -> float:
-        """Return the longest gap in seconds since ``since_ns`` between the agent's ticks, or between a pause and a
-        tick.
-        """
-        ticks = [
+        """Return the longest gap, in seconds, between the node's tick and pause events since ``since_ns``."""
+        times_ns = [
             event.t_ns
             for event in cluster.log.events()
             if event.kind in ("tick", "power.paused") and event.node == self.node and event.t_ns >= since_ns
         ]
-        return max(((after - before) / 1e9 for before, after in zip(ticks, ticks[1:], strict=False)), default=0.0)
+        return max(((after - before) / 1e9 for before, after in zip(times_ns, times_ns[1:], strict=False)), default=0.0)
 
     def _confirm_past_pause(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """Wait until the guest resumes, and return evidence that it did not run for ``seconds``.
@@ -149,18 +147,19 @@ class RepeatedStun(_Pause):
     def inject(self, cluster: ClusterHandle) -> None:
         machine = cluster.machine(self.node)
         machine.pause()
-        next_at = [cluster.clock.now() + self.seconds]
+        next_toggle_s = cluster.clock.now() + self.seconds
 
         def toggle_when_due() -> None:
-            if cluster.clock.now() < next_at[0]:
+            nonlocal next_toggle_s
+            if cluster.clock.now() < next_toggle_s:
                 return
             if machine.power() is Power.PAUSED:
                 self._resume(cluster)
-                next_at[0] = cluster.clock.now() + self.up
+                next_toggle_s = cluster.clock.now() + self.up
             elif machine.power() is Power.ON:
                 with contextlib.suppress(MachineError):  # the node has just been fenced
                     machine.pause()
-                next_at[0] = cluster.clock.now() + self.seconds
+                next_toggle_s = cluster.clock.now() + self.seconds
             # A node that is off is left alone until it is switched on.
 
         start_worker(cluster, self, toggle_when_due, _POLL_INTERVAL_S)

@@ -1,4 +1,7 @@
-"""Base class of faults that add a table of rules to the fabric's switch, and are healed by removing it."""
+"""Base class of faults that add a table of rules to the fabric, the virtual network between the machines.
+
+Removing the table heals such a fault.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Unplugged cables and random packet loss, injected in the fabric."""
+"""Unplugged cables and random packet loss, injected in the fabric (the virtual network between the machines)."""
 
 from __future__ import annotations
 
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Network, cables and packet loss", "from outside, with rules on the switch ports", "the rules are deleted")
 
-_MIN_PACKETS = 60
-#: The longest time for counting packets, and the time after which extra traffic is generated if there is too little.
-_COUNT_TIMEOUT_S, _LISTEN_S = 20.0, 2.0
+_MIN_PACKETS = 60  # the smallest sample from which a loss rate is measured
+_COUNT_TIMEOUT_S = 20.0  # the longest time for counting packets
+_LISTEN_S = 2.0  # after this time, extra traffic is generated if there is too little
 _PING_INTERVAL_S = 0.002  # the shortest interval that iputils allows without flood mode
 
 
@@ -112,8 +112,9 @@ class NetworkCut(OnNode):
         self.plug_in(cluster, self)
 
     def plug_in(self, cluster: ClusterHandle, fault: Any) -> None:
-        """Plug the cables back in, except those that another fault claims. ``fault`` is this fault or the one that
-        contains it.
+        """Plug the cables back in, except those that another active fault also keeps unplugged.
+
+        ``fault`` is the fault that is being healed: this one, or the ``CutOneByOne`` that contains it.
         """
         # Skip unknown names: injection refused them, so nothing was cut.
         connected = cluster.topology.networks_of(self.node) if self.node in cluster.topology.nodes else ()
@@ -125,16 +126,15 @@ class NetworkCut(OnNode):
         return self.confirm_plugged_in(cluster, self)
 
     def confirm_plugged_in(self, cluster: ClusterHandle, fault: Any) -> dict[str, Any]:
-        """Return evidence that the cables are plugged in, except those that another fault claims.
+        """Return evidence that the cables are plugged in, except those that another active fault keeps unplugged.
 
-        ``fault`` is this fault or the one that contains it.
+        ``fault`` is the fault that is being healed: this one, or the ``CutOneByOne`` that contains it.
 
         Raises:
             FaultError: If a cable is still unplugged, or the node does not answer ARP.
         """
-        if self.node not in cluster.topology.nodes or not set(self.networks) <= set(
-            cluster.topology.networks_of(self.node)
-        ):
+        topology = cluster.topology
+        if self.node not in topology.nodes or not set(self.networks) <= set(topology.networks_of(self.node)):
             return {"links": "as they were: there are no such ones"}
         networks = [
             network
@@ -153,6 +153,7 @@ class NetworkCut(OnNode):
         if silent and cluster.is_running(self.node):
             raise FaultError(f"{self.node} does not answer ARP on {', '.join(silent)}")
         still_claimed = [network for network in self.networks if network not in networks]
+        # "left_out": the cables that stay unplugged for another fault.
         return {"links": "up", "arp": "answers", **({"left_out": still_claimed} if still_claimed else {})}
 
 
@@ -252,8 +253,8 @@ class PacketDrop(BridgeRule, OnCluster):
         topology, fabric = cluster.topology, cluster.fabric
         if self.network not in topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(topology.networks)}")
-        cards = [(node, self.network) for node in topology.nodes_in(self.network)]
-        fabric.drop_packets(self._table, [Drop(self._packet_filter(topology), cards)], self.percent)
+        interfaces = [(node, self.network) for node in topology.nodes_in(self.network)]
+        fabric.drop_packets(self._table, [Drop(self._packet_filter(topology), interfaces)], self.percent)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         total = dropped = 0
@@ -265,7 +266,8 @@ class PacketDrop(BridgeRule, OnCluster):
 
         with contextlib.suppress(Timeout):
             poll_until(cluster.clock, is_enough, _LISTEN_S, "packets")
-        if total * _COUNT_TIMEOUT_S / _LISTEN_S < self._min_packets:
+        projected_total = total * _COUNT_TIMEOUT_S / _LISTEN_S
+        if projected_total < self._min_packets:
             self._make_traffic(cluster)
         poll_until(
             cluster.clock,

@@ -53,15 +53,9 @@ class DnsGone(GuestFault):
 
     def _time_lookup(self, cluster: ClusterHandle) -> float:
         """Return the seconds that a lookup of a nonexistent name takes."""
-        return (
-            int(
-                self._run(
-                    cluster,
-                    "B=$(date +%s%N); getent hosts no-such-name.invalid >/dev/null; echo $(($(date +%s%N) - B))",
-                )
-            )
-            / 1e9
-        )
+        command = "B=$(date +%s%N); getent hosts no-such-name.invalid >/dev/null; echo $(($(date +%s%N) - B))"
+        elapsed_ns = int(self._run(cluster, command))
+        return elapsed_ns / 1e9
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         lookup_s = self._time_lookup(cluster)

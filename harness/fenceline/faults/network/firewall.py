@@ -33,7 +33,8 @@ _CONNECT_TIMEOUT_S = 2.0  # timeout of the connection attempt to the blocked por
 class _FirewallFault(GuestFault):
     """Base class of faults that add an nftables table in the guest. Each rule counts the packets that it blocks."""
 
-    # Debian's UML kernel can only filter bridges. This requirement refuses it before a scenario starts.
+    # Debian's User-Mode Linux kernel can only filter bridges. With this requirement, a scenario that needs such a fault
+    # is refused before it starts.
     needs: ClassVar[tuple[str, ...]] = ("guest module nft_reject_ipv4",)
 
     @property
@@ -120,11 +121,9 @@ class Firewall(_FirewallFault):
             for other in self._peers_in(topology, network)
         )
         impact = common_impacts.links_lost(topology, links)
-        return (
-            impact | common_impacts.external_access_lost(topology, self.node, networks)
-            if "*" in self.peers and networks
-            else impact
-        )
+        if "*" in self.peers and networks:
+            return impact | common_impacts.external_access_lost(topology, self.node, networks)
+        return impact
 
     def inject(self, cluster: ClusterHandle) -> None:
         topology, rules = cluster.topology, {}
@@ -132,10 +131,11 @@ class Firewall(_FirewallFault):
             others = self._peers_in(topology, network)
             if not others:
                 raise FaultError(f"none of {', '.join(self.peers)} shares {network} with {self.node}")
-            match = f'{"iifname" if self.way == "in" else "oifname"} "{device(topology, self.node, network)}"'
+            interface_key, address_key = ("iifname", "saddr") if self.way == "in" else ("oifname", "daddr")
+            match = f'{interface_key} "{device(topology, self.node, network)}"'
             if "*" not in self.peers:
                 addresses = ", ".join(str(address(topology, other, network)) for other in others)
-                match += f" ip {'saddr' if self.way == 'in' else 'daddr'} {{ {addresses} }}"
+                match += f" ip {address_key} {{ {addresses} }}"
             rules[f"shut{number}"] = match
         self._add_rules(cluster, _HOOKS[self.way], rules, self.answer)
 
@@ -205,7 +205,8 @@ class PortBlocked(_FirewallFault):
             ),
             None,
         )
-        if source is not None:  # clients only connect to the node that serves
+        # make a connection attempt, because clients connect only to the node that runs the service
+        if source is not None:
             destination = f"/dev/tcp/{address(topology, self.node, network)}/{self._port(cluster)}"
             cluster.session(source).run(
                 ["timeout", f"{_CONNECT_TIMEOUT_S:g}", "bash", "-c", f": <{destination}"], within=20, check=False

@@ -26,6 +26,7 @@ FAMILY = (
 )
 
 _SWITCH_MARGIN_S = 30.0  # time that a busy host may need to switch a cable
+_ARP_TIMEOUT_S = 0.05
 
 
 class Phases:
@@ -99,12 +100,11 @@ class LinkFlap(NetworkCut):
             times_ns.append(event.t_ns)
         down_s, up_s = ((after - before) / 1e9 for before, after in itertools.pairwise(times_ns))
         # Confirm it from the other end of the cable: ARP must go unanswered, and then be answered again.
-        silent = any(
-            not cluster.fabric.answers_arp(self.node, network, 0.05) for _ in range(max(4, round(two_cycles_s / 0.05)))
-        )
-        if not silent or not cluster.fabric.answers_arp(self.node, network, timeout_s):
+        attempts = max(4, round(two_cycles_s / _ARP_TIMEOUT_S))
+        was_silent = any(not cluster.fabric.answers_arp(self.node, network, _ARP_TIMEOUT_S) for _ in range(attempts))
+        if not was_silent or not cluster.fabric.answers_arp(self.node, network, timeout_s):
             raise FaultError(
-                f"not confirmed: {self.node} {'never answers' if silent else 'always answers'} ARP on {network}"
+                f"not confirmed: {self.node} {'never answers' if was_silent else 'always answers'} ARP on {network}"
             )
         return {"arp": "comes and goes", "down_s": round(down_s, 3), "up_s": round(up_s, 3)}
 

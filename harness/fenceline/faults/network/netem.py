@@ -34,6 +34,7 @@ FAMILY = (
     "the queueing discipline is deleted",
 )
 
+# The faults are confirmed with pings: the usual number, the largest number, and the time between them.
 _PINGS, _MAX_PINGS, _PING_INTERVAL_S = 200, 2000, 0.005
 _REORDER_DELAY_S = 0.02  # delay of the packets that are overtaken
 
@@ -64,7 +65,7 @@ class _Netem(NodeTraffic):
             cluster.fabric.shape(self.node, self.network, self._shaping())
             return
         except HostError as error:
-            if "unknown" not in error.message.lower():
+            if "unknown" not in error.message.lower():  # without netem, tc says "Specified qdisc kind is unknown"
                 raise
         if cluster.topology.networks[self.network].role == "management":
             raise FaultError(
@@ -88,21 +89,21 @@ class _Netem(NodeTraffic):
         # Ping towards the node: its kernel drops a corrupted request, whereas ping accepts a corrupted reply.
         if is_on_switch:
             source, destination = destination, source
-        count, interval = self._ping_settings
-        command = ping_command(str(address(cluster.topology, destination, self.network)), count, interval)
+        count, interval_s = self._ping_settings
+        command = ping_command(str(address(cluster.topology, destination, self.network)), count, interval_s)
         try:
-            within = 30 + 2 * count * interval
-            ping = parse_ping(cluster.session(source).run(command, within=within, check=False).out)
+            timeout_s = 30 + 2 * count * interval_s
+            ping = parse_ping(cluster.session(source).run(command, within=timeout_s, check=False).out)
         except ValueError as error:
             raise FaultError(f"not confirmed: {error}") from error
         evidence = self._evidence_in(ping)
         if evidence is None:
             raise FaultError(f"not confirmed: {source} pinged {destination}: {ping}")
-        owner = "host" if cluster.fabric.is_on_host else "switch"
+        location = "host" if cluster.fabric.is_on_host else "switch"
         return {
             **evidence,
             "pings": ping.sent,
-            "netem": f"of the {owner}, on what the node receives" if is_on_switch else "of the guest, on what it sends",
+            "netem": f"of the {location}, on what the node receives" if is_on_switch else "of the guest, on what it sends",
         }
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -159,6 +160,7 @@ class PacketDelay(_Netem):
         return Shaping(delay=self.delay, jitter=self.jitter)
 
     def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
+        # Require 70 % of the delay and 30 % of the jitter. The factors also convert seconds to milliseconds.
         if ping.mean_ms is None or ping.deviation_ms is None or ping.mean_ms < 700 * self.delay:
             return None
         if self.jitter and ping.deviation_ms < 300 * self.jitter:
@@ -178,10 +180,10 @@ class _NetemPercent(_Netem):
 
     def _matches_percent(self, affected: int, total: int) -> bool:
         """Return whether ``affected`` out of ``total`` packets is ``percent``, within the sampling error."""
-        return (
-            affected > 0
-            and abs(100 * affected / total - self.percent) <= tolerance_percent(self.percent, total) + 100 / total
-        )
+        if affected <= 0:
+            return False
+        one_packet_percent = 100 / total
+        return abs(100 * affected / total - self.percent) <= tolerance_percent(self.percent, total) + one_packet_percent
 
 
 @fault
@@ -293,12 +295,12 @@ class PacketLossBursts(_NetemPercent):
         share = self.percent / 100
         # Consecutive packets are correlated, which increases the variance.
         correlation = 1 - fails - recovers
-        sigma = (ping.sent * share * (1 - share) * (1 + correlation) / (1 - correlation)) ** 0.5
-        mean_burst, burst_sigma = lost / ping.gaps, self.burst * (max(0.1, 1 - recovers) / ping.gaps) ** 0.5
-        if (
-            abs(lost - ping.sent * share) > SIGMAS * sigma + 1
-            or abs(mean_burst - self.burst) > SIGMAS * burst_sigma + 0.2
-        ):
+        lost_sigma = (ping.sent * share * (1 - share) * (1 + correlation) / (1 - correlation)) ** 0.5
+        mean_burst = lost / ping.gaps
+        burst_sigma = self.burst * (max(0.1, 1 - recovers) / ping.gaps) ** 0.5
+        is_loss_wrong = abs(lost - ping.sent * share) > SIGMAS * lost_sigma + 1
+        is_burst_wrong = abs(mean_burst - self.burst) > SIGMAS * burst_sigma + 0.2
+        if is_loss_wrong or is_burst_wrong:
             return None
         return {"lost_percent": round(ping.lost_percent, 2), "lost_in_a_row": round(mean_burst, 2)}
 
@@ -326,10 +328,11 @@ class PacketHold(_Netem):
 
     @property
     def _ping_settings(self) -> tuple[int, float]:
-        return 100, max(0.005, self.period / 25)  # four deliveries
+        return 100, max(0.005, self.period / 25)  # the 100 pings span at least four batches
 
     def _evidence_in(self, ping: Ping) -> dict[str, Any] | None:
-        # A packet waits for anything between zero and a whole period.
+        # A packet waits for anything between zero and a whole period. Require a mean of 30 % and a deviation of 15 % of
+        # the period. The factors also convert seconds to milliseconds.
         if ping.mean_ms is None or ping.deviation_ms is None:
             return None
         if ping.mean_ms < 300 * self.period or ping.deviation_ms < 150 * self.period:

@@ -1,4 +1,7 @@
-"""Network partitions, injected in the fabric with rules between the switch ports."""
+"""Network partitions, injected with rules between the switch ports of the fabric (the machines' virtual network).
+
+A link is one direction of the path between two machines. The module ``shapes`` computes which links a partition loses.
+"""
 
 from __future__ import annotations
 
@@ -29,9 +32,9 @@ if TYPE_CHECKING:
 FAMILY = ("Network, partitions", "from outside, with rules between the switch ports", "the rules are deleted")
 
 _COUNT_WINDOW_S = 0.6  # time for counting frames; a totem token passes every few ms
-_PROVOKED_WINDOW_S = 2.5  # the same with generated traffic; Linux repeats an ARP request after 1 s
+_GENERATED_TRAFFIC_WINDOW_S = 2.5  # the same with generated traffic; Linux repeats an ARP request after 1 s
 _LOSS_RATE_TIMEOUT_S = 30.0  # time to collect enough frames to measure a loss rate
-_MIN_SENT, _MIN_LOST = 60, 5
+_MIN_SENT, _MIN_LOST = 60, 5  # frames that must be sent, and expected to be lost, before a loss rate is measured
 
 
 @dataclass(frozen=True)
@@ -73,9 +76,9 @@ class _LostLinks(BridgeRule, OnCluster):
         """The percentage of frames that the links lose."""
         return 100.0
 
-    def _ports(self, cluster: ClusterHandle) -> list[tuple[str, str, str]]:
+    def _links_by_network(self, cluster: ClusterHandle) -> list[tuple[str, str, str]]:
         """Return (network, sender, receiver) for every lost link."""
-        topology, ports = cluster.topology, []
+        topology, links = cluster.topology, []
         for network in self.networks:
             if network not in topology.networks:
                 raise FaultError(f"no network {network!r}; there are {', '.join(topology.networks)}")
@@ -85,40 +88,39 @@ class _LostLinks(BridgeRule, OnCluster):
                         raise FaultError(f"no node {node!r}; there are {', '.join(topology.nodes)}")
                     if network not in topology.networks_of(node):
                         raise FaultError(f"{node} is not connected to {network!r}")
-                ports.append((network, sender, receiver))
-        return ports
+                links.append((network, sender, receiver))
+        return links
 
     def inject(self, cluster: ClusterHandle) -> None:
-        cluster.fabric.drop_frames(self._table, self._ports(cluster), self._percent)
+        cluster.fabric.drop_frames(self._table, self._links_by_network(cluster), self._percent)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         """Count the frames sent and received between running machines.
 
         For a machine that is off, only the existence of the rule can be checked.
         """
-        off = sorted({node for port in self._ports(cluster) for node in port[1:] if not cluster.is_running(node)})
+        all_links = self._links_by_network(cluster)
+        off = sorted({node for _, *nodes in all_links for node in nodes if not cluster.is_running(node)})
         if off and not self._has_rules(cluster):
             raise FaultError("not confirmed: the rule that drops the frames is not there")
-        ports = [port for port in self._ports(cluster) if not set(port[1:]) & set(off)]
-        if not ports:
+        links = [(network, sender, receiver) for network, sender, receiver in all_links if not {sender, receiver} & set(off)]
+        if not links:
             return {"rule": "there", "silent": off}
         # Wait for frames that passed the switch before the rule was added. No event reports their arrival.
-        lines = [cluster.topology.networks[network].line or LinkQuality() for network, _, _ in ports]
-        cluster.clock.sleep(2 * max(line.latency + line.jitter for line in lines))
-        sent, received = self._count_frames(cluster, ports, _COUNT_WINDOW_S)
+        qualities = [cluster.topology.networks[network].line or LinkQuality() for network, _, _ in links]
+        cluster.clock.sleep(2 * max(quality.latency + quality.jitter for quality in qualities))
+        sent, received = self._count_frames(cluster, links, _COUNT_WINDOW_S)
         if not all(sent):
-            silent = {port[1:] for port, count in zip(ports, sent, strict=True) if not count}
+            idle = {(sender, receiver) for (_, sender, receiver), count in zip(links, sent, strict=True) if not count}
 
-            def provoke() -> None:
-                for sender, receiver in sorted(silent):
+            def generate_traffic() -> None:
+                for sender, receiver in sorted(idle):
                     self._generate_traffic(cluster, sender, receiver)
 
-            second_count = self._count_frames(cluster, ports, _PROVOKED_WINDOW_S, provoke)
-            sent, received = (
-                [a + b for a, b in zip(*pair, strict=True)]
-                for pair in ((sent, second_count[0]), (received, second_count[1]))
-            )
-        for (network, sender, receiver), sent_count, received_count in zip(ports, sent, received, strict=True):
+            more_sent, more_received = self._count_frames(cluster, links, _GENERATED_TRAFFIC_WINDOW_S, generate_traffic)
+            sent = [first + second for first, second in zip(sent, more_sent, strict=True)]
+            received = [first + second for first, second in zip(received, more_received, strict=True)]
+        for (network, sender, receiver), sent_count, received_count in zip(links, sent, received, strict=True):
             if received_count:
                 raise FaultError(
                     f"not confirmed: {receiver} still receives frames from {sender} on {network} ({received_count})"
@@ -127,15 +129,15 @@ class _LostLinks(BridgeRule, OnCluster):
                 raise FaultError(
                     f"not confirmed: {sender} sent no frames to {receiver} on {network}, so none could be lost"
                 )
-        evidence = {"links": len(ports), "frames_sent": sum(sent), "frames_heard": sum(received)}
+        evidence = {"links": len(links), "frames_sent": sum(sent), "frames_heard": sum(received)}
         return evidence | {"silent": off} if off else evidence
 
     def _count_frames(
         self,
         cluster: ClusterHandle,
-        ports: Sequence[tuple[str, str, str]],
+        links: Sequence[tuple[str, str, str]],
         window_s: float,
-        provoke: Callable[[], None] | None = None,
+        generate_traffic: Callable[[], None] | None = None,
     ) -> tuple[list[int], list[int]]:
         """Count frames for ``window_s`` seconds, and return the numbers sent and received on each link.
 
@@ -143,14 +145,14 @@ class _LostLinks(BridgeRule, OnCluster):
         """
         fabric = cluster.fabric
         watches = [
-            Watch(fabric.tap(receiver, network), fabric.mac(sender, network)) for network, sender, receiver in ports
+            Watch(fabric.tap(receiver, network), fabric.mac(sender, network)) for network, sender, receiver in links
         ]
         watches += [
             Watch(fabric.tap(sender, network), fabric.mac(sender, network), fabric.mac(receiver, network))
-            for network, sender, receiver in ports
+            for network, sender, receiver in links
         ]
-        counts = fabric.count_frames(watches, window_s, provoke)
-        return counts[len(ports) :], counts[: len(ports)]
+        counts = fabric.count_frames(watches, window_s, generate_traffic)
+        return counts[len(links) :], counts[: len(links)]
 
     def _generate_traffic(self, cluster: ClusterHandle, sender: str, receiver: str) -> None:
         """Make ``sender`` send packets to ``receiver`` for 2 s, because the network may be idle."""
@@ -172,14 +174,14 @@ class _LostLinks(BridgeRule, OnCluster):
         # A node may be booting after it was fenced, so keep trying.
         deadline = Deadline(cluster.clock, cluster.boot_deadline)
         while True:
-            ports = [port for port in self._ports(cluster) if all(cluster.is_running(node) for node in port[1:])]
-            for sender, receiver in sorted({port[1:] for port in ports}):
+            links = [link for link in self._links_by_network(cluster) if all(cluster.is_running(node) for node in link[1:])]
+            for sender, receiver in sorted({link[1:] for link in links}):
                 with contextlib.suppress(FencelineError):  # it is still booting
                     self._generate_traffic(cluster, sender, receiver)
-            _, received = self._count_frames(cluster, ports, _COUNT_WINDOW_S)
-            silent = [port for port, count in zip(ports, received, strict=True) if not count]
+            _, received = self._count_frames(cluster, links, _COUNT_WINDOW_S)
+            silent = [link for link, count in zip(links, received, strict=True) if not count]
             if not silent:
-                return {"rule": "gone", "links": len(ports), "frames_heard": sum(received)}
+                return {"rule": "gone", "links": len(links), "frames_heard": sum(received)}
             if deadline.has_passed:
                 raise FaultError(
                     ", ".join(
@@ -299,7 +301,7 @@ class LinkLoss(OneWay):
         return self.percent
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        ports, sent, received = self._ports(cluster), 0, 0
+        links, sent, received = self._links_by_network(cluster), 0, 0
         deadline = Deadline(cluster.clock, _LOSS_RATE_TIMEOUT_S)
         while sent * self.percent / 100 < _MIN_LOST or sent < _MIN_SENT:
             if deadline.has_passed:
@@ -307,10 +309,10 @@ class LinkLoss(OneWay):
                     f"not confirmed: {self.sender} sent {self.receiver} only {sent} frames in "
                     f"{_LOSS_RATE_TIMEOUT_S:g} s"
                 )
-            counted = self._count_frames(
-                cluster, ports, _PROVOKED_WINDOW_S, lambda: self._generate_traffic(cluster, self.sender, self.receiver)
+            sent_counts, received_counts = self._count_frames(
+                cluster, links, _GENERATED_TRAFFIC_WINDOW_S, lambda: self._generate_traffic(cluster, self.sender, self.receiver)
             )
-            sent, received = sent + sum(counted[0]), received + sum(counted[1])
+            sent, received = sent + sum(sent_counts), received + sum(received_counts)
         lost_percent = max(0.0, 100 * (1 - received / sent))  # frames sent just before counting may arrive during it
         if abs(lost_percent - self.percent) > tolerance_percent(self.percent, sent) + 1:
             raise FaultError(
@@ -370,8 +372,8 @@ class PartitionRing(_LostLinks):
         return _links_or_fault_error(lambda: shapes.ring(topology.cluster_nodes))
 
 
-def _links_or_fault_error(shape: Any) -> shapes.Links:
+def _links_or_fault_error(compute_links: Any) -> shapes.Links:
     try:
-        return shape()
+        return compute_links()
     except ValueError as error:
         raise FaultError(f"not in this cluster: {error}") from error

@@ -12,21 +12,21 @@ from itertools import pairwise
 Links = frozenset[tuple[str, str]]
 
 
-def groups(parts: Sequence[Collection[str]]) -> Links:
+def groups(node_groups: Sequence[Collection[str]]) -> Links:
     """Return the links that are lost if nodes can only reach their own group.
 
     Raises:
         ValueError: If there are fewer than two groups, a group is empty, or a node occurs twice.
     """
-    if len(parts) < 2 or not all(parts):
+    if len(node_groups) < 2 or not all(node_groups):
         raise ValueError("a partition needs two groups or more, each with a node")
-    named = [node for part in parts for node in part]
+    named = [node for group in node_groups for node in group]
     if len(set(named)) < len(named):
         raise ValueError(f"a node can't be in a partition twice: {', '.join(named)}")
     return frozenset(
         (sender, receiver)
-        for i, senders in enumerate(parts)
-        for j, receivers in enumerate(parts)
+        for i, senders in enumerate(node_groups)
+        for j, receivers in enumerate(node_groups)
         if i != j
         for sender in senders
         for receiver in receivers

@@ -1,4 +1,7 @@
-"""Rate limits (tbf) and selective packet drops, injected in the fabric. See ``netem`` for other packet faults."""
+"""Rate limits (tbf) and selective packet drops, injected in the fabric (the virtual network between the machines).
+
+See ``netem`` for other packet faults.
+"""
 
 from __future__ import annotations
 
@@ -83,31 +86,33 @@ class RateLimit(NodeTraffic):
         cluster.fabric.shape(self.node, self.network, Shaping(rate=self.kbit))
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        allowed = self._rate * self._flood_s
+        allowed = self._bytes_per_s * self._flood_s
         sent, passed = self._flood(cluster)
-        if sent < 1.5 * allowed or passed > 1.2 * allowed + 10_000 or not passed:
+        was_flooded = sent >= 1.5 * allowed
+        was_limited = 0 < passed <= 1.2 * allowed + 10_000  # with a margin for the burst that tbf lets through
+        if not (was_flooded and was_limited):
             raise FaultError(
                 f"not confirmed: {passed} of {sent} bytes passed in {self._flood_s:.2g} s, at most {allowed:.0f} should"
             )
         return {"sent_bytes_s": round(sent / self._flood_s), "passed_bytes_s": round(passed / self._flood_s)}
 
     @property
-    def _rate(self) -> float:
+    def _bytes_per_s(self) -> float:
         """The limit in bytes per second."""
         return self.kbit * 1000 / 8
 
     @property
     def _flood_s(self) -> float:
-        return min(_MAX_FLOOD_S, max(_MIN_FLOOD_S, _FLOOD_BYTES / self._rate))
+        return min(_MAX_FLOOD_S, max(_MIN_FLOOD_S, _FLOOD_BYTES / self._bytes_per_s))
 
     def _flood(self, cluster: ClusterHandle) -> tuple[int, int]:
         """Send at twice the limit for ``_flood_s`` seconds, and return the bytes sent and the bytes that passed."""
-        rate = 2 * self._rate + 10_000
+        rate = 2 * self._bytes_per_s + 10_000
         for _ in range(_FLOOD_ATTEMPTS):
             sent, passed = cluster.fabric.flood(
-                self.node, self.network, rate, self._flood_s, size=min(1000, int(self._rate / 4))
+                self.node, self.network, rate, self._flood_s, size=min(1000, int(self._bytes_per_s / 4))
             )
-            if sent >= 1.5 * self._rate * self._flood_s:
+            if sent >= 1.5 * self._bytes_per_s * self._flood_s:
                 break
         return sent, passed
 
@@ -121,8 +126,9 @@ class RateLimit(NodeTraffic):
         return {"sent_bytes_s": round(sent / self._flood_s), "passed_bytes_s": round(passed / self._flood_s)}
 
 
-#: Packet filters by protocol, with the IANA or default ports. A stack may override its own port.
-KINDS = {
+#: Packet filters by protocol, with the IANA or default ports as (first, last) ranges. A stack may override its own
+#: port.
+PACKET_FILTERS = {
     "totem": Packets("udp", ((5404, 5408),)),
     "arp": Packets("arp"),
     "iscsi": Packets("tcp", ((3260, 3260),)),
@@ -144,7 +150,7 @@ class PacketKindDrop(PacketDrop):
     """
 
     percent: Annotated[float, Percent(), "share of the packets"] = 100.0
-    kind: Annotated[str, Choice(tuple(KINDS)), "the protocol"] = "totem"
+    kind: Annotated[str, Choice(tuple(PACKET_FILTERS)), "the protocol"] = "totem"
     name: ClassVar[str] = "packet-kind-drop"
     samples: ClassVar[tuple[str, ...]] = (
         "network={heartbeat-net} kind=totem percent=1",
@@ -172,8 +178,8 @@ class PacketKindDrop(PacketDrop):
     def _packet_filter(self, topology: Topology) -> Packets:
         stack = topology.stack
         if self.kind == stack.packets and stack.packets_port is not None:
-            return replace(KINDS[self.kind], ports=((stack.packets_port, stack.packets_port),))
-        return KINDS[self.kind]
+            return replace(PACKET_FILTERS[self.kind], ports=((stack.packets_port, stack.packets_port),))
+        return PACKET_FILTERS[self.kind]
 
     def inject(self, cluster: ClusterHandle) -> None:
         reason = missing_capabilities_reason(cluster.topology, [f"packets {self.kind}"])
@@ -191,10 +197,10 @@ class PacketKindDrop(PacketDrop):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         if self.kind == "arp":
-            self._provoke_arp(cluster)
+            self._generate_arp_traffic(cluster)
         return super().confirm(cluster, since_ns)
 
-    def _provoke_arp(self, cluster: ClusterHandle) -> None:
+    def _generate_arp_traffic(self, cluster: ClusterHandle) -> None:
         # Nodes with a warm ARP cache rarely send ARP, so make them answer our requests.
         for node in cluster.topology.nodes:
             if self.network in cluster.topology.networks_of(node):
@@ -234,8 +240,8 @@ class PacketSizeDrop(BridgeRule, OnCluster):
     def inject(self, cluster: ClusterHandle) -> None:
         if self.network not in cluster.topology.networks:
             raise FaultError(f"no network {self.network!r}; there are {', '.join(cluster.topology.networks)}")
-        cards = [(node, self.network) for node in cluster.topology.nodes_in(self.network)]
-        cluster.fabric.drop_packets(self._table, [Drop(Packets(above=self.size), cards)])
+        interfaces = [(node, self.network) for node in cluster.topology.nodes_in(self.network)]
+        cluster.fabric.drop_packets(self._table, [Drop(Packets(above=self.size), interfaces)])
 
     def _pings(self, cluster: ClusterHandle) -> tuple[str, int, int]:
         """Send small and large pings. Return a description, and the number of replies to each size."""
@@ -244,7 +250,8 @@ class PacketSizeDrop(BridgeRule, OnCluster):
             raise FaultError(f"not confirmed: no other machine is running on {self.network} to ping")
         source, destination = running[:2]
         replies = []
-        # The ICMP and IP headers take 28 bytes. "-M do" forbids fragmentation.
+        # The payloads are ping's default, and one that makes the packet 72 bytes too large (the ICMP and IP headers
+        # take 28 bytes). "-M do" forbids fragmentation.
         for size in (56, self.size - 28 + 72):
             command = [
                 *ping_command(str(address(cluster.topology, destination, self.network)), 5, 0.2),

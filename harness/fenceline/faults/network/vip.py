@@ -1,4 +1,9 @@
-"""Faults of a service's virtual IP address (VIP): an address conflict, and lost gratuitous ARP."""
+"""Faults of a service's virtual IP address (VIP), the address that moves with the service from node to node.
+
+A node that takes over a VIP announces it with gratuitous ARP, so that clients update their ARP caches. ``VipConflict``
+lets a foreign host, one that is not part of the cluster, claim the same address. ``GratuitousArpDrop`` drops the
+announcements. Both act in the fabric, the virtual network between the machines.
+"""
 
 from __future__ import annotations
 
@@ -24,19 +29,22 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Network service", "from outside, in the fabric", "the foreign host is removed, or the rules are deleted")
 
-#: A locally administered address that the harness never gives to a machine.
+#: The MAC address of the foreign host. It is locally administered, and the harness never gives it to a machine.
 FOREIGN_MAC = "02:fe:0b:ad:ca:fe"
+_BROADCAST_MAC = "ff:ff:ff:ff:ff:ff"
+_ARP_REQUEST = 1  # the opcode "who-has"
 _ANNOUNCE_INTERVAL_S = 1.0  # time between two gratuitous ARPs of the foreign host
 _RECEIVE_TIMEOUT_S = 0.1  # time that the foreign host waits for an ARP request in each iteration
 _GARP_WINDOW_S = 2.5  # time for counting gratuitous ARPs; an owner sends three, one second apart
-_ARP_REFRESH_S = 2.0  # time after which a client's host sends a new ARP request (see machines/network/fabric.py)
+_ARP_REFRESH_S = 2.0  # lifetime of an entry in the clients' ARP cache (see machines/network/fabric.py)
 
 
 @dataclass(frozen=True)
-class _AddressFault(OnCluster):
+class _VipFault(OnCluster):
+    """Base class of faults that affect the VIP of ``service``."""
     service: Annotated[Service, "must have a VIP"]
 
-    def _vip(self, cluster: ClusterHandle) -> tuple[str, str]:
+    def _vip_and_network(self, cluster: ClusterHandle) -> tuple[str, str]:
         """Return the VIP and the name of its network."""
         settings = cluster.topology.services.get(self.service)
         if settings is None or settings.vip is None:
@@ -49,98 +57,106 @@ class _AddressFault(OnCluster):
 
 @fault
 @dataclass(frozen=True)
-class VipConflict(_AddressFault):
+class VipConflict(_VipFault):
     """Adds a foreign host to the service network that answers ARP for the VIP of ``service`` and announces it every
     second (an address conflict).
     """
 
     name: ClassVar[str] = "vip-stranger"
-    # Excluded from chaos: a second owner of the address violates "single VIP owner", whatever the cluster does.
+    # Excluded from chaos campaigns: a second owner violates the invariant "single VIP owner", whatever the cluster
+    # does.
     chaos_samples: ClassVar[tuple[str, ...]] = ()
+    # Example parameters (see fenceline.faults.samples). "?address" limits the sample to services with a VIP.
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("a foreign host answers for the VIP of <service>"),)
 
     def impact(self, topology: Topology) -> Impact:
-        # Clients use the MAC address that they heard last, and the cluster cannot change that.
+        # The service counts as unreachable: clients use the MAC address that was announced last, and the cluster cannot
+        # change that.
         return Impact(stopped=frozenset({self.service}))
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         return frozenset({Claim(f"the foreign host with the VIP of {self.service}")})
 
-    def _port(self, topology: Topology) -> str:
-        """Return the name of the foreign host's switch port. Each service has its own."""
+    def _switch_port_name(self, topology: Topology) -> str:
+        """Return the name of the switch port that the foreign host is plugged into. Each service has its own."""
         number = list(topology.services).index(self.service) if self.service in topology.services else ""
         return f"stranger{number}"
 
     def inject(self, cluster: ClusterHandle) -> None:
+        """Play the foreign host: a background thread sends and receives raw frames on an extra switch port."""
         from scapy.layers.l2 import ARP, Ether  # imported here because it takes 0.4 s
 
-        vip, network = self._vip(cluster)
-        port = cluster.fabric.plug_in(self._port(cluster.topology), network)
-        gratuitous = bytes(
-            Ether(dst="ff:ff:ff:ff:ff:ff", src=FOREIGN_MAC)
-            / ARP(op="is-at", hwsrc=FOREIGN_MAC, psrc=vip, hwdst="ff:ff:ff:ff:ff:ff", pdst=vip)
-        )
-        state = {"next": 0.0}
+        vip, network = self._vip_and_network(cluster)
+        port = cluster.fabric.plug_in(self._switch_port_name(cluster.topology), network)
+
+        def arp_reply(to_mac: str, to_ip: str) -> bytes:
+            """Return a frame which says that the VIP is at the foreign host's MAC address."""
+            return bytes(
+                Ether(dst=to_mac, src=FOREIGN_MAC)
+                / ARP(op="is-at", hwsrc=FOREIGN_MAC, psrc=vip, hwdst=to_mac, pdst=to_ip)
+            )
+
+        gratuitous_arp = arp_reply(_BROADCAST_MAC, vip)
+        next_announcement_s = 0.0
 
         def announce_and_answer() -> None:
-            if cluster.clock.now() >= state["next"]:
-                port.send(gratuitous)
-                state["next"] = cluster.clock.now() + _ANNOUNCE_INTERVAL_S
+            nonlocal next_announcement_s
+            if cluster.clock.now() >= next_announcement_s:
+                port.send(gratuitous_arp)
+                next_announcement_s = cluster.clock.now() + _ANNOUNCE_INTERVAL_S
             frame = port.receive(_RECEIVE_TIMEOUT_S)
             if frame is None:
                 return
             request = Ether(frame)
-            if ARP in request and request[ARP].op == 1 and request[ARP].pdst == vip and request.src != FOREIGN_MAC:
-                port.send(
-                    bytes(
-                        Ether(dst=request.src, src=FOREIGN_MAC)
-                        / ARP(op="is-at", hwsrc=FOREIGN_MAC, psrc=vip, hwdst=request.src, pdst=request[ARP].psrc)
-                    )
-                )
+            asks_for_vip = ARP in request and request[ARP].op == _ARP_REQUEST and request[ARP].pdst == vip
+            if asks_for_vip and request.src != FOREIGN_MAC:
+                port.send(arp_reply(request.src, request[ARP].psrc))
 
-        start_worker(cluster, self, announce_and_answer, 0.0)
+        start_worker(cluster, self, announce_and_answer, pause_s=0.0)
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        vip, _ = self._vip(cluster)
+        vip, _ = self._vip_and_network(cluster)
 
-        def is_claim(event: Any) -> bool:
+        def is_foreign_arp(event: Any) -> bool:
             return event.kind == "arp" and event.data.get("ip") == vip and event.data.get("mac") == FOREIGN_MAC
 
-        waited = wait_for_event(cluster, is_claim, 5, f"a foreign host to claim {vip} by ARP", since_ns)
+        waited = wait_for_event(cluster, is_foreign_arp, 5, f"a foreign host to claim {vip} by ARP", since_ns)
         return {"mac": FOREIGN_MAC, "claimed_after_s": round(waited, 3)}
 
     def heal(self, cluster: ClusterHandle) -> None:
         try:
             stop_worker(cluster, self)
         finally:
-            cluster.fabric.unplug(self._port(cluster.topology))
+            cluster.fabric.unplug(self._switch_port_name(cluster.topology))
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
-        if worker_of(cluster, self) is not None or cluster.fabric.is_plugged(self._port(cluster.topology)):
+        is_plugged_in = cluster.fabric.is_plugged(self._switch_port_name(cluster.topology))
+        if worker_of(cluster, self) is not None or is_plugged_in:
             raise FaultError("the foreign host is still connected")
-        return {"stranger": "gone"}
+        return {"stranger": "gone"}  # the event log calls the foreign host "stranger"
 
 
-def _announcements(vip: str) -> Packets:
+def _gratuitous_arp_filter(vip: str) -> Packets:
     return Packets("arp", announces=vip)
 
 
 @fault
 @dataclass(frozen=True)
-class GratuitousArpDrop(BridgeRule, _AddressFault):
+class GratuitousArpDrop(BridgeRule, _VipFault):
     """Drops gratuitous ARP for the VIP of ``service``, so that a new owner cannot announce the address. Other ARP
     packets pass.
     """
 
     name: ClassVar[str] = "garp-drop"
-    # Excluded from chaos: it always violates the invariant "new owner announces itself".
+    # Excluded from chaos campaigns: it always violates the invariant "new owner announces itself".
     chaos_samples: ClassVar[tuple[str, ...]] = ()
     samples: ClassVar[tuple[str, ...]] = ("service={service} ?address",)
     inject_steps: ClassVar[tuple[StepText, ...]] = (StepText("gratuitous ARP for the VIP of <service> is dropped"),)
 
     @property
     def _table(self) -> str:
+        """The name of the nftables table that holds the drop rule."""
         return f"fl_garp_{self.service.replace('-', '_')}"
 
     def impact(self, topology: Topology) -> Impact:
@@ -148,17 +164,17 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
         return Impact(slower_s=_ARP_REFRESH_S)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        vip, network = self._vip(cluster)
+        vip, network = self._vip_and_network(cluster)
         topology = cluster.topology
-        cards = [(node, network) for node in topology.nodes_in(network)]
-        cluster.fabric.drop_packets(self._table, [Drop(_announcements(vip), cards)])
+        interfaces = [(node, network) for node in topology.nodes_in(network)]
+        cluster.fabric.drop_packets(self._table, [Drop(_gratuitous_arp_filter(vip), interfaces)])
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
-        vip, network = self._vip(cluster)
+        """Make the VIP's owner announce it, and check that the rule drops every announcement."""
+        vip, network = self._vip_and_network(cluster)
         fabric, owner = cluster.fabric, cluster.services.owner(self.service)
 
         def announce() -> None:
-            # Make the owner announce the address, as it does after a takeover.
             cluster.session(owner).run(
                 f"arping -q -A -c 3 -w 2 -I {device(cluster.topology, owner, network)} {vip} "
                 "</dev/null >/dev/null 2>&1 &",
@@ -168,14 +184,15 @@ class GratuitousArpDrop(BridgeRule, _AddressFault):
         others = [
             node for node in cluster.topology.nodes if node != owner and network in cluster.topology.networks_of(node)
         ]
+        # Count the owner's announcements at the switch port (tap device) of every other machine.
         watches = [
-            Watch(fabric.tap(node, network), fabric.mac(owner, network), packets=_announcements(vip)) for node in others
+            Watch(fabric.tap(node, network), fabric.mac(owner, network), packets=_gratuitous_arp_filter(vip)) for node in others
         ]
-        heard = sum(fabric.count_frames(watches, _GARP_WINDOW_S, announce))
+        received = sum(fabric.count_frames(watches, _GARP_WINDOW_S, announce))
         _, dropped = fabric.drop_counts(self._table)
-        if heard or not dropped:
-            raise FaultError(f"not confirmed: {dropped} announcements of {vip} dropped, {heard} heard")
-        return {"dropped": dropped, "heard": heard}
+        if received or not dropped:
+            raise FaultError(f"not confirmed: {dropped} announcements of {vip} dropped, {received} heard")
+        return {"dropped": dropped, "heard": received}
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         if self._has_rules(cluster):

@@ -30,6 +30,7 @@ FAMILY = (
     "SIGCONT is sent or the killing stops; a fenced machine is switched on",
 )
 
+#: A script that runs in the guest. It finds a service's processes by name and port, and sends them signals.
 _SERVICE_PROCESSES = Path(__file__).parents[2] / "guest" / "service_processes.py"
 _RESUME_TIMEOUT_S = 15.0  # time until a continued process must be running
 _RESPAWN_TIMEOUT_S = 30.0  # time until a killed daemon must have been respawned twice
@@ -52,7 +53,7 @@ class _ProcessHang(OnNode):
         raise NotImplementedError
 
     def _states(self, cluster: ClusterHandle) -> str:
-        """Return the state letter from /proc/PID/stat of each process, for example "TT"."""
+        """Return the state letter from /proc/PID/stat of each process. For example, "TT" is two stopped processes."""
         raise NotImplementedError
 
     def inject(self, cluster: ClusterHandle) -> None:
@@ -76,17 +77,18 @@ class _ProcessHang(OnNode):
         if cluster.machine(self.node).power() is not Power.ON:
             raise FaultError(f"{self.node} does not run")
         wait_until_reachable(cluster, self.node)
-        last_states: list[str] = []
+        last_states: str | None = None
 
         def has_resumed() -> bool:
+            nonlocal last_states
             with contextlib.suppress(MachineError):  # a resumed process may act on a pending request to reset the node
-                last_states[:] = [self._states(cluster)]
-            return bool(last_states) and "T" not in last_states[0]
+                last_states = self._states(cluster)
+            return last_states is not None and "T" not in last_states
 
         cluster.poll(
             has_resumed, _RESUME_TIMEOUT_S, f"{self._process_name(cluster)} on {self.node} to resume", FaultError
         )
-        return {"states": last_states[0]}
+        return {"states": last_states}
 
 
 def daemon_process(cluster: ClusterHandle, daemon: str) -> str:
@@ -123,7 +125,7 @@ def service_daemon(cluster: ClusterHandle, service: str) -> DaemonResource | Age
 
 
 def signal_service(cluster: ClusterHandle, node: str, service: str, *signals: str) -> str:
-    """Send at most two signals, in order, to the processes of a service. Other processes with the same name are spared.
+    """Send at most two signals, in order, to the processes of a service, but not to others with the same name.
 
     Returns:
         The state letter from /proc/PID/stat of each process.
@@ -172,17 +174,9 @@ class DaemonStop(_ProcessHang):
             raise FaultError(f"{process} does not run on {self.node}")
 
     def _states(self, cluster: ClusterHandle) -> str:
-        out = (
-            cluster.session(self.node)
-            .run(
-                f"for p in $(pgrep -x {self._process_name(cluster)}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; "
-                "done",
-                within=15,
-                check=False,
-            )
-            .out
-        )
-        return "".join(out.split())
+        process = self._process_name(cluster)
+        command = f"for p in $(pgrep -x {process}); do sed 's/.*) \\(.\\).*/\\1/' /proc/$p/stat; done"
+        return "".join(cluster.session(self.node).run(command, within=15, check=False).out.split())
 
 
 @fault
@@ -286,7 +280,7 @@ class ServiceStop(_ProcessHang):
         return daemon.process_name
 
     def _signal(self, cluster: ClusterHandle, name: str) -> None:
-        self._process_name(cluster)
+        self._process_name(cluster)  # raises if a signal cannot stop the application
         signal_service(cluster, self.node, self.service, name)
 
     def _states(self, cluster: ClusterHandle) -> str:

@@ -78,6 +78,7 @@ class CpuOverload(TimeLimited, MachineFault):
         else:
             wait_for_tick(cluster, self.node, self.seconds + 30)
             cluster.session(self.node).run(
+                # Restore the kernel's default: real-time tasks get 950 ms of every second.
                 f'[ "$(cat {_RT_LIMIT} 2>/dev/null)" != -1 ] || echo 950000 > {_RT_LIMIT}', within=30
             )
 
@@ -126,12 +127,12 @@ class DaemonKill(OneShot, OnNode):
             within=15,
             check=False,
         )
-        if not result.out.startswith("gone") and result.status != -1:
-            raise FaultError(
-                {3: f"{self.daemon} does not run on {self.node}"}.get(
-                    result.status, f"{self.daemon} on {self.node} survives SIGKILL ({result.status})"
-                )
-            )
+        is_connection_lost = result.status == -1  # the node may have been fenced or reset at once
+        if result.out.startswith("gone") or is_connection_lost:
+            return
+        if result.status == 3:
+            raise FaultError(f"{self.daemon} does not run on {self.node}")
+        raise FaultError(f"{self.daemon} on {self.node} survives SIGKILL ({result.status})")
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         process = daemon_process(cluster, self.daemon)
@@ -139,7 +140,8 @@ class DaemonKill(OneShot, OnNode):
 
         def is_gone() -> bool:
             ages[:] = process_ages(cluster, self.node, process)
-            return not any(age > (cluster.clock.now_ns() - since_ns) / 1e9 + 1 for age in ages)
+            fault_age_s = (cluster.clock.now_ns() - since_ns) / 1e9
+            return not any(age > fault_age_s + 1 for age in ages)  # ps reports whole seconds
 
         try:
             cluster.poll(

@@ -30,6 +30,7 @@ FAMILY = (
 
 _ACTIONS = ("start", "stop")
 _WRAPPER_STATUS = 42  # exit status of the wrapper for the probe action, "fenceline"
+_TIMEOUT_STATUS = 124  # exit status of timeout(1) when the command takes too long
 _PROBE_TIMEOUT_S = 2  # time that a probe waits for a slow agent
 _KILL_HOLDER_S = 5.0  # time that an agent needs to find and kill a process that keeps a mount busy
 
@@ -104,8 +105,9 @@ exec {self._folder}/{file.rpartition("/")[2]} "$@"
     def _probe(self, cluster: ClusterHandle) -> tuple[int, float]:
         """Call the agent with an action that only the wrapper knows. Return the exit status and the seconds taken."""
         command = f"timeout {_PROBE_TIMEOUT_S} {self._agent_path(cluster)} fenceline >/dev/null 2>&1"
-        fields = self._run(cluster, f"B=$(date +%s%N); {command}; echo $? $(($(date +%s%N) - B))").split()
-        return int(fields[0]), int(fields[1]) / 1e9
+        output = self._run(cluster, f"B=$(date +%s%N); {command}; echo $? $(($(date +%s%N) - B))").split()
+        status, elapsed_ns = int(output[0]), int(output[1])
+        return status, elapsed_ns / 1e9
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
         file = self._agent_path(cluster)
@@ -117,8 +119,8 @@ exec {self._folder}/{file.rpartition("/")[2]} "$@"
             cluster.stack.cleanup()
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
-        status, seconds = self._probe(cluster)
-        if status in (_WRAPPER_STATUS, 124):
+        status, _ = self._probe(cluster)
+        if status in (_WRAPPER_STATUS, _TIMEOUT_STATUS):
             raise FaultError(f"the agent of {self.service} on {self.node} is still replaced")
         return {"agent": "its own"}
 
@@ -154,9 +156,7 @@ class AgentFails(_AgentFault):
         return {"agent": f"fails after {seconds:.2f} s"}
 
     def impact(self, topology: Topology) -> Impact:
-        """Return the impact: a failed stop gets the node fenced, and a failed start makes it ineligible for the
-        service.
-        """
+        """Return the impact. A failed stop gets the node fenced; after a failed start it cannot run the service."""
         if self.action == "start":
             return Impact(unfit_for=frozenset({(self.service, self.node)}))
         return Impact(victims=frozenset({self.node}), disturbed=frozenset({self.service}))
@@ -186,7 +186,7 @@ class AgentSlow(_AgentFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         status, seconds = self._probe(cluster)
-        if status not in (_WRAPPER_STATUS, 124) or seconds < min(self.seconds, _PROBE_TIMEOUT_S):
+        if status not in (_WRAPPER_STATUS, _TIMEOUT_STATUS) or seconds < min(self.seconds, _PROBE_TIMEOUT_S):
             raise FaultError(
                 f"not confirmed: the agent of {self.service} on {self.node} ended with {status} after {seconds:.2f} s"
             )
@@ -262,16 +262,16 @@ class MountBusy(GuestFault):
         return f"/run/fenceline-busy-{self.service}.pid"
 
     def inject(self, cluster: ClusterHandle) -> None:
-        mountpoint, pid = self._mountpoint(cluster), self._pid_file
+        mountpoint, pid_file = self._mountpoint(cluster), self._pid_file
         program = (
-            f"sh -c 'echo $$ > {pid}; cd {mountpoint} && exec sleep 1000000'"
+            f"sh -c 'echo $$ > {pid_file}; cd {mountpoint} && exec sleep 1000000'"
             if self.by == "process"
-            else f"python3 -S -c {shlex.quote(_HIDDEN_HOLDER_SCRIPT)} {mountpoint} {pid}"
+            else f"python3 -S -c {shlex.quote(_HIDDEN_HOLDER_SCRIPT)} {mountpoint} {pid_file}"
         )
         result = cluster.session(self.node).run(
-            f"[ ! -e {pid} ] || exit 3; mountpoint -q {mountpoint} || exit 4; cd /; rm -f {pid}; "
+            f"[ ! -e {pid_file} ] || exit 3; mountpoint -q {mountpoint} || exit 4; cd /; rm -f {pid_file}; "
             f"setsid {program} </dev/null >/dev/null 2>&1 & "
-            f"for i in $(seq 100); do [ -s {pid} ] && exit 0; sleep 0.05; done; exit 5",
+            f"for i in $(seq 100); do [ -s {pid_file} ] && exit 0; sleep 0.05; done; exit 5",
             within=20,
             check=False,
         )
@@ -290,9 +290,10 @@ class MountBusy(GuestFault):
             f"python3 -S -c {shlex.quote(_IS_BUSY_SCRIPT)} {mountpoint}; fuser -m {mountpoint} "
             f"2>/dev/null; echo; cat {self._pid_file} 2>/dev/null",
         ).splitlines()
+        # The three lines are umount's errno, the pids that fuser finds, and the holder's pid. Some may be missing.
         errno, users, pid = [*(line.strip() for line in lines), "", "", ""][:3]
-        is_visible = pid in users.split()
-        if errno != str(_EBUSY) or not pid or is_visible is not (self.by == "process"):
+        is_visible, should_be_visible = pid in users.split(), self.by == "process"
+        if errno != str(_EBUSY) or not pid or is_visible != should_be_visible:
             raise FaultError(
                 f"not confirmed: {mountpoint} on {self.node}: errno {errno or 'none'}, used by "
                 f"{users or 'nobody'}, kept busy by {pid or 'nobody'}"
@@ -308,8 +309,10 @@ class MountBusy(GuestFault):
         return {"process": "gone"}
 
     def impact(self, topology: Topology) -> Impact:
-        """Return the impact: a process is killed within seconds, but a kernel holder makes the stop time out and gets
-        the node fenced.
+        """Return the impact.
+
+        The agent kills a process within seconds. If the kernel holds the mount, the stop times out and the node is
+        fenced.
         """
         if self.by == "process":
             return Impact(slower_s=_KILL_HOLDER_S)

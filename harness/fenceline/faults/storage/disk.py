@@ -32,6 +32,7 @@ FAMILY = (
 )
 
 _WRITE_TIMEOUT_S = 30.0  # time within which a LUN that is in use must receive a write
+#: The end of a dm-flakey table for each kind of failing I/O: the number of features, and the feature.
 _FLAKEY_FEATURES = {"all": "", "reads": " 1 error_reads", "writes": " 1 error_writes"}
 
 
@@ -50,8 +51,9 @@ def lun_number(cluster: ClusterHandle, lun: str) -> int:
 
 @dataclass(frozen=True)
 class _DiskFault(OnCluster):
-    """Base class of faults that replace the device-mapper table of an exported LUN. The default impact is the loss of
-    the disk.
+    """Base class of faults that replace the device-mapper table of an exported LUN.
+
+    The default impact is the loss of the disk.
     """
 
     heal_steps: ClassVar[tuple[StepText, ...]] = (StepText("the disk behind the LUN <lun> works again"),)
@@ -59,9 +61,8 @@ class _DiskFault(OnCluster):
     lun: Lun
 
     def impact(self, topology: Topology) -> Impact:
-        return common_impacts.storage_lost(
-            topology, common_impacts.services_on(topology, self.lun)
-        ) | common_impacts.sbd_disks_lost(topology, [self.lun])
+        services = common_impacts.services_on(topology, self.lun)
+        return common_impacts.storage_lost(topology, services) | common_impacts.sbd_disks_lost(topology, [self.lun])
 
     def claims(self, topology: Topology) -> frozenset[Claim]:
         # A restart of the storage host restores the disk.
@@ -83,7 +84,7 @@ class _DiskFault(OnCluster):
     def _check_has_no_fault(self, cluster: ClusterHandle) -> None:
         output = self._run(cluster, f"{DMSETUP} table {mapping(self.lun)}; cat /sys/block/${{D##*/}}/dev").out
         table, disk_number = output.splitlines()
-        if table.split()[2:4] != ["linear", disk_number]:
+        if table.split()[2:4] != ["linear", disk_number]:  # a healthy table is "0 SECTORS linear MAJOR:MINOR 0"
             raise FaultError(f"the disk behind {self.lun} already has a fault ({table}): heal it first")
 
     def heal(self, cluster: ClusterHandle) -> None:
@@ -107,8 +108,7 @@ class _DiskFault(OnCluster):
         return status == "0", int(elapsed_ns) / 1e9
 
     def _try_write(self, cluster: ClusterHandle) -> bool:
-        """Rewrite the first sector with its current content, and return whether that succeeded. No file system uses
-        it."""
+        """Rewrite the first sector, which no file system uses, with its own content. Return whether that succeeded."""
         result = self._run(
             cluster,
             "dd if=$D bs=512 count=1 iflag=direct status=none | "
@@ -278,19 +278,19 @@ class WriteCacheLies(_DiskFault):
     def inject(self, cluster: ClusterHandle) -> None:
         self._check_has_no_fault(cluster)
         number = lun_number(cluster, self.lun)
-        largest = max(lun.size for lun in cluster.topology.storage.iscsi.luns) // 1024
+        largest_lun_kib = max(lun.size for lun in cluster.topology.storage.iscsi.luns) // 1024
         # Add room for the snapshot's metadata. Memory is only allocated when it is written.
-        size = largest + largest // 32 + 1024
-        free = int(self._run(cluster, "sed -n 's/^MemAvailable: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo").out)
-        if size > free * 0.8:
+        cache_kib = largest_lun_kib + largest_lun_kib // 32 + 1024
+        free_kib = int(self._run(cluster, "sed -n 's/^MemAvailable: *\\([0-9]*\\) kB/\\1/p' /proc/meminfo").out)
+        if cache_kib > free_kib * 0.8:
             raise FaultError(
-                f"{cluster.topology.storage.iscsi.target} has {free // 1024} MiB of memory left, and the cache needs "
-                f"{size // 1024}: give it more memory, or make the LUN smaller"
+                f"{cluster.topology.storage.iscsi.target} has {free_kib // 1024} MiB of memory left, and the cache needs "
+                f"{cache_kib // 1024}: give it more memory, or make the LUN smaller"
             )
         # Clear the header: a RAM disk that is built into the kernel may still hold an earlier snapshot.
         self._run(
             cluster,
-            f"modprobe -a dm-snapshot && modprobe brd rd_size={size} && "
+            f"modprobe -a dm-snapshot && modprobe brd rd_size={cache_kib} && "
             f"dd if=/dev/zero of=/dev/ram{number} bs=4096 count=1 oflag=direct status=none && "
             f'{DMSETUP} create {self._cache} --table "0 $N snapshot $D /dev/ram{number} P 8" && '
             + self._swap_table_command(f"0 $N linear /dev/mapper/{self._cache} 0"),
@@ -298,19 +298,20 @@ class WriteCacheLies(_DiskFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         before = self._write_counts(cluster)
-        now = dict(before)
+        latest = dict(before)
 
         def has_received_writes() -> bool:
-            now.update(self._write_counts(cluster))
-            return now["device"] > before["device"]
+            latest.update(self._write_counts(cluster))
+            return latest["device"] > before["device"]
 
         cluster.poll(has_received_writes, _WRITE_TIMEOUT_S, f"something to be written to {self.lun}", FaultError)
-        if now["disk"] != before["disk"]:
-            raise FaultError(f"not confirmed: {now['disk'] - before['disk']} writes reached the disk behind {self.lun}")
-        return {"writes_taken": now["device"] - before["device"], "writes_on_disk": 0}
+        if latest["disk"] != before["disk"]:
+            raise FaultError(f"not confirmed: {latest['disk'] - before['disk']} writes reached the disk behind {self.lun}")
+        return {"writes_taken": latest["device"] - before["device"], "writes_on_disk": 0}
 
     def _write_counts(self, cluster: ClusterHandle) -> dict[str, int]:
         """Return the number of completed writes of the mapped device and of the disk below it."""
+        # The fifth field of a block device's stat file counts its completed writes.
         counters = (
             "for d in $M $D; do awk '{print $5}' "
             "/sys/dev/block/$(printf %d:%d 0x$(stat -c %t $d) 0x$(stat -c %T $d))/stat; done"

@@ -67,16 +67,16 @@ def configured_nodes(cluster: ClusterHandle, resource: str) -> list[str]:
 
 
 def is_in_sync(cluster: ClusterHandle, resource: str) -> bool:
-    """Return whether both nodes report that they are connected, up to date and without out-of-sync blocks."""
+    """Return whether both nodes report that they are connected, up to date and have 0 KiB out of sync (``kib``)."""
     states = [
         cluster.agents.drbd_of(node, resource) for node in cluster.topology.cluster_nodes if cluster.is_running(node)
     ]
-    return len(states) == 2 and all(
-        state.get("connection") == "Connected"
-        and state.get("disk") == state.get("peer_disk") == "UpToDate"
-        and state.get("kib") == 0
-        for state in states
-    )
+
+    def is_up_to_date(state: dict) -> bool:
+        has_current_disks = state.get("disk") == state.get("peer_disk") == "UpToDate"
+        return state.get("connection") == "Connected" and has_current_disks and state.get("kib") == 0
+
+    return len(states) == 2 and all(is_up_to_date(state) for state in states)
 
 
 def repair_split_brain(cluster: ClusterHandle, resource: str, victim: str) -> None:
@@ -119,12 +119,13 @@ class DrbdLinkCut(BridgeRule, OnCluster):
         return DrbdKind().replication_lost(topology, self.resource)
 
     def inject(self, cluster: ClusterHandle) -> None:
-        resource_settings(cluster, self.resource)
+        resource_settings(cluster, self.resource)  # raises for an unknown resource
         topology, fabric = cluster.topology, cluster.fabric
         network, port = drbd.network(topology, self.resource), drbd.port(topology, self.resource)
-        cards = [(node, network) for node in topology.cluster_nodes]
+        interfaces = [(node, network) for node in topology.cluster_nodes]
+        # Drop the packets both to and from the replication port.
         fabric.drop_packets(
-            self._table, [Drop(Packets("tcp", ((port, port),), sender), cards) for sender in (False, True)]
+            self._table, [Drop(Packets("tcp", ((port, port),), sender), interfaces) for sender in (False, True)]
         )
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
@@ -176,20 +177,21 @@ def _without_replica(topology: Topology, node: str, resource: str) -> Impact:
 
 @dataclass(frozen=True)
 class _ReplicaFault(OnNode):
+    """Base class of faults that damage the replica of ``resource`` on ``node``. They are healed once it is in sync."""
     resource: DrbdResource
 
     def _run(self, cluster: ClusterHandle, command: str) -> None:
         cluster.session(self.node).run(command, within=30)
 
     def _wait_for_disk_state(self, cluster: ClusterHandle, states: tuple[str, ...], since_ns: int) -> float:
+        def is_disk_in_state(event: Any) -> bool:
+            if event.kind != "drbd.disk" or event.node != self.node:
+                return False
+            return event.data["resource"] == self.resource and event.data["disk"] in states
+
         return wait_for_event(
             cluster,
-            lambda event: (
-                event.kind == "drbd.disk"
-                and event.node == self.node
-                and event.data["resource"] == self.resource
-                and event.data["disk"] in states
-            ),
+            is_disk_in_state,
             20,
             f"{self.node}'s disk of {self.resource} to be {' or '.join(states)}",
             since_ns,
@@ -232,7 +234,7 @@ class DrbdSplitBrain(_ReplicaFault):
         return frozenset({Claim(f"the histories of {self.resource}")})
 
     def inject(self, cluster: ClusterHandle) -> None:
-        resource_settings(cluster, self.resource)
+        resource_settings(cluster, self.resource)  # raises for an unknown resource
         if cluster.agents.drbd_of(self.node, self.resource).get("role") != "Secondary":
             raise FaultError(f"{self.node} is not secondary of {self.resource}")
         other = next(node for node in cluster.topology.cluster_nodes if node != self.node)
@@ -286,7 +288,7 @@ class DrbdDiskFailure(_ReplicaFault):
         return frozenset({guest_claim("the disks of DRBD", self.node)})
 
     def inject(self, cluster: ClusterHandle) -> None:
-        resource_settings(cluster, self.resource)
+        resource_settings(cluster, self.resource)  # raises for an unknown resource
         minor = drbd.minor(cluster.topology, self.resource)
         self._run(
             cluster,
@@ -327,7 +329,7 @@ class DrbdResync(OneShot, _ReplicaFault):
         return Impact()
 
     def inject(self, cluster: ClusterHandle) -> None:
-        resource_settings(cluster, self.resource)
+        resource_settings(cluster, self.resource)  # raises for an unknown resource
         if cluster.agents.drbd_of(self.node, self.resource).get("role") == "Primary":
             raise FaultError(
                 f"{self.node} is primary of {self.resource}: only the secondary's replica can be invalidated"

@@ -43,7 +43,8 @@ def _initiators(cluster: ClusterHandle) -> list[str]:
     return [node for node in cluster.topology.cluster_nodes if cluster.is_running(node)]
 
 
-def _target(cluster: ClusterHandle) -> str:
+def _checked_target_name(cluster: ClusterHandle) -> str:
+    """Return the iSCSI qualified name of the target. Raise ``FaultError`` if the topology has no iSCSI storage."""
     if cluster.topology.storage.iscsi is None:
         raise FaultError(f"{cluster.topology.name} has no iSCSI storage")
     return target_name(cluster.topology)
@@ -67,12 +68,12 @@ class TargetStop(OnCluster):
         iscsi = topology.storage.iscsi
         if iscsi is None:
             return Impact()
-        return common_impacts.storage_lost(
-            topology, common_impacts.services_of(topology, iscsi.target)
-        ) | common_impacts.sbd_disks_lost(topology, [lun.name for lun in iscsi.luns])
+        services = common_impacts.services_of(topology, iscsi.target)
+        luns = [lun.name for lun in iscsi.luns]
+        return common_impacts.storage_lost(topology, services) | common_impacts.sbd_disks_lost(topology, luns)
 
     def _set_enabled(self, cluster: ClusterHandle, on: bool) -> None:
-        name = _target(cluster)
+        name = _checked_target_name(cluster)
         cluster.session(cluster.topology.storage.iscsi.target).run(
             f"echo {int(on)} > /sys/kernel/config/target/iscsi/{name}/tpgt_1/enable", within=30
         )
@@ -99,7 +100,7 @@ class TargetStop(OnCluster):
 
     def confirm_healed(self, cluster: ClusterHandle) -> dict[str, Any]:
         for node in _initiators(cluster):
-            is_up_after_boot(cluster, node)
+            is_up_after_boot(cluster, node)  # waits for a node that is still booting
 
         def are_logged_in() -> bool:
             return all("LOGGED_IN" in session_states(cluster, node) for node in _initiators(cluster))
@@ -110,6 +111,7 @@ class TargetStop(OnCluster):
 
 @dataclass(frozen=True)
 class _SessionFault(GuestFault):
+    """Base class of faults that end the iSCSI session of ``node``. They are healed once it is logged in again."""
     needs: ClassVar[tuple[str, ...]] = ("iscsi",)
 
     def _confirm_undone(self, cluster: ClusterHandle) -> dict[str, Any]:
@@ -136,12 +138,13 @@ class SessionLogout(_SessionFault):
         return common_impacts.session_lost(topology, STORAGE["iscsi"], self.node)
 
     def _iscsiadm(self, cluster: ClusterHandle, arguments: str) -> str:
-        return f"iscsiadm -m node -T {_target(cluster)} {arguments}"
+        return f"iscsiadm -m node -T {_checked_target_name(cluster)} {arguments}"
 
     def inject(self, cluster: ClusterHandle) -> None:
         since_ns = cluster.clock.now_ns()
         result = cluster.session(self.node).run(self._iscsiadm(cluster, "--logout"), within=40, check=False)
-        # The kernel may not survive the loss of its disk: GFS2 withdraws and panics.
+        # The kernel may not survive the loss of its disk: GFS2 withdraws and panics. The status -1 means that the SSH
+        # connection was lost.
         if not result.ok and not (result.status == -1 and self._went_down(cluster, since_ns)):
             raise FaultError(
                 f"{self.node}: iscsiadm --logout gave {result.status}: {(result.err or result.out).strip()[-200:]}"
@@ -219,7 +222,7 @@ class SessionReset(OneShot, _SessionFault):
         return self._run(cluster, _CONNECTIONS_COMMAND).split()
 
     def inject(self, cluster: ClusterHandle) -> None:
-        _target(cluster)
+        _checked_target_name(cluster)
         self._run(cluster, f"{_CONNECTIONS_COMMAND} > {_OLD_CONNECTIONS_FILE}")
         result = cluster.session(self.node).run(["python3", "-S", "-", str(PORT)], within=20, text=_SHUT_DOWN_SCRIPT)
         if result.out.strip() == "0":
@@ -227,11 +230,11 @@ class SessionReset(OneShot, _SessionFault):
 
     def confirm(self, cluster: ClusterHandle, since_ns: int) -> dict[str, Any]:
         before = self._run(cluster, f"cat {_OLD_CONNECTIONS_FILE}").split()
-        now: list[str] = []
+        current: list[str] = []
 
         def has_new_connection() -> bool:
-            now[:] = self._connections(cluster)
-            return bool(now) and not set(now) & set(before)
+            current[:] = self._connections(cluster)
+            return bool(current) and not set(current) & set(before)
 
         waited = cluster.poll(
             has_new_connection,
@@ -239,7 +242,7 @@ class SessionReset(OneShot, _SessionFault):
             f"{self.node} to have a connection other than {', '.join(before)}",
             FaultError,
         )
-        return {"connection_before": before, "connection_now": now, "waited_s": round(waited, 3)}
+        return {"connection_before": before, "connection_now": current, "waited_s": round(waited, 3)}
 
     def _undo_command(self, cluster: ClusterHandle) -> str:
         return f"rm -f {_OLD_CONNECTIONS_FILE}"

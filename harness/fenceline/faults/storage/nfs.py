@@ -31,9 +31,12 @@ FAMILY = (
     "the server is started, the rules are deleted, or the exports are restored",
 )
 
-#: A NULL call of NFS version 4 in one fragment, and the start of its reply (RFC 5531).
-_NULL_CALL = struct.pack("!IIIIIIIIIII", 0x80000000 | 40, 0xFE9CE, 0, 2, 100003, 4, 0, 0, 0, 0, 0)
-_REPLY_PREFIX = struct.pack("!II", 0xFE9CE, 1)
+_XID = 0xFE9CE  # an arbitrary RPC transaction id
+#: A NULL call of NFS version 4 (RFC 5531). Its fields are the record mark (last fragment, 40 bytes), the transaction
+#: id, "call", RPC version 2, the NFS program, version 4, procedure 0, and empty credentials and verifier.
+_NULL_CALL = struct.pack("!IIIIIIIIIII", 0x80000000 | 40, _XID, 0, 2, 100003, 4, 0, 0, 0, 0, 0)
+#: What follows the record mark of the answer: the transaction id and "reply".
+_REPLY_PREFIX = struct.pack("!II", _XID, 1)
 _CALL_TIMEOUT_S = 1.0
 _FSID_OFFSET = 1000  # added to each export's fsid, so that no existing file handle matches
 _NOTICE_TIMEOUT_S = 20.0
@@ -59,6 +62,7 @@ def _server_lost(topology: Topology) -> Impact:
 
 @dataclass(frozen=True)
 class _ServerFault(OnCluster):
+    """Base class of faults of the NFS server. They are healed once it answers a NULL call."""
     needs: ClassVar[tuple[str, ...]] = ("nfs",)
 
     def _server(self, cluster: ClusterHandle) -> str:
@@ -108,9 +112,10 @@ class NfsRestart(TimeLimited, _ServerFault):
         return frozenset({Claim("the daemon of the NFS server")})
 
     def inject(self, cluster: ClusterHandle) -> None:
-        start = nfs.start_command(cluster.topology.storage.nfs) if self._server(cluster) else ""
+        server = self._server(cluster)
+        start = nfs.start_command(cluster.topology.storage.nfs)
         # Restart in the background, so that this call returns immediately.
-        cluster.session(self._server(cluster)).run(
+        cluster.session(server).run(
             f"rpc.nfsd 0 || exit 1; (sleep {self.seconds:g}; {start}) </dev/null >/dev/null 2>&1 &", within=30
         )
 
@@ -120,7 +125,8 @@ class NfsRestart(TimeLimited, _ServerFault):
 
         def has_restarted() -> bool:
             ages[:] = process_ages(cluster, self._server(cluster), "nfsd")
-            return not any(age > (cluster.clock.now_ns() - since_ns) / 1e9 + 1 for age in ages)
+            fault_age_s = (cluster.clock.now_ns() - since_ns) / 1e9
+            return not any(age > fault_age_s + 1 for age in ages)  # ps reports whole seconds
 
         cluster.poll(has_restarted, _NOTICE_TIMEOUT_S, "every nfsd that is older than the fault to end", FaultError)
         if ages and self.seconds >= 1:
@@ -196,7 +202,7 @@ class NfsStale(_ServerFault):
 
     def _export(self, cluster: ClusterHandle, fsid_offset: int) -> None:
         topology = cluster.topology
-        self._server(cluster)
+        self._server(cluster)  # raises if the topology has no NFS storage
         lines = ["exportfs -ua"]
         for number, name in nfs.fsids(topology.storage.nfs).items():
             clients, _, options = nfs.export_options(topology, name, number + fsid_offset).partition("(")
@@ -207,7 +213,8 @@ class NfsStale(_ServerFault):
         self._export(cluster, _FSID_OFFSET)
 
     def _mount_states(self, cluster: ClusterHandle) -> dict[str, str]:
-        """Access each mounted export, and return the result by node: "stale", "there" or an error message."""
+        """Access each mounted export, and return the result by node: "there" (it works), "stale" or an error message.
+        """
         mountpoints = [
             service.filesystem.mountpoint
             for service in cluster.topology.services.values()

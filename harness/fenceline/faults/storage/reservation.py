@@ -22,9 +22,9 @@ if TYPE_CHECKING:
 #: This module's section of the fault reference: title, how the faults are injected, how they are healed.
 FAMILY = ("Storage, reservations", "inside the guests, with sg_persist", "the reservation is restored or cleared")
 
-_KEY = re.compile(r"^\s+0x([0-9a-f]+)\s*$", re.MULTILINE)
-_HOLDER = re.compile(r"^\s+Key=0x([0-9a-f]+)", re.MULTILINE)
-_TRIES = 4
+_KEY_LINE = re.compile(r"^\s+0x([0-9a-f]+)\s*$", re.MULTILINE)
+_HOLDER_LINE = re.compile(r"^\s+Key=0x([0-9a-f]+)", re.MULTILINE)
+_UNIT_ATTENTION_TRIES = 4
 _NOT_READY = "Device not ready"
 _RESERVATION_TYPE = 5  # write exclusive, registrants only (SPC-4, 5.13)
 
@@ -39,7 +39,7 @@ def parse_keys(text: str) -> frozenset[int]:
         return frozenset()
     if "registered reservation key" not in text:
         raise ValueError(f"not an answer of sg_persist: {text[-200:]!r}")
-    return frozenset(int(key, 16) for key in _KEY.findall(text))
+    return frozenset(int(key, 16) for key in _KEY_LINE.findall(text))
 
 
 def parse_holder(text: str) -> int | None:
@@ -50,7 +50,7 @@ def parse_holder(text: str) -> int | None:
     """
     if "NO reservation held" in text:
         return None
-    match = _HOLDER.search(text)
+    match = _HOLDER_LINE.search(text)
     if match is None:
         raise ValueError(f"not an answer of sg_persist: {text[-200:]!r}")
     return int(match[1], 16)
@@ -85,7 +85,7 @@ class _ReservationFault(OnCluster):
         """
         session = cluster.session(node)
         session.wait(cluster.boot_deadline)
-        for _ in range(_TRIES):
+        for _ in range(_UNIT_ATTENTION_TRIES):
             result = session.run(f"sg_persist {arguments} {disk_path(self.lun)}", within=20, check=False)
             if result.ok or "Unit attention" not in result.out + result.err:
                 break
