@@ -159,7 +159,6 @@ class SeededDefect:
             return 4.0 * is_same_fault
         if needed != impact and not is_same_fault:
             return float(family(action.fault) == family(wanted.fault) == "administration")
-        lasts = math.inf if action.lasts is None else action.lasts
         duration_s = math.inf if action.lasts is None else action.lasts
         values = [value for value in wanted.parameters.values() if isinstance(value, str)]
         shared = sum(value in action.parameters.values() for value in values) / max(1, len(values))

@@ -90,7 +90,7 @@ def measure(driver: str) -> dict[str, float] | None:
         events = [json.loads(line) for line in (folder / "events.jsonl").read_text().splitlines()]
         verdict = json.loads((folder / "verdict.json").read_text())
 
-        def first(kind: str, **data: object) -> int:
+        def first_event_ns(kind: str, **data: object) -> int:
             return next(
                 event["t_ns"]
                 for event in events
@@ -99,11 +99,11 @@ def measure(driver: str) -> dict[str, float] | None:
 
         harness_usage = json.loads(usage.read_text())
         return {
-            "start to answering (s)": (first("reply", ok=True) - start_ns) / 1e9,
-            "start to verdict (s)": (first("scenario.end") - start_ns) / 1e9,
+            "start to answering (s)": (first_event_ns("reply", ok=True) - start_ns) / 1e9,
+            "start to verdict (s)": (first_event_ns("scenario.end") - start_ns) / 1e9,
             "whole command (s)": total_s,
             "outage seen by the client (s)": max(outage["seconds"] for outage in verdict["outages"]),
-            "cut to fenced (s)": (first("power.off", why="fence") - first("fault.begin")) / 1e9,
+            "cut to fenced (s)": (first_event_ns("power.off", why="fence") - first_event_ns("fault.begin")) / 1e9,
             "harness CPU (s)": harness_usage["cpu_s"],
             "harness peak memory (MiB)": harness_usage["peak_kib"] / 1024,
         }

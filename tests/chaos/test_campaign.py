@@ -250,10 +250,10 @@ def test_the_disk_limit_removes_large_files_first(tmp_path):
 def test_the_guide_learns_and_is_restored_on_resume(tmp_path):
     guide = Guide()
     ScriptedCampaign(tmp_path / "night", {"1": "fail"}, guide=guide).run()
-    assert sum(guide.hits.values()) == 6
+    assert sum(guide.situation_counts.values()) == 6
     again = Guide()
     ScriptedCampaign(tmp_path / "night", guide=again).run()
-    assert again.hits == guide.hits
+    assert again.situation_counts == guide.situation_counts
 
 
 # --- reports ----------------------------------------------------------------------------------------------------------

@@ -107,8 +107,8 @@ def test_the_history_keeps_hits_and_the_corpus(tmp_path, generator):
         assert history.learn(base, outcome, "2026-01-01")
         assert not history.learn(base, outcome, "2026-01-01"), "one episode counts once"
     with open_chaos_history(path) as history:
-        assert history.hits("web-iscsi") == {Situation("fencing", "stun", "serves", ("disk-full", "hang")): 1}
-        assert history.hits("ledger-drbd") == {} and history.coverage_counts() == {("fencing", "stun", "serves"): 1}
+        assert history.situation_counts("web-iscsi") == {Situation("fencing", "stun", "serves", ("disk-full", "hang")): 1}
+        assert history.situation_counts("ledger-drbd") == {} and history.coverage_counts() == {("fencing", "stun", "serves"): 1}
         assert history.corpus("web-iscsi") == [(base, 1)] and history.corpus("ledger-drbd") == []
 
 

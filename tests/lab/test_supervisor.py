@@ -137,27 +137,27 @@ def test_sigterm_takes_the_cluster_down(tmp_path, state):
 def test_a_signal_at_the_start_of_the_wait_does_not_deadlock():
     """Regression: on a busy host, the signal handler waited for a lock that its own thread held."""
     supervisor = Supervisor.__new__(Supervisor)
-    supervisor._end, supervisor._main, supervisor._is_building = threading.Event(), MainThread(), False
-    with supervisor._end._cond:  # ``wait`` holds this lock briefly
+    supervisor._shutdown_requested, supervisor._main, supervisor._is_building = threading.Event(), MainThread(), False
+    with supervisor._shutdown_requested._cond:  # ``wait`` holds this lock briefly
         supervisor._on_signal(signal.SIGTERM, None)
-    assert supervisor._end.wait(WAIT_TIMEOUT_S)
+    assert supervisor._shutdown_requested.wait(WAIT_TIMEOUT_S)
 
 
 def test_a_long_step_does_not_keep_a_cluster_from_being_taken_down():
     supervisor = Supervisor.__new__(Supervisor)
-    supervisor._end, supervisor.spec = threading.Event(), ClusterSpec("web", {}, "", "virtual")
+    supervisor._shutdown_requested, supervisor.spec = threading.Event(), ClusterSpec("web", {}, "", "virtual")
     supervisor.info = control.ClusterInfo("web", 1, "web-iscsi", "", "", has_own_time=True)
     supervisor._cluster = SimpleNamespace(clock=FakeClock())
-    assert supervisor._step(25.5, supervisor._end.is_set) == 25.5
+    assert supervisor._step(25.5, supervisor._shutdown_requested.is_set) == 25.5
     wait = supervisor._cluster.clock.sleep
 
     def sleep(seconds: float) -> None:
         wait(seconds)
-        supervisor._end.set()
+        supervisor._shutdown_requested.set()
 
     supervisor._cluster.clock.sleep = sleep
     with pytest.raises(ClusterError, match="web is being taken down"):
-        supervisor._step(86400, supervisor._end.is_set)
+        supervisor._step(86400, supervisor._shutdown_requested.is_set)
     assert supervisor._cluster.clock.now() < 60
 
 

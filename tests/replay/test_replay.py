@@ -74,10 +74,10 @@ def replay_until(lines, moment, then=(), offset_s=0.5):
 def test_a_replay_pauses_at_a_time_and_at_an_event_and_stays_identical(lines):
     assert len(lines) == 8
     debugger, seen = replay_until(
-        lines, parse_breakpoint("2.25s"), [lambda debugger: debugger.until(parse_breakpoint("event 6"))]
+        lines, parse_breakpoint("2.25s"), [lambda debugger: debugger.set_breakpoint(parse_breakpoint("event 6"))]
     )
     assert seen == [(2.25, 4), (3.0, 6)]
-    assert debugger.pause_count == 2 and debugger.comparison.divergence == "" and debugger.comparison.is_over
+    assert debugger.pause_count == 2 and debugger.comparison.divergence == "" and debugger.comparison.is_complete
     assert "the same 8 events" in debugger.comparison.summary
 
 
@@ -98,9 +98,9 @@ def test_a_breakpoint_that_is_never_reached_does_not_pause(lines):
 def test_a_breakpoint_in_the_past_is_refused(lines):
     def back(debugger):
         with pytest.raises(BreakpointError, match=r"1\.000000000 s is past: it is 2\.250000000 s, after event 4"):
-            debugger.until(Breakpoint(t_ns=10**9))
+            debugger.set_breakpoint(Breakpoint(t_ns=10**9))
         with pytest.raises(BreakpointError):
-            debugger.until(Breakpoint(number=4))
+            debugger.set_breakpoint(Breakpoint(number=4))
 
     replay_until(lines, parse_breakpoint("2.25s"), [back])
 
@@ -195,7 +195,7 @@ def test_the_prompt_inspects_and_resumes(lines):
     assert "rs-01           on      process 4711\nrs-02           off" in output
     assert "1.500000000  b            tick {}" not in output and "2.000000000  a            tick {}" in output
     assert "it is 2.251000000 s" in output and "it is 2.500000000 s" in output and "it is 3.000000000 s" in output
-    assert debugger.comparison.is_over and debugger.pause_count == 4
+    assert debugger.comparison.is_complete and debugger.pause_count == 4
 
 
 def test_a_command_runs_while_everything_else_is_paused(lines, tmp_path):

@@ -67,7 +67,7 @@ class ChaosHistory:
         if not inserted.rowcount:
             return False
         self._db.executemany(
-            "INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)", [(inserted.lastrowid, *situation) for situation in outcome.hits]
+            "INSERT INTO chaos_injection VALUES (?, ?, ?, ?, ?)", [(inserted.lastrowid, *injection) for injection in outcome.hits]
         )
         if not outcome.course:
             return False
@@ -81,7 +81,7 @@ class ChaosHistory:
             )
         return not was_known
 
-    def hits(self, topology: str | None = None) -> Counter[Situation]:
+    def situation_counts(self, topology: str | None = None) -> Counter[Situation]:
         """Return how often each situation occurred, on ``topology`` or on any."""
         rows = self._db.execute(
             "SELECT state, fault, role, beside, count(*) FROM chaos_injection JOIN chaos_episode ON episode = id "
@@ -98,7 +98,7 @@ class ChaosHistory:
     def coverage_counts(self, topology: str | None = None) -> Counter[tuple[str, str, str]]:
         """Return how often each (state, fault, role) occurred, whichever other faults were active."""
         counts: Counter[tuple[str, str, str]] = Counter()
-        for situation, count in self.hits(topology).items():
+        for situation, count in self.situation_counts(topology).items():
             counts[situation.state, situation.fault, situation.role] += count
         return counts
 

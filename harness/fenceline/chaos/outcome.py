@@ -11,6 +11,7 @@ from pydantic import TypeAdapter, ValidationError
 from fenceline.model.verdict import Verdict
 from fenceline.report.untrusted import printable
 
+#: Limits for the outcome of an untrusted worker.
 _MAX_JSON_BYTES = 2**20
 _MAX_SECONDS = 1e9
 _MAX_FAILOVERS = 10_000

@@ -105,7 +105,7 @@ class StepWriter:
                 self._produces_fault(
                     cls,
                     step_text,
-                    {name: fill.values[number] for name, fill in filled.items()},
+                    {name: candidate.values[number] for name, candidate in filled.items()},
                     fault,
                     node,
                     must_match_fully,

@@ -331,10 +331,10 @@ class ScheduleGenerator:
     def _varied(self, stream: RandomStream, fault: Any) -> Any:
         """Return ``fault`` with its numeric parameters scaled at random."""
         step_parameters = {
-            word
-            for says in getattr(fault, "inject_steps", ())
-            for kind in says.texts
-            for word, _ in says.placeholders(kind)
+            parameter
+            for step_text in getattr(fault, "inject_steps", ())
+            for kind in step_text.texts
+            for parameter, _ in step_text.placeholders(kind)
         }
         for name, kind in types_of(type(fault)).items():
             if not isinstance(kind, Number) or isinstance(kind, Count) or name not in step_parameters:

@@ -16,5 +16,5 @@ families:
   time: 1
   network service: 0.5
 at_once: 3
-# what is healed within half a minute seldom keeps a service away for longer than its budget
+# A fault that is healed within half a minute rarely keeps a service down for longer than its failover budget.
 staying: 0.2

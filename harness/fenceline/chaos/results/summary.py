@@ -126,8 +126,8 @@ def summarize(
     records = history.findings()
     earlier = sorted({campaign for campaign, *_ in records if campaign < name})
     findings = [
-        replace(_finding(records, *kind, name), confirmation=confirmations.get(kind, ""))
-        for kind in sorted(failures_by_key)
+        replace(_finding(records, *key, name), confirmation=confirmations.get(key, ""))
+        for key in sorted(failures_by_key)
     ]
     judged = {
         topology_of_episode(episode)

@@ -118,7 +118,7 @@ def run(args: argparse.Namespace) -> int:
     guide = None
     if args.guided:
         with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
-            guide = Guide(chaos_history.hits(generator.topology_name), chaos_history.corpus(generator.topology_name))
+            guide = Guide(chaos_history.situation_counts(generator.topology_name), chaos_history.corpus(generator.topology_name))
     log_progress(f"chaos of the profile {args.profile} on {topology.name}, seed {seed}; {folder}")
     outcomes: list[Outcome] = []
     start_s, status = HOST_CLOCK.now(), 0

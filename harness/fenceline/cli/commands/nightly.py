@@ -120,7 +120,7 @@ def _guide(plan: Plan, history: Path, project: Project) -> Guide:
 
     with reporting_full_disk(history.parent), open_chaos_history(history) as chaos_history:
         return Guide(
-            chaos_history.hits(),
+            chaos_history.situation_counts(),
             [
                 known_schedule
                 for topology in plan.topologies

@@ -20,6 +20,7 @@ from fenceline.core.registry import Registry
 #: The files of one cluster, by the name of their kind.
 Files = Mapping[str, Sequence[Source]]
 
+#: Jinja and ERB placeholders.
 _TEMPLATE_MARK = re.compile(r"\{\{.*?\}\}|\{%.*?%\}|<%.*?%>")
 #: Go templates, which a script may pass to other tools: docker inspect -f '{{ .State }}'.
 _GO_TEMPLATE = re.compile(r"\{\{-?\s*(\w+\s+)?\..*?\}\}|\{\{-?\s*end\s*-?\}\}")
